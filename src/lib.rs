@@ -7,6 +7,7 @@ pub mod protocol;
 pub mod torture;
 pub mod types;
 
+mod access;
 mod catalog;
 mod coordinator;
 mod disk;

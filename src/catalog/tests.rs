@@ -18,6 +18,7 @@ use crate::protocol::message;
 use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::protocol::messages::create_topics_response::CreatableTopicResult;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use crate::types::Rights;
 
 const TOPIC: i8 = 2;
 const BROKER: i8 = 4;
@@ -145,7 +146,14 @@ impl World {
 }
 
 fn asked<R>(version: i16, request: R) -> Asked<R> {
-    Asked { to: ReplyTo(1), version, client_id: "test".into(), client_host: "/127.0.0.1".into(), request }
+    Asked {
+        to: ReplyTo(1),
+        version,
+        client_id: "test".into(),
+        client_host: "/127.0.0.1".into(),
+        rights: Rights::default(),
+        request,
+    }
 }
 
 fn new_topic(name: &str, partition_count: i32, configs: &[(&str, &str)]) -> CreatableTopic {

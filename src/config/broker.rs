@@ -71,6 +71,16 @@ config_table! {
         /// The most partitions that one answer to `DescribeTopicPartitions` carries.
         max_request_partition_size_limit: i32 = "max.request.partition.size.limit", "2000", Bounds::AtLeast(1), fixed;
 
+        // ACLs and quotas
+        /// `StandardAuthorizer`, with or without Kafka's package, has ACLs enforced; "" for none. Other Java classes cannot be loaded.
+        authorizer_class_name: String = "authorizer.class.name", "", Bounds::Any, fixed;
+        /// Who may do everything whatever the ACLs say, as in `User:admin;User:CN=ops,O=example`.
+        super_users: String = "super.users", "", Bounds::Any, fixed, internal;
+        /// With `true`, a resource that no ACL is about is open to everybody; else to super users only.
+        allow_everyone_if_no_acl_found: String = "allow.everyone.if.no.acl.found", "false", Bounds::Any, fixed, internal;
+        /// How many ACLs there may be, how many users with SCRAM credentials, and how many entities with quotas.
+        max_access_entries: i32 = "max.access.entries", "1000000", Bounds::AtLeast(1), fixed, internal;
+
         // Topics
         /// Whether a Metadata request may create a topic that does not exist.
         auto_create_topics_enable: bool = "auto.create.topics.enable", "true", Bounds::Any, fixed;

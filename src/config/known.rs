@@ -42,7 +42,6 @@ known_keys! {
     fixed Class "alter.config.policy.class.name" = unset, Any;
     fixed Int "alter.log.dirs.replication.quota.window.num" = "11", AtLeast(1);
     fixed Int "alter.log.dirs.replication.quota.window.size.seconds" = "1", AtLeast(1);
-    fixed String "authorizer.class.name" = "", Any;
     fixed Boolean "auto.leader.rebalance.enable" = "true", Any;
     cluster Int "background.threads" = "10", AtLeast(1);
     fixed Int "broker.heartbeat.interval.ms" = "2000", Any;
@@ -319,7 +318,6 @@ pub(crate) fn of_listener(name: &str) -> Option<&'static Key> {
 const OTHERS: &[&str] = &[
     "advertised.host.name",
     "advertised.port",
-    "allow.everyone.if.no.acl.found",
     "broker.id.generation.enable",
     "control.plane.listener.name",
     "controlled.shutdown.max.retries",
@@ -339,7 +337,6 @@ const OTHERS: &[&str] = &[
     "quota.consumer.default",
     "quota.producer.default",
     "reserved.broker.max.id",
-    "super.users",
     "unstable.metadata.versions.enable",
 ];
 
@@ -348,7 +345,7 @@ const PREFIXES: &[&str] =
     &["config.providers.", "listener.name.", "password.encoder.", "rlmm.config.", "rsm.config.", "zookeeper."];
 
 /// Keys that promise a protection which this server does not give.
-const PROTECTIONS: &[&str] = &["authorizer.class.name", "listener.name.", "sasl.", "ssl.", "super.users"];
+const PROTECTIONS: &[&str] = &["listener.name.", "sasl.", "ssl."];
 
 /// The row of a key without effect.
 pub(super) fn row(name: &str) -> Option<&'static Key> {

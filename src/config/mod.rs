@@ -4,6 +4,7 @@
 //! does. Parsing, DescribeConfigs, (Incremental)AlterConfigs and `--help` all read the same rows; no key is read
 //! anywhere else. Kafka's keys that have no effect on one node are known too (`known.rs`).
 
+mod authorizer;
 mod broker;
 mod check;
 mod environment;
@@ -32,6 +33,7 @@ pub use table::ClassName;
 pub use text::properties_text;
 pub use topic::{TOPIC_KEYS, TopicConfig};
 
+pub(crate) use authorizer::Authorizer;
 pub(crate) use key::list_elements;
 pub(crate) use known::{THROTTLES, of_listener};
 pub(crate) use text::unicode_text;

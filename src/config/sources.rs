@@ -54,6 +54,11 @@ impl Config {
                 None => warnings.push(unknown(setting)),
             }
         }
+        warnings.extend(
+            config
+                .authorizer_warning()
+                .and_then(|(key, text)| Some(Warning::new(settings.iter().rfind(|setting| setting.key == key)?, text))),
+        );
         config.fill_aliases(&settings)?;
         config.check().map_err(|error| config.with_numbers(error, &settings))?;
         config.client_listeners().map_err(|error| placed(error, &settings))?;
@@ -329,9 +334,9 @@ mod tests {
 
     #[test]
     fn what_asks_for_protection_or_replicas_is_told_to_be_without() {
-        let told = warnings("ssl.keystore.location=/k\nauthorizer.class.name=A\nsuper.users=");
+        let told = warnings("ssl.keystore.location=/k\nsuper.users=");
         assert_eq!(told.len(), 1);
-        assert!(told[0].contains("authorizer.class.name, ssl.keystore.location"), "{}", told[0]);
+        assert!(told[0].contains("ssl.keystore.location"), "{}", told[0]);
         let (config, warnings) = read("default.replication.factor=3").unwrap();
         assert_eq!((config.default_replication_factor, warnings.len()), (1, 1));
         assert!(read("listeners=SSL://:9093").is_err());

@@ -8,7 +8,7 @@ use super::{Assignment, AssignmentTask, Coordinator, Effect, GroupKind, Input, R
 use crate::config::Config;
 use crate::machine::{Asked, Core, Decision, Env, ReplyTo, Rng};
 use crate::protocol::Response;
-use crate::types::{GroupId, Image, Lsn, TimestampMs, TopicId, TopicImage, TopicName};
+use crate::types::{GroupId, Image, Lsn, Rights, TimestampMs, TopicId, TopicImage, TopicName};
 
 /// A coordinator with its surroundings.
 pub(crate) struct Harness {
@@ -105,8 +105,14 @@ impl Harness {
     ) -> (ReplyTo, Turn) {
         self.next_asker += 1;
         let to = ReplyTo(self.next_asker);
-        let asked =
-            Asked { to, version, client_id: self.client_id.as_str().into(), client_host: "/127.0.0.1".into(), request };
+        let asked = Asked {
+            to,
+            version,
+            client_id: self.client_id.as_str().into(),
+            client_host: "/127.0.0.1".into(),
+            rights: Rights::default(),
+            request,
+        };
         (to, self.input(input(asked)))
     }
 

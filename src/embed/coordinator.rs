@@ -11,6 +11,7 @@ use crate::metrics::Metrics;
 use crate::protocol::Response;
 use crate::protocol::messages;
 use crate::runtime::{self, Clock, Durability, Options, Reply, Runtime, random_seed};
+use crate::types::Rights;
 
 use super::{ServerFailed, StartError};
 
@@ -171,6 +172,7 @@ impl Coordinator {
             version,
             client_id: Arc::clone(&self.client_id),
             client_host: Arc::clone(&self.client_host),
+            rights: Rights::default(),
             request,
         };
         match slot.ask(|to| make(asked(to))).await.map_err(ended)? {

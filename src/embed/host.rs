@@ -24,7 +24,7 @@ use crate::protocol::{Response, message};
 use crate::runtime::{Clock, Handle, Input, Known, Options, Reply, Runtime, random_seed};
 use crate::server::{self, ControlError, Door, Faults, Roster, Running, Stage, Waiter};
 use crate::txn;
-use crate::types::ProducerId;
+use crate::types::{ProducerId, Rights};
 
 /// So many machines may be ending while another one works.
 const EARLIER_MAX: usize = 4;
@@ -245,7 +245,14 @@ impl Host {
     async fn known(&self, handle: &Handle) -> Known {
         // The id that the next producer would have got.
         let request = message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 0 });
-        let asked = |to| Asked { to, version: 4, client_id: "".into(), client_host: "".into(), request };
+        let asked = |to| Asked {
+            to,
+            version: 4,
+            client_id: "".into(),
+            client_host: "".into(),
+            rights: Rights::default(),
+            request,
+        };
         let next_id = async {
             match handle.reserve().await.ok()?.ask(|to| Input::Txn(txn::Input::InitProducerId(asked(to)))).await.ok()? {
                 Reply::Response(Response::InitProducerId(answer)) => Some(answer.producer_id),

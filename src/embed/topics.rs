@@ -10,7 +10,7 @@ use crate::protocol::messages::CreateTopicsRequest;
 use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Input, Reply};
-use crate::types::{ErrorCode, TopicImage};
+use crate::types::{ErrorCode, Rights, TopicImage};
 
 /// The version whose words these requests have.
 const CREATE_VERSION: i16 = 7;
@@ -47,6 +47,7 @@ async fn create(handle: &Handle, request: CreateTopicsRequest) -> Result<(), Sta
             version: CREATE_VERSION,
             client_id,
             client_host,
+            rights: Rights::default(),
             request,
         }))
     };

@@ -16,7 +16,7 @@ pub use rng::Rng;
 pub use timers::Timers;
 
 use crate::config::Config;
-use crate::types::{Image, Lsn, TimestampMs};
+use crate::types::{Image, Lsn, Rights, TimestampMs};
 
 /// A core: hard state, and the two functions on it.
 pub trait Core: Default {
@@ -100,6 +100,8 @@ pub struct Asked<R> {
     pub client_id: Arc<str>,
     /// The client's address as Kafka writes it: `/127.0.0.1`.
     pub client_host: Arc<str>,
+    /// Its principal, and what that may do.
+    pub(crate) rights: Rights,
     /// The request itself.
     pub request: R,
 }

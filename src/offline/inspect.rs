@@ -27,8 +27,11 @@ pub(crate) fn inspect(dir: &Path, wanted: &Wanted, out: &mut dyn Write) -> Resul
     let mut group = None;
     let mut is_none = true;
     let shown = look.records(&mut |key, value| {
-        let line = record_line(key, value)?;
-        let record: Map<String, Value> = serde_json::from_str(&line).map_err(io::Error::from).map_err(refused)?;
+        let mut line = record_line(key, value)?;
+        let mut record: Map<String, Value> = serde_json::from_str(&line).map_err(io::Error::from).map_err(refused)?;
+        if hide_secrets(&mut record) {
+            line = Value::Object(record.clone()).to_string();
+        }
         let has = |name: &str, wanted: &str| record.get(name).is_some_and(|value| value == wanted);
         let is_of_group = wanted.group.as_ref().is_none_or(|group| has("group", group));
         let is_of_topic = wanted
@@ -56,6 +59,17 @@ pub(crate) fn inspect(dir: &Path, wanted: &Wanted, out: &mut dyn Write) -> Resul
         return Err(OfflineError::Refused(format!("{} has no records of {}", dir.display(), wanted.join(" and "))));
     }
     Ok(())
+}
+
+/// Takes out what passwords can be guessed from, and tells whether there was any.
+fn hide_secrets(record: &mut Map<String, Value>) -> bool {
+    let has_secrets = record.get("record").is_some_and(|kind| kind == "UserScramCredential");
+    if has_secrets && let Some(Value::Object(credentials)) = record.get_mut("value") {
+        for credential in credentials.values_mut().filter_map(Value::as_object_mut) {
+            credential.retain(|field, _| field == "iterations");
+        }
+    }
+    has_secrets
 }
 
 fn refused(error: io::Error) -> StoreError {

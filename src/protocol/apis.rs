@@ -271,6 +271,7 @@ apis! {
     DescribeClientQuotas = 48, 0..=1, advertised from 0, DescribeClientQuotasRequest -> DescribeClientQuotasResponse;
     AlterClientQuotas = 49, 0..=1, advertised from 0, AlterClientQuotasRequest -> AlterClientQuotasResponse;
     DescribeUserScramCredentials = 50, 0..=0, advertised from 0, DescribeUserScramCredentialsRequest -> DescribeUserScramCredentialsResponse;
+    AlterUserScramCredentials = 51, 0..=0, advertised from 0, AlterUserScramCredentialsRequest -> AlterUserScramCredentialsResponse;
     DescribeQuorum = 55, 0..=2, advertised from 0, DescribeQuorumRequest -> DescribeQuorumResponse;
     UpdateFeatures = 57, 0..=2, advertised from 0, UpdateFeaturesRequest -> UpdateFeaturesResponse;
     DescribeCluster = 60, 0..=2, advertised from 0, DescribeClusterRequest -> DescribeClusterResponse;

@@ -63,6 +63,7 @@ pub fn error_response(request: &Request, version: i16, error: ErrorCode) -> Resp
         Request::CreateAcls(request) => admin::create_acls(request, code).into(),
         Request::DeleteAcls(request) => admin::delete_acls(request, code).into(),
         Request::AlterClientQuotas(request) => admin::alter_client_quotas(request, code).into(),
+        Request::AlterUserScramCredentials(request) => admin::alter_scram_credentials(request, code).into(),
         Request::ElectLeaders(request) => admin::elect_leaders(request, version, code).into(),
         Request::AlterPartitionReassignments(request) => admin::alter_partition_reassignments(request, code).into(),
         Request::DescribeAcls(_) => message!(DescribeAclsResponse { error_code: code }).into(),
@@ -168,6 +169,7 @@ pub fn top_level_error(response: &Response) -> i16 {
         | Response::CreateAcls(_)
         | Response::DeleteAcls(_)
         | Response::AlterClientQuotas(_)
+        | Response::AlterUserScramCredentials(_)
         | Response::DescribeTopicPartitions(_) => 0,
     }
 }

@@ -102,6 +102,7 @@ pub(crate) fn request(api: ApiKey, version: i16) -> Request {
         ApiKey::DescribeClientQuotas => DescribeClientQuotasRequest::default().into(),
         ApiKey::AlterClientQuotas => alter_client_quotas().into(),
         ApiKey::DescribeUserScramCredentials => describe_user_scram_credentials().into(),
+        ApiKey::AlterUserScramCredentials => alter_user_scram_credentials().into(),
         ApiKey::DescribeQuorum => describe_quorum().into(),
         ApiKey::UpdateFeatures => update_features().into(),
         ApiKey::OffsetDelete => offset_delete().into(),
@@ -413,6 +414,19 @@ fn alter_client_quotas() -> AlterClientQuotasRequest {
 fn describe_user_scram_credentials() -> DescribeUserScramCredentialsRequest {
     use describe_user_scram_credentials_request::UserName;
     message!(DescribeUserScramCredentialsRequest { users: Some(vec![message!(UserName { name: "a".into() })]) })
+}
+
+fn alter_user_scram_credentials() -> super::messages::AlterUserScramCredentialsRequest {
+    use super::messages::AlterUserScramCredentialsRequest;
+    use super::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+    let upsertion = message!(ScramCredentialUpsertion {
+        name: "b".into(),
+        mechanism: 1,
+        iterations: 4096,
+        salt: Bytes::from_static(b"salt"),
+        salted_password: Bytes::from_static(&[7; 32]),
+    });
+    message!(AlterUserScramCredentialsRequest { upsertions: vec![upsertion] })
 }
 
 fn describe_quorum() -> DescribeQuorumRequest {

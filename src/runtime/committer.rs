@@ -18,7 +18,7 @@ use super::{Durability, Failure, Status, Unavailable};
 use crate::journal::{Entry, Item, Journal};
 use crate::log::Logs;
 use crate::metrics::Metrics;
-use crate::types::{Image, Lsn};
+use crate::types::{AccessImage, Image, Lsn};
 
 /// What the sequencer hands over after a turn.
 #[derive(Default)]
@@ -31,6 +31,8 @@ pub(super) struct Turn {
     pub(super) visible: Vec<Visible>,
     /// The catalogue afterwards, if it changed.
     pub(super) image: Option<Arc<Image>>,
+    /// Likewise ACLs, credentials and quotas.
+    pub(super) access: Option<Arc<AccessImage>>,
     /// A checkpoint to make of everything up to the end of this turn.
     pub(super) cut: Option<Cut>,
     /// Old files of the journal may go, even if there is nothing else to do.
@@ -46,6 +48,7 @@ impl Turn {
             && self.answers.is_empty()
             && self.visible.is_empty()
             && self.image.is_none()
+            && self.access.is_none()
             && self.cut.is_none()
             && !self.may_recycle
             && self.pause.is_none()
@@ -93,6 +96,7 @@ pub(super) struct Committer {
     pub(super) logs: Arc<Logs>,
     pub(super) progress: Arc<Progress>,
     pub(super) image: watch::Sender<Arc<Image>>,
+    pub(super) access: watch::Sender<Arc<AccessImage>>,
     /// The last change that everybody can see.
     pub(super) seen: watch::Sender<Lsn>,
     /// The last checkpoint that was handed on.
@@ -184,6 +188,7 @@ impl Committer {
             round.answers.extend(turn.answers);
             round.visible.extend(turn.visible);
             round.image = turn.image.or(round.image);
+            round.access = turn.access.or(round.access);
             round.cut = turn.cut;
             round.pause = turn.pause;
         }
@@ -231,6 +236,9 @@ impl Committer {
                 }
                 Visible::TopicDeleted(topic) => self.log.later(LogJob::DeleteTopic(topic)),
             }
+        }
+        if let Some(access) = round.access {
+            self.access.send_replace(access);
         }
         if let Some(image) = round.image {
             self.image.send_replace(image);

@@ -36,6 +36,7 @@ pub(crate) fn handle(
         inbox,
         next_reply: AtomicU64::new(1),
         image: image_seen,
+        access: watch::channel(Arc::default()).1,
         status: status_seen,
         shortage: watch::channel(None).1,
         config: Arc::new(config),

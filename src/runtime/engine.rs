@@ -13,6 +13,7 @@ use super::pause::Pause;
 use super::persist;
 use super::space::Shortage;
 use super::{Clock, Hastened, Input, Reply, Unavailable};
+use crate::access::Access;
 use crate::catalog::{self, Catalog};
 use crate::config::Config;
 use crate::coordinator::{self, Coordinator};
@@ -22,7 +23,7 @@ use crate::log::AbortedTxn;
 use crate::machine::{Core, Decision, Env, ReplyTo};
 use crate::store::Key;
 use crate::txn::{self, Txn};
-use crate::types::{Image, Lsn, Offset, TimestampMs, TopicId, TopicPartition};
+use crate::types::{AccessImage, Image, Lsn, Offset, TimestampMs, TopicId, TopicPartition};
 
 /// A core's hard and soft state.
 #[derive(Debug, Default)]
@@ -34,6 +35,7 @@ pub(super) struct Seat<C: Core> {
 /// All cores.
 pub(crate) struct Engine {
     pub(super) coordinator: Seat<Coordinator>,
+    access: Seat<Access>,
     catalog: Seat<Catalog>,
     pub(super) heads: Seat<Heads>,
     pub(super) txn: Seat<Txn>,
@@ -99,6 +101,7 @@ impl Engine {
     pub(crate) fn new(env: Env) -> Self {
         Self {
             coordinator: Seat::default(),
+            access: Seat::default(),
             catalog: Seat::default(),
             heads: Seat::default(),
             txn: Seat::default(),
@@ -116,6 +119,7 @@ impl Engine {
         self.last_lsn = self.last_lsn.max(lsn);
         match record {
             persist::Record::Coordinator(record) => self.coordinator.hard.replay(lsn, record),
+            persist::Record::Access(record) => self.access.hard.replay(lsn, record),
             persist::Record::Catalog(record) => self.catalog.hard.replay(lsn, record),
             persist::Record::Heads(record) => self.heads.hard.replay(lsn, record),
             persist::Record::Txn(record) => self.txn.hard.replay(lsn, record),
@@ -157,6 +161,11 @@ impl Engine {
     /// The newest catalogue, durable or not.
     pub(crate) fn image(&self) -> &Arc<Image> {
         self.catalog.hard.image()
+    }
+
+    /// The newest ACLs, credentials and quotas, durable or not.
+    pub(crate) fn access(&self) -> &Arc<AccessImage> {
+        self.access.hard.image()
     }
 
     /// The groups and offsets.
@@ -213,6 +222,11 @@ impl Engine {
             Input::Coordinator(input) => {
                 if let Some(decision) = decide(&mut self.coordinator, &mut self.env, input, asker, &mut step) {
                     self.apply_coordinator(decision, Vec::new(), &mut step);
+                }
+            }
+            Input::Access(input) => {
+                if let Some(decision) = decide(&mut self.access, &mut self.env, input, asker, &mut step) {
+                    self.apply_access(decision, &mut step);
                 }
             }
             Input::Catalog(input) => {
@@ -285,6 +299,16 @@ impl Engine {
                 }
             }
         }
+    }
+
+    fn apply_access(&mut self, decision: Decision<Access>, step: &mut Step) {
+        let lsn = self.last_lsn.next();
+        let mut items = Vec::with_capacity(decision.records.len());
+        for record in &decision.records {
+            self.access.hard.replay(lsn, record);
+            items.push(persist::access_item(lsn, record));
+        }
+        self.finish(items, decision.rests_on, decision.replies, Reply::Response, step);
     }
 
     fn apply_catalog(&mut self, decision: Decision<Catalog>, step: &mut Step) {

@@ -16,7 +16,7 @@ use super::{Clock, Hastened, Input, Reply, Status};
 use crate::config::Config;
 use crate::log::Logs;
 use crate::machine::ReplyTo;
-use crate::types::{ErrorCode, Image, Lsn, TimestampMs};
+use crate::types::{AccessImage, ErrorCode, Image, Lsn, TimestampMs};
 
 /// Why there is no answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -69,6 +69,7 @@ pub(super) struct Shared {
     pub(super) inbox: mpsc::Sender<Vec<Submission>>,
     pub(super) next_reply: AtomicU64,
     pub(super) image: watch::Receiver<Arc<Image>>,
+    pub(super) access: watch::Receiver<Arc<AccessImage>>,
     pub(super) status: watch::Receiver<Status>,
     pub(super) shortage: watch::Receiver<Option<Shortage>>,
     pub(super) config: Arc<Config>,
@@ -104,6 +105,11 @@ impl Handle {
     /// The catalogue, as far as it is durable.
     pub(crate) fn image(&self) -> Arc<Image> {
         Arc::clone(&self.shared.image.borrow())
+    }
+
+    /// ACLs, credentials and quotas, as far as they are durable.
+    pub(crate) fn access(&self) -> Arc<AccessImage> {
+        Arc::clone(&self.shared.access.borrow())
     }
 
     /// The settings.

@@ -63,7 +63,7 @@ use crate::protocol::Response;
 use crate::protocol::messages::TxnOffsetCommitRequest;
 use crate::store::{DataDir, StoreError};
 use crate::types::{GroupId, Lsn, MemberId, TopicName, TransactionalId};
-use crate::{catalog, coordinator, heads, txn};
+use crate::{access, catalog, coordinator, heads, txn};
 
 /// What can be asked of the machine.
 #[derive(Debug)]
@@ -71,6 +71,8 @@ use crate::{catalog, coordinator, heads, txn};
 pub(crate) enum Input {
     /// Groups and offsets.
     Coordinator(coordinator::Input),
+    /// ACLs, credentials and quotas.
+    Access(access::Input),
     /// Topics and configs.
     Catalog(catalog::Input),
     /// Partition heads.
@@ -288,6 +290,7 @@ impl LoadedMachine {
         progress.stored_lsn.store(opened.checkpoint.0, Ordering::Release);
         let (status, status_seen) = watch::channel(Status::Serving);
         let (image, image_seen) = watch::channel(Arc::clone(opened.engine.image()));
+        let (access, access_seen) = watch::channel(Arc::clone(opened.engine.access()));
         let (seen, changes) = watch::channel(opened.engine.last_lsn());
         let (turns, turns_queued) = mpsc::channel(TURNS_QUEUED_MAX);
         let (checkpoints, checkpoints_queued) = mpsc::channel(1);
@@ -320,6 +323,7 @@ impl LoadedMachine {
             logs: Arc::clone(&opened.logs),
             progress: Arc::clone(&progress),
             image,
+            access,
             seen,
             last_cut: Lsn(0),
             status: status.clone(),
@@ -354,6 +358,7 @@ impl LoadedMachine {
             inbox,
             next_reply: AtomicU64::new(1),
             image: image_seen,
+            access: access_seen,
             status: status_seen,
             shortage: space.shortage(),
             config: Arc::clone(&options.config),

@@ -18,19 +18,31 @@ use crate::store::envelope::{self, Envelope, EnvelopeError};
 use crate::store::keys::{KeyError, Kind};
 use crate::store::{Key, StoreError};
 use crate::types::{GroupId, Lsn, Offset};
-use crate::{catalog, coordinator, heads, txn};
+use crate::{access, catalog, coordinator, heads, txn};
 
 /// A record of any core.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Record {
     /// Groups and offsets.
     Coordinator(coordinator::Record),
+    /// ACLs, credentials and quotas.
+    Access(access::Record),
     /// Topics and configs.
     Catalog(catalog::Record),
     /// Partition heads.
     Heads(heads::Record),
     /// Producer ids.
     Txn(txn::Record),
+}
+
+/// The journal item of an ACL, of credentials or of quotas.
+pub(crate) fn access_item(lsn: Lsn, record: &access::Record) -> Item {
+    use access::Record as R;
+    match record {
+        R::Acl { id, value } => item(lsn, &Key::Acl(*id), value.as_ref()),
+        R::ScramCredentials { user, value } => item(lsn, &Key::ScramCredentials(Arc::clone(user)), value.as_ref()),
+        R::ClientQuota { id, value } => item(lsn, &Key::ClientQuota(*id), value.as_ref()),
+    }
 }
 
 /// The journal item of a catalogue's record.
@@ -135,6 +147,11 @@ fn record(key: Key, envelope: Option<&Envelope<'_>>) -> Result<Record, PersistEr
         Key::BrokerConfig { default } => {
             Record::Catalog(catalog::Record::BrokerConfig { default, value: stored.payload()? })
         }
+        Key::Acl(id) => Record::Access(access::Record::Acl { id, value: stored.payload()? }),
+        Key::ScramCredentials(user) => {
+            Record::Access(access::Record::ScramCredentials { user, value: stored.payload()? })
+        }
+        Key::ClientQuota(id) => Record::Access(access::Record::ClientQuota { id, value: stored.payload()? }),
         Key::HeadStart(partition) => Record::Heads(heads::Record::HeadStart { partition, value: stored.payload()? }),
         Key::HeadEnd(partition) => Record::Heads(heads::Record::HeadEnd { partition, value: stored.payload()? }),
         Key::LeaderEpoch(partition, epoch) => {

@@ -79,6 +79,7 @@ pub(super) struct Turns {
     cutting: Option<Lsn>,
     journal_bytes_at_cut: u64,
     image_lsn: Lsn,
+    access_lsn: Lsn,
     /// What the metrics show.
     counts: GroupCounts,
 }
@@ -110,6 +111,7 @@ impl Turns {
             cutting: None,
             journal_bytes_at_cut: 0,
             image_lsn: engine.image().lsn,
+            access_lsn: engine.access().lsn,
             counts,
             engine,
         }
@@ -254,6 +256,11 @@ impl Turns {
     }
 
     fn finish(&mut self, turn: &mut Turn, now: TimestampMs, checkpointed: Lsn) {
+        let access = self.engine.access();
+        if access.lsn != self.access_lsn {
+            self.access_lsn = access.lsn;
+            turn.access = Some(Arc::clone(access));
+        }
         let image = self.engine.image();
         if image.lsn != self.image_lsn {
             self.image_lsn = image.lsn;

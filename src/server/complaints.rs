@@ -70,7 +70,6 @@ fn unsupported(api: ApiKey, version: i16) -> String {
 const fn feature(api_key: i16) -> Option<&'static str> {
     match api_key {
         38..=40 => Some("delegation tokens"),
-        51 => Some("users with passwords"),
         71 | 72 => Some("metrics of clients"),
         76..=79 => Some("share groups"),
         _ => None,

@@ -35,6 +35,7 @@ use super::{Endpoint, Shared, answering, complaints};
 use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::{ApiKey, Request, Response, Segments, WireError};
+use crate::types::Principal;
 
 /// How many requests of one connection may be under way.
 const IN_FLIGHT_MAX: usize = 32;
@@ -130,7 +131,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let frame_bytes_max = usize::try_from(config.socket_request_max_bytes).unwrap_or(0);
         let idle = u64::try_from(config.connections_max_idle_ms).ok().map(Duration::from_millis);
         let place = shared.roster.enter();
-        let context = Context { shared, endpoint, version: 0, client_id: "".into(), client_host, stop: stop.clone() };
+        let context = Context {
+            shared,
+            endpoint,
+            version: 0,
+            client_id: "".into(),
+            client_host,
+            principal: Principal::default(),
+            stop: stop.clone(),
+        };
         Self {
             stream,
             context,

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use super::{Endpoint, Shared};
+use crate::config::Authorizer;
 use crate::machine::{Asked, ReplyTo};
 use crate::protocol::StrBytes;
 use crate::runtime::Handle;
+use crate::types::{Principal, Rights};
 
 /// One request's surroundings.
 #[derive(Clone)]
@@ -22,6 +24,8 @@ pub(super) struct Context {
     pub(super) client_id: Arc<str>,
     /// The client's address as Kafka writes it: `/127.0.0.1`.
     pub(super) client_host: Arc<str>,
+    /// Who the client has shown to be.
+    pub(super) principal: Principal,
     /// Long polls end when this is cancelled.
     pub(super) stop: CancellationToken,
 }
@@ -32,6 +36,14 @@ impl Context {
         &self.shared.handle
     }
 
+    /// What the client may do now.
+    pub(super) fn rights(&self) -> Rights {
+        let limits = |authorizer: &&Authorizer| !authorizer.super_users.contains(self.principal.as_str());
+        let Some(authorizer) = self.shared.authorizer.as_ref().filter(limits) else { return Rights::default() };
+        let address = self.client_host.trim_start_matches('/').parse().ok();
+        Rights::limited(self.handle().access(), self.principal.clone(), address, authorizer.allows_without_acls)
+    }
+
     /// A request for a core.
     pub(super) fn asked<R>(&self, to: ReplyTo, request: R) -> Asked<R> {
         Asked {
@@ -39,6 +51,7 @@ impl Context {
             version: self.version,
             client_id: Arc::clone(&self.client_id),
             client_host: Arc::clone(&self.client_host),
+            rights: self.rights(),
             request,
         }
     }

@@ -4,9 +4,10 @@ use super::context::Context;
 use super::frames::Declared;
 use super::handlers::{
     api_versions, catalog, delete_records, fetch, find_coordinator, first_tasks, list_offsets, log_dirs, metadata,
-    offset_for_leader_epoch, produce, quotas, sasl, security, transactions, update_features,
+    offset_for_leader_epoch, produce, sasl, security, transactions, update_features,
 };
 use super::work::{Answer, Work, answer_of};
+use crate::access::{self, Input as Access};
 use crate::catalog::{Input as Catalog, list_partition_reassignments};
 use crate::coordinator::Input as Coordinator;
 use crate::protocol::{ApiKey, Request};
@@ -93,6 +94,7 @@ routes! {
         Coordinator: OffsetCommit, OffsetFetch, OffsetDelete, DescribeGroups, DescribeGroupsGeneric, ListGroups, DeleteGroups,
             Heartbeat, LeaveGroup, ConsumerGroupHeartbeat, ConsumerGroupDescribe, StreamsGroupDescribe,
             StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat, DraftStreamsGroupDescribe, StreamsGroupInitialize;
+        Access: CreateAcls, DeleteAcls, AlterUserScramCredentials, AlterClientQuotas;
         Catalog: CreateTopics, DeleteTopics, CreatePartitions, IncrementalAlterConfigs, AlterConfigs;
         Txn: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions, ListTransactions;
     }
@@ -130,13 +132,14 @@ routes! {
         DescribeQuorum => |context, request| Work::answer(catalog::describe_quorum(context, &request));
         UpdateFeatures => |context, request| Work::answer(update_features::answer(context, &request));
         DescribeLogDirs => log_dirs::describe;
-        DescribeClientQuotas => |_, request| Work::answer(quotas::describe(&request));
-        AlterClientQuotas => |_, request| Work::answer(quotas::alter(&request));
-        DescribeAcls => |_, _| Work::answer(security::describe_acls());
-        CreateAcls => |_, request| Work::answer(security::create_acls(&request));
-        DeleteAcls => |_, request| Work::answer(security::delete_acls(&request));
+        DescribeClientQuotas => |context, request| Work::answer(access::describe_quotas(&context.handle().access(), &request));
+        DescribeAcls => |context, request| {
+            Work::answer(access::describe_acls(&context.handle().access().acls, context.handle().config(), request))
+        };
         DescribeDelegationToken => |_, _| Work::answer(security::describe_delegation_tokens());
-        DescribeUserScramCredentials => |_, request| Work::answer(security::describe_scram_credentials(&request));
+        DescribeUserScramCredentials => |context, request| {
+            Work::answer(access::describe_credentials(&context.handle().access(), &request))
+        };
         Fetch => fetch::start;
         ListOffsets => list_offsets::start;
         OffsetForLeaderEpoch => |context, request| Work::answer(offset_for_leader_epoch::answer(context, request));

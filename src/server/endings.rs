@@ -7,7 +7,7 @@ use crate::protocol::messages::{DescribeTransactionsRequest, EndTxnRequest};
 use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Hastened, Input, Reply, Unavailable};
 use crate::txn;
-use crate::types::{ErrorCode, GroupId, MemberId, TransactionalId};
+use crate::types::{ErrorCode, GroupId, MemberId, Rights, TransactionalId};
 
 /// Each end gives the producer a new epoch, as it does for clients since Kafka 4.0.
 const END_VERSION: i16 = 5;
@@ -90,7 +90,8 @@ async fn ask<R>(
     request: R,
     input: fn(Asked<R>) -> txn::Input,
 ) -> Result<Response, Unavailable> {
-    let asked = |to| Asked { to, version, client_id: "".into(), client_host: "".into(), request };
+    let asked =
+        |to| Asked { to, version, client_id: "".into(), client_host: "".into(), rights: Rights::default(), request };
     match handle.reserve().await?.ask(|to| Input::Txn(input(asked(to)))).await? {
         Reply::Response(response) => Ok(response),
         Reply::Heads(_) | Reply::Explained(_) | Reply::Done(_) => Err(Unavailable::Panicked),

@@ -15,7 +15,7 @@ use crate::machine::Asked;
 use crate::protocol::Response;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::runtime::{Handle, Input, Reply, Unavailable};
-use crate::types::GroupId;
+use crate::types::{GroupId, Rights};
 
 /// Only so many groups are looked at for a name that somebody may have meant.
 const NEAREST_AMONG_MAX: usize = 10_000;
@@ -160,7 +160,14 @@ async fn nearest_group(handle: &Handle, asked: &str) -> Result<Option<String>, U
     let list = |to| {
         let request = ListGroupsRequest::default();
         let (client_id, client_host) = ("".into(), "".into());
-        Input::Coordinator(coordinator::Input::ListGroups(Asked { to, version: 0, client_id, client_host, request }))
+        Input::Coordinator(coordinator::Input::ListGroups(Asked {
+            to,
+            version: 0,
+            client_id,
+            client_host,
+            rights: Rights::default(),
+            request,
+        }))
     };
     let Reply::Response(Response::ListGroups(listed)) = handle.reserve().await?.ask(list).await? else {
         return Ok(None);

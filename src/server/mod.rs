@@ -31,6 +31,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use crate::config::Authorizer;
 use crate::disk::Descriptors;
 use crate::metrics::Metrics;
 use crate::protocol::{Numbering, StrBytes};
@@ -83,6 +84,7 @@ pub(crate) struct Options {
 struct Shared {
     handle: Handle,
     metrics: Arc<Metrics>,
+    authorizer: Option<Authorizer>,
     frame_memory: Memory,
     decode_memory: Memory,
     fetch_memory: Memory,
@@ -101,6 +103,7 @@ impl Shared {
         let config = options.handle.config();
         let session_slots = usize::try_from(config.max_incremental_fetch_session_cache_slots).unwrap_or(0);
         Self {
+            authorizer: config.authorizer(),
             frame_memory: Memory::new(FRAME_MEMORY_BYTES),
             decode_memory: Memory::new(DECODE_MEMORY_BYTES),
             fetch_memory: Memory::new(FETCH_MEMORY_BYTES),

@@ -86,6 +86,7 @@ impl World {
         let clock = Clock::manual(START);
         let (handle, inbox) = detached::handle(setup.config, image.clone(), logs, clock.clone(), setup.queued_max);
         let shared = Shared {
+            authorizer: None,
             handle,
             metrics: Arc::new(Metrics::new().unwrap()),
             frame_memory: Memory::new(setup.frame_memory_bytes),
@@ -175,6 +176,7 @@ impl World {
             version,
             client_id: "test".into(),
             client_host: "/127.0.0.1".into(),
+            principal: crate::types::Principal::default(),
             stop: self.stop.clone(),
         }
     }

@@ -97,6 +97,9 @@ const CLUSTER: Kind = kind(CATALOG, 0x01, 129, "Cluster");
 const TOPIC: Kind = kind(CATALOG, 0x02, 130, "Topic");
 const GROUP_CONFIG: Kind = kind(CATALOG, 0x03, 131, "GroupConfig");
 const BROKER_CONFIG: Kind = kind(CATALOG, 0x04, 132, "BrokerConfig");
+const ACL: Kind = kind(CATALOG, 0x05, 137, "AccessControlEntry");
+const SCRAM_CREDENTIALS: Kind = kind(CATALOG, 0x06, 138, "UserScramCredential");
+const CLIENT_QUOTA: Kind = kind(CATALOG, 0x07, 139, "ClientQuota");
 const PRODUCER_IDS: Kind = kind(TRANSACTIONS, 0x01, 133, "ProducerIds");
 const TRANSACTIONAL_ID: Kind = kind(TRANSACTIONS, 0x02, 140, "TransactionalId");
 const TRANSACTION_PARTITION: Kind = kind(TRANSACTIONS, 0x03, 144, "TransactionPartition");
@@ -115,6 +118,9 @@ pub(crate) const KINDS: &[Kind] = &[
     TOPIC,
     GROUP_CONFIG,
     BROKER_CONFIG,
+    ACL,
+    SCRAM_CREDENTIALS,
+    CLIENT_QUOTA,
     PRODUCER_IDS,
     TRANSACTIONAL_ID,
     TRANSACTION_PARTITION,
@@ -144,9 +150,6 @@ pub(crate) const KINDS: &[Kind] = &[
 /// Places and numbers that are spoken for. Kafka's types 0 (an older offset key), 4, 9 and 18 have no record of ours.
 #[cfg(test)]
 pub(crate) const RESERVED: &[Kind] = &[
-    kind(CATALOG, 0x05, 137, "AccessControlEntry"),
-    kind(CATALOG, 0x06, 138, "UserScramCredential"),
-    kind(CATALOG, 0x07, 139, "ClientQuota"),
     kind(HEADS, 0x03, 141, "Segments"),
     kind(GROUPS, 0x12, 11, "ShareGroupMetadata"),
     kind(GROUPS, 0x32, 10, "ShareGroupMemberMetadata"),
@@ -169,6 +172,12 @@ pub(crate) enum Key {
         /// Of the whole cluster rather than of this node.
         default: bool,
     },
+    /// By a number that means nothing else.
+    Acl(i64),
+    /// By the name of the user.
+    ScramCredentials(Arc<str>),
+    /// By a number that means nothing else.
+    ClientQuota(i64),
     ProducerIds,
     TransactionalId(TransactionalId),
     /// A partition that belongs to the producer's open transaction.
@@ -206,6 +215,9 @@ impl Key {
             Self::Topic(_) => TOPIC,
             Self::GroupConfig(_) => GROUP_CONFIG,
             Self::BrokerConfig { .. } => BROKER_CONFIG,
+            Self::Acl(_) => ACL,
+            Self::ScramCredentials(_) => SCRAM_CREDENTIALS,
+            Self::ClientQuota(_) => CLIENT_QUOTA,
             Self::ProducerIds => PRODUCER_IDS,
             Self::TransactionalId(_) => TRANSACTIONAL_ID,
             Self::TransactionPartition(..) => TRANSACTION_PARTITION,
@@ -245,6 +257,8 @@ impl Key {
             Self::Topic(topic_id) => out.extend_from_slice(&topic_id.to_bytes()),
             Self::GroupConfig(group) => out.extend_from_slice(group.as_bytes()),
             Self::BrokerConfig { default } => out.extend_from_slice(&[u8::from(*default)]),
+            Self::Acl(id) | Self::ClientQuota(id) => out.extend_from_slice(&ordered_i64(*id)),
+            Self::ScramCredentials(user) => out.extend_from_slice(user.as_bytes()),
             Self::TransactionalId(id) => out.extend_from_slice(id.as_bytes()),
             Self::TransactionPartition(producer_id, partition) => {
                 out.extend_from_slice(&ordered_i64(producer_id.0));
@@ -332,6 +346,8 @@ impl fmt::Display for Key {
             Self::Checkpoint | Self::Cluster | Self::ProducerIds => Ok(()),
             Self::Topic(topic_id) => write!(out, "({topic_id})"),
             Self::BrokerConfig { default } => write!(out, "({})", if *default { "default" } else { "this node" }),
+            Self::Acl(id) | Self::ClientQuota(id) => write!(out, "({id})"),
+            Self::ScramCredentials(user) => write!(out, "(user {user:?})"),
             Self::TransactionalId(id) => write!(out, "({id:?})"),
             Self::TransactionPartition(producer_id, partition) => {
                 write!(out, "(producer {producer_id}, {}-{})", partition.topic_id, partition.partition)
@@ -452,6 +468,9 @@ impl Reader<'_> {
                 1 => Key::BrokerConfig { default: true },
                 _ => return Err(KeyError::Malformed),
             },
+            ACL => Key::Acl(self.ordered_i64()?),
+            SCRAM_CREDENTIALS => Key::ScramCredentials(Arc::from(self.rest()?)),
+            CLIENT_QUOTA => Key::ClientQuota(self.ordered_i64()?),
             PRODUCER_IDS => Key::ProducerIds,
             TRANSACTIONAL_ID => Key::TransactionalId(TransactionalId::from(self.rest()?)),
             TRANSACTION_PARTITION => Key::TransactionPartition(ProducerId(self.ordered_i64()?), self.partition()?),

@@ -10,7 +10,7 @@ use super::*;
 use crate::config::Config;
 use crate::machine::Rng;
 use crate::protocol::message;
-use crate::types::{ErrorCode, Image, ProducerEpoch, TopicId, TopicImage, TopicName};
+use crate::types::{ErrorCode, Image, ProducerEpoch, Rights, TopicId, TopicImage, TopicName};
 
 const WORDS: TopicId = TopicId::from_bytes([1; 16]);
 
@@ -69,8 +69,14 @@ impl World {
 
     /// Asks in a version and gives the answer, which must fit it.
     fn ask<R>(&mut self, version: i16, request: R, input: impl FnOnce(Asked<R>) -> Input) -> Response {
-        let asked =
-            Asked { to: ReplyTo(1), version, client_id: Arc::from(""), client_host: Arc::from("/127.0.0.1"), request };
+        let asked = Asked {
+            to: ReplyTo(1),
+            version,
+            client_id: Arc::from(""),
+            client_host: Arc::from("/127.0.0.1"),
+            rights: Rights::default(),
+            request,
+        };
         let mut decision = self.decide(input(asked));
         let Some((ReplyTo(1), response)) = decision.replies.pop() else { panic!("{decision:?}") };
         response.encode(version, 1).unwrap();

@@ -2,6 +2,7 @@
 //!
 //! Level 0: imports nothing of the crate. Holds no behaviour beyond what keeps a value valid.
 
+pub(crate) mod access;
 pub(crate) mod base64;
 mod error_code;
 mod ids;
@@ -9,6 +10,7 @@ mod image;
 mod numbers;
 pub(crate) mod opaque;
 
+pub(crate) use access::{AccessImage, Principal, Rights, ScramCredential, ScramMechanism};
 pub use error_code::ErrorCode;
 pub use ids::{ClusterId, GroupId, InstanceId, MemberId, ProcessId, TopicId, TopicName, TransactionalId};
 pub use image::{Image, TopicImage};

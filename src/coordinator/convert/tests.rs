@@ -17,7 +17,7 @@ use crate::protocol::messages::{
     JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
 use crate::protocol::{Response, message, wire_uuid};
-use crate::types::{GroupId, MemberId};
+use crate::types::{GroupId, MemberId, Rights};
 
 /// The first version in which a member is let in without being told its id before.
 const VERSION: i16 = 3;
@@ -52,6 +52,7 @@ impl World {
             version: VERSION,
             client_id: "client".into(),
             client_host: "/127.0.0.1".into(),
+            rights: Rights::default(),
             request,
         };
         let turn = self.harness.input(input(asked));

@@ -1,11 +1,14 @@
 //! Requests of administrators about security, quotas and replicas.
 
+use std::collections::BTreeSet;
+
 use crate::protocol::message;
 use crate::protocol::messages::{
     AlterClientQuotasRequest, AlterClientQuotasResponse, AlterPartitionReassignmentsRequest,
-    AlterPartitionReassignmentsResponse, CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse,
-    DescribeLogDirsResponse, ElectLeadersRequest, ElectLeadersResponse, alter_client_quotas_response,
-    alter_partition_reassignments_response, create_acls_response, delete_acls_response, elect_leaders_response,
+    AlterPartitionReassignmentsResponse, AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse,
+    CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse, DescribeLogDirsResponse,
+    ElectLeadersRequest, ElectLeadersResponse, alter_client_quotas_response, alter_partition_reassignments_response,
+    alter_user_scram_credentials_response, create_acls_response, delete_acls_response, elect_leaders_response,
 };
 
 /// From this version on `DescribeLogDirs` has a code at the top.
@@ -38,6 +41,19 @@ pub(super) fn alter_client_quotas(request: &AlterClientQuotasRequest, code: i16)
         message!(EntryData { error_code: code, entity: entity.collect() })
     });
     message!(AlterClientQuotasResponse { entries: entries.collect() })
+}
+
+pub(super) fn alter_scram_credentials(
+    request: &AlterUserScramCredentialsRequest,
+    code: i16,
+) -> AlterUserScramCredentialsResponse {
+    use alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
+    let deleted = request.deletions.iter().map(|deletion| &deletion.name);
+    let users: BTreeSet<_> = deleted.chain(request.upsertions.iter().map(|upsertion| &upsertion.name)).collect();
+    let results = users
+        .into_iter()
+        .map(|user| message!(AlterUserScramCredentialsResult { user: user.clone(), error_code: code }));
+    message!(AlterUserScramCredentialsResponse { results: results.collect() })
 }
 
 pub(super) fn elect_leaders(request: &ElectLeadersRequest, version: i16, code: i16) -> ElectLeadersResponse {

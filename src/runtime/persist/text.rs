@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::PersistError;
+use crate::access::ClientQuotaValue;
 use crate::catalog::{ClusterValue, ConfigValue, TopicValue};
 use crate::coordinator::{OffsetCommitValue, group_records, values};
 use crate::heads::{AbortedTransactionValue, HeadEndValue, HeadStartValue, LeaderEpochValue, ProducerStateValue};
@@ -16,6 +17,7 @@ use crate::store::Key;
 use crate::store::envelope::{self, Envelope};
 use crate::store::keys::{GROUPS, KINDS, Part};
 use crate::txn::{ProducerIdsValue, TransactionalIdValue};
+use crate::types::access::{Acl, ScramCredentials};
 use crate::types::{GroupId, Lsn, MemberId, Offset, ProducerId, TopicId, TopicName, TopicPartition, TransactionalId};
 
 /// One line.
@@ -58,6 +60,11 @@ struct Place {
     epoch: Option<i32>,
     #[serde(skip_serializing_if = "Option::is_none")]
     producer_id: Option<ProducerId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    user: Option<String>,
+    /// Of an ACL, or of an entity with quotas.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    id: Option<i64>,
     /// Of the whole cluster rather than of this node.
     #[serde(skip_serializing_if = "Option::is_none")]
     default: Option<bool>,
@@ -86,6 +93,9 @@ impl Codec {
             Key::Cluster => Self::of::<ClusterValue>(),
             Key::Topic(_) => Self::of::<TopicValue>(),
             Key::GroupConfig(_) | Key::BrokerConfig { .. } => Self::of::<ConfigValue>(),
+            Key::Acl(_) => Self::of::<Acl>(),
+            Key::ScramCredentials(_) => Self::of::<ScramCredentials>(),
+            Key::ClientQuota(_) => Self::of::<ClientQuotaValue>(),
             Key::ProducerIds => Self::of::<ProducerIdsValue>(),
             Key::TransactionalId(_) => Self::of::<TransactionalIdValue>(),
             Key::TransactionPartition(..) => Self::of::<()>(),
@@ -162,6 +172,8 @@ impl Place {
             Key::Checkpoint | Key::Cluster | Key::ProducerIds => none,
             Key::Topic(topic_id) => Self { topic_id: Some(*topic_id), ..none },
             Key::BrokerConfig { default } => Self { default: Some(*default), ..none },
+            Key::Acl(id) | Key::ClientQuota(id) => Self { id: Some(*id), ..none },
+            Key::ScramCredentials(user) => Self { user: Some(user.to_string()), ..none },
             Key::TransactionalId(id) => Self { transactional_id: Some(id.clone()), ..none },
             Key::HeadStart(partition) | Key::HeadEnd(partition) => at(partition),
             Key::LeaderEpoch(partition, epoch) => Self { epoch: Some(*epoch), ..at(partition) },
@@ -196,6 +208,9 @@ impl Place {
             "Topic" => Key::Topic(self.topic_id?),
             "GroupConfig" => Key::GroupConfig(self.group?),
             "BrokerConfig" => Key::BrokerConfig { default: self.default? },
+            "AccessControlEntry" => Key::Acl(self.id?),
+            "UserScramCredential" => Key::ScramCredentials(self.user?.into()),
+            "ClientQuota" => Key::ClientQuota(self.id?),
             "ProducerIds" => Key::ProducerIds,
             "TransactionalId" => Key::TransactionalId(self.transactional_id?),
             "TransactionPartition" => Key::TransactionPartition(self.producer_id?, at?),

@@ -17,7 +17,7 @@ use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartit
 use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use crate::protocol::messages::{CreateTopicsRequest, OffsetCommitRequest, OffsetFetchRequest};
 use crate::protocol::{Response, message};
-use crate::types::{Offset, TimestampMs, TopicPartition};
+use crate::types::{Offset, Rights, TimestampMs, TopicPartition};
 use crate::{catalog, coordinator, heads};
 
 pub(super) const TOPIC: &str = "orders";
@@ -135,7 +135,14 @@ impl World {
 }
 
 pub(super) fn asked<R>(to: ReplyTo, version: i16, request: R) -> Asked<R> {
-    Asked { to, version, client_id: Arc::from("story"), client_host: Arc::from("/127.0.0.1"), request }
+    Asked {
+        to,
+        version,
+        client_id: Arc::from("story"),
+        client_host: Arc::from("/127.0.0.1"),
+        rights: Rights::default(),
+        request,
+    }
 }
 
 pub(super) async fn create_topic(handle: &Handle) {

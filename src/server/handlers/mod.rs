@@ -12,7 +12,6 @@ pub(super) mod metadata;
 pub(super) mod offset_for_leader_epoch;
 mod per_partition;
 pub(super) mod produce;
-pub(super) mod quotas;
 mod repeated;
 pub(super) mod sasl;
 pub(super) mod security;

@@ -12,7 +12,7 @@ use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Input, Reply, Unavailable};
 use crate::server::Running;
 use crate::server::explain::{Explanation, facts, in_words};
-use crate::types::{ErrorCode, Image, Offset, TopicPartition};
+use crate::types::{ErrorCode, Image, Offset, Rights, TopicPartition};
 
 /// The version whose words the question for offsets has: by name of topic, several groups.
 const FETCH_VERSION: i16 = 9;
@@ -102,7 +102,7 @@ async fn committed(handle: &Handle, group: &str) -> Result<BTreeMap<Place, Optio
     let request = message!(OffsetFetchRequest { groups: vec![all_of_group], require_stable: true });
     let ask = |to| {
         let (client_id, client_host) = ("".into(), "".into());
-        let asked = Asked { to, version: FETCH_VERSION, client_id, client_host, request };
+        let asked = Asked { to, version: FETCH_VERSION, client_id, client_host, rights: Rights::default(), request };
         Input::Coordinator(coordinator::Input::OffsetFetch(asked))
     };
     let Reply::Response(Response::OffsetFetch(answer)) = handle.reserve().await?.ask(ask).await? else {

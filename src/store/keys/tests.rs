@@ -46,6 +46,9 @@ fn key() -> impl Strategy<Value = Key> {
         topic_id().prop_map(Key::Topic),
         group().prop_map(Key::GroupConfig),
         any::<bool>().prop_map(|default| Key::BrokerConfig { default }),
+        any::<i64>().prop_map(Key::Acl),
+        text().prop_map(|user| Key::ScramCredentials(user.into())),
+        any::<i64>().prop_map(Key::ClientQuota),
         Just(Key::ProducerIds),
         text().prop_map(|id| Key::TransactionalId(TransactionalId::from(id))),
         (any::<i64>(), partition()).prop_map(|(id, partition)| Key::TransactionPartition(ProducerId(id), partition)),
@@ -81,6 +84,8 @@ fn order(key: &Key) -> Order {
         Key::BrokerConfig { default } => number = i64::from(*default),
         Key::Topic(topic_id) => name = hex(&topic_id.to_bytes()),
         Key::GroupConfig(group) => name = group.to_string(),
+        Key::Acl(id) | Key::ClientQuota(id) => number = *id,
+        Key::ScramCredentials(user) => name = user.to_string(),
         Key::TransactionalId(id) => name = id.to_string(),
         Key::TransactionPartition(id, at) => {
             (number, last) = (id.0, (hex(&at.topic_id.to_bytes()), i64::from(at.partition)));
@@ -206,6 +211,9 @@ fn golden_keys() {
         Key::Topic(topic_id),
         Key::GroupConfig(group.clone()),
         Key::BrokerConfig { default: true },
+        Key::Acl(7),
+        Key::ScramCredentials("u".into()),
+        Key::ClientQuota(7),
         Key::ProducerIds,
         Key::TransactionalId(TransactionalId::from("x\0")),
         Key::TransactionPartition(ProducerId(1000), partition),
@@ -225,6 +233,9 @@ fn golden_keys() {
         130 Topic(qqqqqqqqqqqqqqqqqqqqqg) 0202aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
         131 GroupConfig(group "g\0x") 0203670078
         132 BrokerConfig(default) 020401
+        137 AccessControlEntry(7) 02058000000000000007
+        138 UserScramCredential(user "u") 020675
+        139 ClientQuota(7) 02078000000000000007
         133 ProducerIds 0301
         140 TransactionalId("x\0") 03027800
         144 TransactionPartition(producer 1000, qqqqqqqqqqqqqqqqqqqqqg-3) 030380000000000003e8aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa80000003

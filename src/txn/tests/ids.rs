@@ -1,6 +1,7 @@
 //! Producer ids: every idempotent producer has one of its own.
 
 use super::*;
+use crate::types::Rights;
 
 fn idempotent() -> InitProducerIdRequest {
     message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 60_000 })
@@ -13,6 +14,7 @@ impl World {
             version: 5,
             client_id: Arc::from(""),
             client_host: Arc::from(""),
+            rights: Rights::default(),
             request: idempotent(),
         };
         self.decide(Input::InitProducerId(asked))

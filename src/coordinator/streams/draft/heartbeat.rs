@@ -81,6 +81,7 @@ fn work_out(
         version: RELEASED_VERSION,
         client_id: Arc::clone(&asked.client_id),
         client_host: Arc::clone(&asked.client_host),
+        rights: asked.rights.clone(),
         request: translate::heartbeat(request, &member_id, endpoint_epoch)?,
     };
     let (answer, decision) = heartbeat::work_out(coordinator, soft, env, &released, topology_id)?;

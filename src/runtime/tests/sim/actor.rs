@@ -13,7 +13,7 @@ use crate::machine::{Asked, ReplyTo, Rng};
 use crate::protocol::Response;
 use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
 use crate::runtime::{Input, Reply};
-use crate::types::{Image, TimestampMs, TopicPartition};
+use crate::types::{Image, Rights, TimestampMs, TopicPartition};
 
 /// How long a client waits before it asks again.
 pub(super) const RETRY_MS: i64 = 100;
@@ -126,7 +126,14 @@ pub(super) trait Actor {
 }
 
 pub(super) fn asked<R>(to: ReplyTo, version: i16, request: R) -> Asked<R> {
-    Asked { to, version, client_id: Arc::from("client"), client_host: Arc::from("/127.0.0.1"), request }
+    Asked {
+        to,
+        version,
+        client_id: Arc::from("client"),
+        client_host: Arc::from("/127.0.0.1"),
+        rights: Rights::default(),
+        request,
+    }
 }
 
 pub(super) fn response(reply: Reply) -> Response {

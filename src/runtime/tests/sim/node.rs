@@ -226,6 +226,7 @@ impl Loaded {
             logs: Arc::clone(&recovered.logs),
             progress: Arc::clone(&progress),
             image,
+            access: watch::Sender::default(),
             seen: watch::channel(Lsn(0)).0,
             last_cut: Lsn(0),
             status: status.clone(),

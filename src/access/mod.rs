@@ -1,0 +1,164 @@
+//! A core: ACLs, SCRAM credentials and client quotas. It changes them and builds their image; questions about them are
+//! answered from that image.
+//!
+//! Answers to Kafka's `AclControlManager`, `ScramControlManager` and `ClientQuotaControlManager`. Who may ask is not
+//! decided here.
+
+mod acls;
+mod numbered;
+mod quotas;
+mod records;
+mod scram;
+
+use std::sync::Arc;
+
+pub(crate) use acls::describe_acls;
+pub(crate) use quotas::describe_quotas;
+pub(crate) use records::{ClientQuotaValue, Record};
+pub(crate) use scram::describe_credentials;
+
+use crate::machine::{Asked, Core, Decision, Env, ReplyTo};
+use crate::protocol::messages::{
+    AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest,
+};
+use crate::protocol::{Response, StrBytes, Texts};
+use crate::types::access::{Acl, QuotaEntity};
+use crate::types::{AccessImage, ErrorCode, Lsn, TimestampMs};
+use numbered::Numbered;
+
+/// How many records one request may write, as in Kafka.
+const CHANGES_PER_REQUEST_MAX: usize = 10_000;
+/// The longest name of a resource, principal, host or client. With the limit above a request fits one entry of the journal.
+const NAME_BYTES_MAX: usize = 1024;
+
+/// The hard state.
+#[derive(Debug, Default)]
+pub(crate) struct Access {
+    image: Arc<AccessImage>,
+    acls: Numbered<Acl>,
+    quotas: Numbered<QuotaEntity>,
+}
+
+/// What it is asked.
+#[derive(Debug)]
+pub(crate) enum Input {
+    CreateAcls(Asked<CreateAclsRequest>),
+    DeleteAcls(Asked<DeleteAclsRequest>),
+    AlterUserScramCredentials(Asked<AlterUserScramCredentialsRequest>),
+    AlterClientQuotas(Asked<AlterClientQuotasRequest>),
+}
+
+impl Core for Access {
+    type Input = Input;
+    type Record = Record;
+    type Reply = Response;
+    type Effect = std::convert::Infallible;
+    type Soft = ();
+    type Scope = ();
+
+    fn decide(&self, (): &mut (), env: &mut Env, input: Input) -> Decision<Self> {
+        let (config, mut records) = (&env.config, Vec::new());
+        let (to, reply) = match input {
+            Input::CreateAcls(asked) => (asked.to, self.create_acls(config, &asked.request, &mut records).into()),
+            Input::DeleteAcls(asked) => (asked.to, self.delete_acls(config, &asked.request, &mut records).into()),
+            Input::AlterUserScramCredentials(asked) => {
+                (asked.to, self.alter_credentials(config, &asked.request, &mut records).into())
+            }
+            Input::AlterClientQuotas(asked) => {
+                (asked.to, self.alter_quotas(config, &asked.request, &mut records).into())
+            }
+        };
+        Decision { records, ..Decision::answer(to, reply, self.image.lsn) }
+    }
+
+    fn replay(&mut self, lsn: Lsn, record: &Record) {
+        let image = Arc::make_mut(&mut self.image);
+        image.lsn = image.lsn.max(lsn);
+        match record {
+            Record::Acl { id, value } => {
+                let acls = Arc::make_mut(&mut image.acls);
+                if let Some(before) = self.acls.set(*id, value.as_ref()) {
+                    acls.remove(&before);
+                }
+                if let Some(acl) = value {
+                    acls.insert(acl.clone());
+                }
+            }
+            Record::ScramCredentials { user, value } => {
+                let users = Arc::make_mut(&mut image.users);
+                users.remove(user);
+                users.extend(value.iter().map(|value| (Arc::clone(user), Arc::new(value.clone()))));
+            }
+            Record::ClientQuota { id, value } => {
+                let quotas = Arc::make_mut(&mut image.quotas);
+                if let Some(before) = self.quotas.set(*id, value.as_ref().map(|value| &value.entity)) {
+                    quotas.remove(&before);
+                }
+                quotas.extend(value.iter().map(|value| (value.entity.clone(), Arc::new(value.quotas.clone()))));
+            }
+        }
+    }
+
+    fn on_loaded(&self, _: &mut Env) {}
+
+    fn next_deadline((): &()) -> Option<TimestampMs> {
+        None
+    }
+
+    fn pop_due((): &mut (), _: TimestampMs) -> Option<Input> {
+        None
+    }
+
+    fn scope(_: &Input) {}
+
+    fn reset(&self, (): &mut (), _: &mut Env, (): ()) -> Vec<ReplyTo> {
+        Vec::new()
+    }
+}
+
+impl Access {
+    /// The newest image; it moves with each replayed record.
+    pub(crate) fn image(&self) -> &Arc<AccessImage> {
+        &self.image
+    }
+}
+
+/// Why one part of a request is not done.
+#[derive(Clone, Debug)]
+struct Refused(ErrorCode, String);
+
+impl Refused {
+    fn invalid(text: impl Into<String>) -> Self {
+        Self(ErrorCode::InvalidRequest, text.into())
+    }
+}
+
+/// The code and the text of an answer's part.
+fn told(refused: Option<&Refused>, texts: &mut Texts) -> (i16, Option<StrBytes>) {
+    refused.map_or((0, None), |Refused(code, text)| (code.code(), texts.say(|| text.clone())))
+}
+
+/// A name that is to be stored.
+fn bounded(what: &str, name: &str) -> Result<Arc<str>, Refused> {
+    if name.len() > NAME_BYTES_MAX {
+        return Err(Refused::invalid(format!("The {what} has {} bytes; it may have {NAME_BYTES_MAX}.", name.len())));
+    }
+    Ok(name.into())
+}
+
+fn check_changes(count: usize) -> Result<(), Refused> {
+    if count > CHANGES_PER_REQUEST_MAX {
+        let text = format!("One request may make {CHANGES_PER_REQUEST_MAX} changes; send several.");
+        return Err(Refused(ErrorCode::PolicyViolation, text));
+    }
+    Ok(())
+}
+
+/// Whether there may be one more of what there are `count` of.
+fn check_room(what: &str, count: usize, max: i32) -> Result<(), Refused> {
+    if count >= usize::try_from(max).unwrap_or(0) {
+        let text = format!("There may be {max} {what}: delete some, or raise max.access.entries.");
+        return Err(Refused(ErrorCode::PolicyViolation, text));
+    }
+    Ok(())
+}

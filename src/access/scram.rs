@@ -1,0 +1,149 @@
+//! `AlterUserScramCredentials` and `DescribeUserScramCredentials` (KIP-554). The salted password is not kept.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use ring::{digest, hmac};
+
+use super::{Access, Record, Refused, bounded, check_changes, check_room, told};
+use crate::config::Config;
+use crate::protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
+use crate::protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
+use crate::protocol::messages::describe_user_scram_credentials_response::{
+    CredentialInfo, DescribeUserScramCredentialsResult,
+};
+use crate::protocol::messages::{
+    AlterUserScramCredentialsRequest, AlterUserScramCredentialsResponse, DescribeUserScramCredentialsRequest,
+    DescribeUserScramCredentialsResponse,
+};
+use crate::protocol::{Texts, message};
+use crate::types::access::ScramCredentials;
+use crate::types::{AccessImage, ErrorCode, ScramCredential, ScramMechanism};
+
+const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
+/// Clients make salts of 16 to 64 bytes.
+const SALT_BYTES_MAX: usize = 1024;
+
+/// A mechanism's number, and the new credential unless it is to be deleted.
+type Change<'a> = (i8, Option<&'a ScramCredentialUpsertion>);
+
+impl Access {
+    /// The changes of one user are made together or not at all.
+    pub(super) fn alter_credentials(
+        &self,
+        config: &Config,
+        request: &AlterUserScramCredentialsRequest,
+        records: &mut Vec<Record>,
+    ) -> AlterUserScramCredentialsResponse {
+        let mut users = BTreeMap::<&str, Vec<Change<'_>>>::new();
+        for deletion in &request.deletions {
+            users.entry(&deletion.name).or_default().push((deletion.mechanism, None));
+        }
+        for upsertion in &request.upsertions {
+            users.entry(&upsertion.name).or_default().push((upsertion.mechanism, Some(upsertion)));
+        }
+        let mut count = self.image.users.len();
+        let mut alter = |user: &str, changes: &[Change<'_>]| {
+            check_changes(users.len())?;
+            if user.is_empty() {
+                return Err(unacceptable("Username must not be empty"));
+            }
+            let user = bounded("user name", user)?;
+            let stored = self.image.users.get(&user);
+            let next = changed(stored.map(|stored| ScramCredentials::clone(stored)).unwrap_or_default(), changes)?;
+            if stored.is_none() {
+                check_room("users", count, config.max_access_entries)?;
+                count += 1;
+            }
+            records.push(Record::ScramCredentials { user, value: (!next.is_empty()).then_some(next) });
+            Ok(())
+        };
+        let mut texts = Texts::new();
+        let results = users.iter().map(|(user, changes)| {
+            let (code, text) = told(alter(user, changes).as_ref().err(), &mut texts);
+            message!(AlterUserScramCredentialsResult { user: (*user).into(), error_code: code, error_message: text })
+        });
+        message!(AlterUserScramCredentialsResponse { results: results.collect() })
+    }
+}
+
+fn changed(mut credentials: ScramCredentials, changes: &[Change<'_>]) -> Result<ScramCredentials, Refused> {
+    if changes.iter().map(|(code, _)| code).collect::<BTreeSet<_>>().len() < changes.len() {
+        let text = "A user credential cannot be altered twice in the same request";
+        return Err(Refused(ErrorCode::DuplicateResource, text.to_owned()));
+    }
+    for (code, upsertion) in changes {
+        let unknown = || Refused(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned());
+        let mechanism = ScramMechanism::from_code(*code).ok_or_else(unknown)?;
+        if let Some(upsertion) = upsertion {
+            credentials.insert(mechanism, credential(mechanism, upsertion)?);
+        } else if credentials.remove(&mechanism).is_none() {
+            let text = "Attempt to delete a user credential that does not exist";
+            return Err(Refused(ErrorCode::ResourceNotFound, text.to_owned()));
+        }
+    }
+    Ok(credentials)
+}
+
+/// The two keys of RFC 5802, section 3.
+fn credential(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, Refused> {
+    if !ITERATIONS.contains(&upsertion.iterations) {
+        let is_low = upsertion.iterations < *ITERATIONS.start();
+        return Err(unacceptable(if is_low { "Too few iterations" } else { "Too many iterations" }));
+    }
+    if upsertion.salted_password.is_empty() || upsertion.salt.len() > SALT_BYTES_MAX {
+        return Err(unacceptable(&format!("It takes a salted password, and a salt of at most {SALT_BYTES_MAX} bytes")));
+    }
+    let algorithm = match mechanism {
+        ScramMechanism::Sha256 => hmac::HMAC_SHA256,
+        ScramMechanism::Sha512 => hmac::HMAC_SHA512,
+    };
+    let key = hmac::Key::new(algorithm, &upsertion.salted_password);
+    let client_key = hmac::sign(&key, b"Client Key");
+    Ok(ScramCredential {
+        salt: upsertion.salt.to_vec(),
+        stored_key: digest::digest(algorithm.digest_algorithm(), client_key.as_ref()).as_ref().to_vec(),
+        server_key: hmac::sign(&key, b"Server Key").as_ref().to_vec(),
+        iterations: upsertion.iterations.unsigned_abs(),
+    })
+}
+
+fn unacceptable(text: &str) -> Refused {
+    Refused(ErrorCode::UnacceptableCredential, text.to_owned())
+}
+
+/// Mechanisms and iterations of the users that are named, or of all.
+pub(crate) fn describe_credentials(
+    image: &AccessImage,
+    request: &DescribeUserScramCredentialsRequest,
+) -> DescribeUserScramCredentialsResponse {
+    let mut times = BTreeMap::<&str, u32>::new();
+    for user in request.users.iter().flatten() {
+        *times.entry(&user.name).or_default() += 1;
+    }
+    if times.is_empty() {
+        times.extend(image.users.keys().map(|user| (&**user, 1)));
+    }
+    let mut texts = Texts::new();
+    let results = times.into_iter().map(|(user, times)| {
+        let refused = |code, text| Refused(code, format!("{text}: {user}"));
+        let found = if times > 1 {
+            let text = "Cannot describe SCRAM credentials for the same user twice in a single request";
+            Err(refused(ErrorCode::DuplicateResource, text))
+        } else {
+            let text = "Attempt to describe a user credential that does not exist";
+            image.users.get(user).ok_or_else(|| refused(ErrorCode::ResourceNotFound, text))
+        };
+        let (code, text) = told(found.as_ref().err(), &mut texts);
+        let infos = found.into_iter().flat_map(|found| found.iter()).map(|(mechanism, credential)| {
+            message!(CredentialInfo { mechanism: mechanism.code(), iterations: credential.iterations.cast_signed() })
+        });
+        message!(DescribeUserScramCredentialsResult {
+            user: user.into(),
+            error_code: code,
+            error_message: text,
+            credential_infos: infos.collect(),
+        })
+    });
+    message!(DescribeUserScramCredentialsResponse { results: results.collect() })
+}

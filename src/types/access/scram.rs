@@ -1,0 +1,59 @@
+//! What a server keeps of a password (RFC 5802). These types are written to disk.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::opaque;
+
+/// The hash function of a credential.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) enum ScramMechanism {
+    #[serde(rename = "SCRAM-SHA-256")]
+    Sha256 = 1,
+    #[serde(rename = "SCRAM-SHA-512")]
+    Sha512 = 2,
+}
+
+impl ScramMechanism {
+    /// The mechanism of this number on the wire.
+    pub(crate) fn from_code(code: i8) -> Option<Self> {
+        [Self::Sha256, Self::Sha512].into_iter().find(|mechanism| mechanism.code() == code)
+    }
+
+    /// The number on the wire.
+    pub(crate) const fn code(self) -> i8 {
+        self as i8
+    }
+
+    /// Its name in SASL.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Sha256 => "SCRAM-SHA-256",
+            Self::Sha512 => "SCRAM-SHA-512",
+        }
+    }
+}
+
+/// Enough to check a password, and to guess at it: never shown or logged.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct ScramCredential {
+    #[serde(with = "opaque::bytes")]
+    pub(crate) salt: Vec<u8>,
+    #[serde(with = "opaque::bytes")]
+    pub(crate) stored_key: Vec<u8>,
+    #[serde(with = "opaque::bytes")]
+    pub(crate) server_key: Vec<u8>,
+    pub(crate) iterations: u32,
+}
+
+impl fmt::Debug for ScramCredential {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("ScramCredential").field("iterations", &self.iterations).finish_non_exhaustive()
+    }
+}
+
+/// Those of one user.
+pub(crate) type ScramCredentials = BTreeMap<ScramMechanism, ScramCredential>;
