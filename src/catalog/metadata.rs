@@ -1,7 +1,7 @@
 //! Metadata, `DescribeTopicPartitions` and `DescribeCluster`, answered from an image: one broker that leads everything.
 //!
-//! Answers to Kafka's `KafkaApis` and `KRaftMetadataCache`. There is no authorizer: whoever asks for the operations
-//! allowed gets all of them.
+//! Answers to Kafka's `KafkaApis` and `KRaftMetadataCache`. Pages of partitions are made of what the client may see; the
+//! other answers have everything, and the server cuts them down.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -20,7 +20,8 @@ use crate::protocol::messages::{
     MetadataRequest, MetadataResponse,
 };
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
-use crate::types::{ErrorCode, Image, TopicId, TopicImage, TopicName};
+use crate::types::access::ResourceType;
+use crate::types::{ErrorCode, Image, Rights, TopicId, TopicImage, TopicName};
 
 /// The operations on a topic, as bits: all that are defined for one.
 const TOPIC_OPERATIONS: i32 = 3576;
@@ -179,6 +180,7 @@ fn described_topic(topic: &TopicImage, image: &Image) -> MetadataResponseTopic {
 pub(crate) fn describe_topic_partitions(
     image: &Image,
     config: &Config,
+    rights: &Rights,
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let mut names: BTreeSet<&str> = request.topics.iter().map(|topic| &*topic.name).collect();
@@ -195,6 +197,7 @@ pub(crate) fn describe_topic_partitions(
     if from.is_some_and(|(_, index)| index < 0) {
         return refused_partitions(request);
     }
+    let hidden: Vec<&str> = names.extract_if(.., |name| !rights.show_topic(name)).collect();
     let limit = request.response_partition_limit.min(config.max_request_partition_size_limit).max(1);
     let mut left = usize::try_from(limit).unwrap_or(1);
     let mut topics = Vec::new();
@@ -206,7 +209,8 @@ pub(crate) fn describe_topic_partitions(
             next_cursor = Some(cursor(name, first));
             break;
         }
-        let (topic, next) = partitions_of(image, name, first, left);
+        let (mut topic, next) = partitions_of(image, name, first, left);
+        rights.narrow(&mut topic.topic_authorized_operations, ResourceType::Topic, name);
         left = left.saturating_sub(topic.partitions.len());
         topics.push(topic);
         if let Some(index) = next {
@@ -214,6 +218,11 @@ pub(crate) fn describe_topic_partitions(
             break;
         }
     }
+    let is_asked = |name: &&str| !request.topics.is_empty() && from.is_none_or(|(cursor, _)| *name >= cursor);
+    topics.extend(hidden.into_iter().filter(is_asked).map(|name| {
+        let code = ErrorCode::TopicAuthorizationFailed.code();
+        message!(DescribeTopicPartitionsResponseTopic { error_code: code, name: Some(name.into()) })
+    }));
     message!(DescribeTopicPartitionsResponse { topics: topics, next_cursor: next_cursor })
 }
 

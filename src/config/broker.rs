@@ -30,6 +30,10 @@ config_table! {
         create_topics: String = "create.topics", "", Bounds::Any, fixed;
         /// How many partitions all topics together may have.
         max_partitions: i32 = "max.partitions", "100000", Bounds::AtLeast(1), fixed;
+        /// How many groups there may be, of all types together; a further one is refused with `POLICY_VIOLATION`.
+        max_groups: i32 = "max.groups", "10000000", Bounds::AtLeast(1), fixed, internal;
+        /// The largest join or heartbeat of a member, with its subscription or topology, in bytes; a larger one is refused with `INVALID_REQUEST`.
+        group_member_metadata_max_bytes: i32 = "group.member.metadata.max.bytes", "33554432", Bounds::AtLeast(1), fixed, internal;
         /// Whether APIs without an assigned number are offered.
         unstable_api_versions_enable: bool = "unstable.api.versions.enable", "false", Bounds::Any, fixed, internal;
         /// From which API key on they are offered; each has its place behind it.
@@ -78,6 +82,12 @@ config_table! {
         super_users: String = "super.users", "", Bounds::Any, fixed, internal;
         /// With `true`, a resource that no ACL is about is open to everybody; else to super users only.
         allow_everyone_if_no_acl_found: String = "allow.everyone.if.no.acl.found", "false", Bounds::Any, fixed, internal;
+        /// Over how many samples a client quota is measured. After a quiet time a client may use at once what its quota gives in one sample less.
+        quota_window_num: i32 = "quota.window.num", "11", Bounds::AtLeast(1), fixed;
+        /// How long one such sample is, in seconds.
+        quota_window_size_seconds: i32 = "quota.window.size.seconds", "1", Bounds::AtLeast(1), fixed;
+        /// How many connections are accepted in a second, on all listeners together; further ones wait.
+        max_connection_creation_rate: i32 = "max.connection.creation.rate", "2147483647", Bounds::AtLeast(0), dynamic;
         /// How many ACLs there may be, how many users with SCRAM credentials, and how many entities with quotas.
         max_access_entries: i32 = "max.access.entries", "1000000", Bounds::AtLeast(1), fixed, internal;
 

@@ -105,7 +105,6 @@ known_keys! {
     fixed Int "log.flush.offset.checkpoint.interval.ms" = "60000", AtLeast(0);
     fixed Int "log.flush.start.offset.checkpoint.interval.ms" = "60000", AtLeast(0);
     hidden Long "log.initial.task.delay.ms" = "30000", AtLeast(0);
-    cluster Int "max.connection.creation.rate" = "2147483647", AtLeast(0);
     cluster String "max.connections.per.ip.overrides" = "", Any;
     fixed String "metadata.log.dir" = unset, Any;
     fixed Long "metadata.log.max.record.bytes.between.snapshots" = "20971520", AtLeast(1);
@@ -134,8 +133,6 @@ known_keys! {
     fixed List "process.roles" = unset, Any;
     fixed Int "producer.purgatory.purge.interval.requests" = "1000", Any;
     fixed Long "queued.max.request.bytes" = "-1", Any;
-    fixed Int "quota.window.num" = "11", AtLeast(1);
-    fixed Int "quota.window.size.seconds" = "1", AtLeast(1);
     cluster Int "remote.fetch.max.wait.ms" = "500", AtLeast(1);
     cluster Long "remote.list.offsets.request.timeout.ms" = "30000", AtLeast(1);
     cluster Long "remote.log.index.file.cache.total.size.bytes" = "1073741824", AtLeast(1);

@@ -3,6 +3,7 @@
 //! This file holds the state, what goes in and out, and sends each input to its room. Group types do not know each
 //! other; what concerns all of them is in [`group`], [`describe`] and [`list`].
 
+mod capacity;
 pub(crate) mod classic;
 pub(crate) mod consumer;
 mod convert;
@@ -307,6 +308,9 @@ impl Core for Coordinator {
     type Scope = Option<GroupId>;
 
     fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+        if let Some(refusal) = capacity::refusal(self, env, &input) {
+            return refusal;
+        }
         let meter = meters::Meter::of(&input);
         let trigger = members::history::Trigger::of(&input);
         let is_cleanup = matches!(input, Input::Expired(TimerKey::OffsetRetention));

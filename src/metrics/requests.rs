@@ -1,8 +1,8 @@
 //! Requests and connections, as the server sees them.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use prometheus::{HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry};
+use prometheus::{Counter, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry};
 
 use super::{LATENCY_BUCKETS_SECONDS, counter, gauge};
 
@@ -27,6 +27,7 @@ pub(crate) struct RequestMetrics {
     connections_refused: IntCounter,
     received_bytes: IntCounter,
     sent_bytes: IntCounter,
+    throttled_seconds: Counter,
 }
 
 impl RequestMetrics {
@@ -51,7 +52,13 @@ impl RequestMetrics {
         for (api, error) in DISK_ERRORS {
             errors.with_label_values(&[api, error]);
         }
+        let throttled_seconds = Counter::new(
+            "streamkeeper_throttled_seconds_total",
+            "Time for which connections were paused by client quotas",
+        )?;
+        registry.register(Box::new(throttled_seconds.clone()))?;
         Ok(Self {
+            throttled_seconds,
             seconds,
             errors,
             malformed: counter(
@@ -104,6 +111,11 @@ impl RequestMetrics {
     /// Counts a connection that was closed because there were too many.
     pub(crate) fn refused(&self) {
         self.connections_refused.inc();
+    }
+
+    /// Counts a pause for a client quota.
+    pub(crate) fn throttled(&self, pause: Duration) {
+        self.throttled_seconds.inc_by(pause.as_secs_f64());
     }
 
     /// Counts bytes read.

@@ -106,6 +106,18 @@ pub fn error_response(request: &Request, version: i16, error: ErrorCode) -> Resp
     }
 }
 
+/// Says why a member is refused, where its protocol has a place for that.
+pub(crate) fn tell_member(response: &mut Response, text: String) {
+    let place = match response {
+        Response::ConsumerGroupHeartbeat(response) => &mut response.error_message,
+        Response::StreamsGroupHeartbeat(response) => &mut response.error_message,
+        Response::DraftStreamsGroupHeartbeat(response) => &mut response.error_message,
+        Response::StreamsGroupInitialize(response) => &mut response.error_message,
+        _ => return,
+    };
+    *place = Some(text.into());
+}
+
 /// The code at the top of an answer; 0 where the API has none there.
 #[must_use]
 pub fn top_level_error(response: &Response) -> i16 {

@@ -12,7 +12,7 @@ use std::task::{Context, Poll};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::space::Shortage;
-use super::{Clock, Hastened, Input, Reply, Status};
+use super::{BusyTime, Clock, Hastened, Input, Reply, Status};
 use crate::config::Config;
 use crate::log::Logs;
 use crate::machine::ReplyTo;
@@ -57,6 +57,8 @@ pub(crate) type Outcome = Result<Reply, Unavailable>;
 pub(super) struct Submission {
     pub(super) input: Input,
     pub(super) asker: Option<(ReplyTo, oneshot::Sender<Outcome>)>,
+    /// Where the time that it takes is added.
+    pub(super) busy: BusyTime,
 }
 
 /// Access to the running machine. Cheap to clone.
@@ -88,7 +90,7 @@ impl Handle {
     /// [`Unavailable`] if the machine has ended.
     pub(crate) async fn reserve(&self) -> Result<Slot, Unavailable> {
         match self.shared.inbox.clone().reserve_owned().await {
-            Ok(permit) => Ok(Slot { permit, shared: Arc::clone(&self.shared) }),
+            Ok(permit) => Ok(Slot { permit, busy: BusyTime::default(), shared: Arc::clone(&self.shared) }),
             Err(_) => Err(self.why_ended()),
         }
     }
@@ -176,36 +178,42 @@ impl Handle {
 /// Room for one request in the queue.
 pub(crate) struct Slot {
     permit: mpsc::OwnedPermit<Vec<Submission>>,
+    busy: BusyTime,
     shared: Arc<Shared>,
 }
 
 impl Slot {
+    /// Has the time that the machine takes for the request added to `busy`.
+    pub(crate) fn timed(self, busy: &BusyTime) -> Self {
+        Self { busy: busy.clone(), ..self }
+    }
+
     /// Submits one input, now.
     pub(crate) fn ask(self, make: impl FnOnce(ReplyTo) -> Input) -> Pending {
-        let (submission, pending) = self.shared.submission(make);
+        let (submission, pending) = self.shared.submission(&self.busy, make);
         self.permit.send(vec![submission]);
         pending
     }
 
     /// Submits several inputs of one request, now and in order. Other requests do not come between them.
     pub(crate) fn ask_all<F: FnOnce(ReplyTo) -> Input>(self, makers: impl IntoIterator<Item = F>) -> Vec<Pending> {
-        let (submissions, pending) = makers.into_iter().map(|make| self.shared.submission(make)).unzip();
+        let (submissions, pending) = makers.into_iter().map(|make| self.shared.submission(&self.busy, make)).unzip();
         self.permit.send(submissions);
         pending
     }
 
     /// Submits an input that nobody waits for.
     pub(crate) fn tell(self, input: Input) {
-        self.permit.send(vec![Submission { input, asker: None }]);
+        self.permit.send(vec![Submission { input, asker: None, busy: self.busy }]);
     }
 }
 
 impl Shared {
-    fn submission(self: &Arc<Self>, make: impl FnOnce(ReplyTo) -> Input) -> (Submission, Pending) {
+    fn submission(self: &Arc<Self>, busy: &BusyTime, make: impl FnOnce(ReplyTo) -> Input) -> (Submission, Pending) {
         let to = ReplyTo(self.next_reply.fetch_add(1, Ordering::Relaxed));
         let (sender, receiver) = oneshot::channel();
         let pending = Pending { receiver, shared: Arc::clone(self) };
-        (Submission { input: make(to), asker: Some((to, sender)) }, pending)
+        (Submission { input: make(to), asker: Some((to, sender)), busy: busy.clone() }, pending)
     }
 }
 

@@ -5,6 +5,7 @@
 //! assignments work beside them. [`Handle`] is how everybody else talks to it. What is decided is not here but in the cores.
 
 mod assignments;
+mod busy;
 mod checkpoint;
 mod clock;
 mod committer;
@@ -43,6 +44,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+pub(crate) use busy::BusyTime;
 pub use clock::Clock;
 pub(crate) use clock::ClockShift;
 pub(crate) use dumps::dumps_in;

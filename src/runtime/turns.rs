@@ -221,6 +221,7 @@ impl Turns {
             self.askers.insert(to, sender);
             to
         });
+        let _busy = submission.busy.start();
         self.step(submission.input, asker, turn);
     }
 

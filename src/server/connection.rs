@@ -30,6 +30,8 @@ use super::frames::{Declared, FrameError, Frames};
 use super::handlers::api_versions;
 use super::memory::Share;
 use super::roster::Place;
+use super::sizes;
+use super::throttle::Throttle;
 use super::work::{Answer, Work};
 use super::{Endpoint, Shared, answering, complaints};
 use crate::metrics::{RequestMetrics, RequestTimer};
@@ -93,6 +95,8 @@ struct InFlight {
 enum Event {
     Arrived(usize),
     Answered,
+    /// A pause for a quota is over.
+    Resumed,
     Stop,
     End(End),
 }
@@ -104,6 +108,7 @@ pub(super) struct Connection<S> {
     frames: Frames,
     in_flight: VecDeque<InFlight>,
     admission: Admission,
+    throttle: Throttle,
     /// A frame waits for earlier requests: nothing more is read.
     is_blocked: bool,
     is_stopping: bool,
@@ -146,6 +151,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             frames: Frames::new(frame_bytes_max),
             in_flight: VecDeque::new(),
             admission: Admission::default(),
+            throttle: Throttle::default(),
             is_blocked: false,
             is_stopping: false,
             ending: None,
@@ -188,6 +194,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                         return end;
                     }
                 }
+                Event::Resumed => self.last_activity = Instant::now(),
                 Event::Stop => self.is_stopping = true,
                 Event::End(end) => return end,
             }
@@ -221,6 +228,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     fn may_start(&self, next: &Declared) -> bool {
+        // A frame that holds memory already is not kept waiting.
+        if self.throttle.is_paused() && self.admission.deadline().is_none() {
+            return false;
+        }
         let Some(newest) = self.in_flight.back() else { return true };
         let is_alone = dispatch::is_alone(next.api_key) || dispatch::is_alone(newest.api.code());
         self.in_flight.len() < IN_FLIGHT_MAX && !is_alone
@@ -254,6 +265,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             shared.complaints.tell(client_host, client_id, complaints::SASL);
         }
         tracing::trace!(api = api.name(), version = header.version, correlation_id = header.correlation_id, "request");
+        self.throttle.begin(&self.context, api, frame_bytes);
         let timer = RequestMetrics::start(api.name());
         let (version, work) = match self.begin(api, &body).await {
             // A client that asks what is served does not know yet which version of the question is.
@@ -285,11 +297,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     async fn begin_unharmed(&mut self, api: ApiKey, body: &Bytes) -> Result<Work, WireError> {
         let decode = || Request::decode(api, self.context.version, body.clone());
         if !dispatch::needs_slot(api) {
+            let _busy = self.throttle.busy.start();
             return Ok(dispatch::start(&self.context, decode()?));
         }
         // The slot comes first: so what requests decode to is bounded by the machine's queue.
         match self.context.handle().reserve().await {
-            Ok(slot) => Ok(dispatch::submit(&self.context, decode()?, slot)),
+            Ok(slot) => {
+                let _busy = self.throttle.busy.start();
+                let request = decode()?;
+                Ok(match sizes::refusal(&self.context, &request, body.len()) {
+                    Some(refusal) => Work::answer(refusal),
+                    None => dispatch::submit(&self.context, request, slot.timed(&self.throttle.busy)),
+                })
+            }
             Err(unavailable) => Ok(Work::Done(Answer::Unavailable(unavailable))),
         }
     }
@@ -302,6 +322,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             && let Some(end) = self.ending.take()
         {
             return Poll::Ready(Event::End(end));
+        }
+        if self.throttle.poll_resumed(context).is_ready() {
+            return Poll::Ready(Event::Resumed);
         }
         if !self.is_blocked
             && self.ending.is_none()
@@ -322,6 +345,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Encodes the answers that are ready and next in order. Tells whether there were any.
     fn poll_answers(&mut self, context: &mut TaskContext<'_>) -> bool {
+        let _busy = self.throttle.busy.start();
         let mut has_any = false;
         while self.output.len() < OUTPUT_BYTES
             && let Some(oldest) = self.in_flight.front_mut()
@@ -336,10 +360,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     fn finish(&mut self, done: &InFlight, answer: Answer) {
         self.admission.land(&done.held);
-        let answer = match answer {
+        let mut answer = match answer {
             Answer::Unavailable(why) => answering::unavailable(done.api, done.version, &done.body, why),
             answer => Ok(answer),
         };
+        self.throttle.end(&self.context, answer.as_mut().ok().and_then(Answer::response_mut));
         let response = match answer {
             Ok(Answer::Response(response)) => response,
             Ok(Answer::Large(response, share)) => {

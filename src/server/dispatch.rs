@@ -1,5 +1,6 @@
 //! Which handler serves which API, and what it needs before it can start.
 
+use super::authorize::guard;
 use super::context::Context;
 use super::frames::Declared;
 use super::handlers::{
@@ -53,21 +54,21 @@ macro_rules! routes {
 
         /// Starts a request that does not go to the machine at once.
         pub(super) fn start(context: &Context, request: Request) -> Work {
-            match request {
+            guard(context, request, |request| match request {
                 $(Request::$edge(request) => handler(context, $start)(*request),)+
                 _ => Work::Done(Answer::Close("this request needs a slot")),
-            }
+            })
         }
 
         /// Submits a request to the machine; when this returns, its place in the order is fixed.
         pub(super) fn submit(context: &Context, request: Request, slot: Slot) -> Work {
-            match request {
+            guard(context, request, |request| match request {
                 $($(Request::$api(request) => {
                     Work::Asked(slot.ask(|to| Input::$core($core::$api(context.asked(to, *request)))))
                 })+)+
                 $(Request::$checked(request) => $submit(context, *request, slot),)+
                 _ => Work::Done(Answer::Close("this request needs no slot")),
-            }
+            })
         }
     };
 }

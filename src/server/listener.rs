@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::connection::Connection;
 use super::limits::{ConnectionCounts, Seat};
-use super::{Endpoint, Shared};
+use super::{Endpoint, Shared, throttle};
 
 /// How long requests that are under way may still take when the server stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
@@ -100,8 +100,15 @@ async fn accept(doors: &[Door], turn: &mut usize, counts: &ConnectionCounts, sha
         );
     }
     counts.wait_below(wanted.min(shared.connections_max)).await;
+    let rate = limit(shared, "max.connection.creation.rate", shared.handle.config().max_connection_creation_rate);
+    if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
+        tokio::time::sleep(wait).await;
+    }
     match next(doors, turn).await {
-        Ok(entrant) => Some(entrant),
+        Ok(entrant) => {
+            throttle::pace_accepts(shared, rate, 1);
+            Some(entrant)
+        }
         Err(error) => {
             tracing::warn!(%error, "a connection could not be accepted");
             tokio::time::sleep(ACCEPT_PAUSE).await;
@@ -135,6 +142,9 @@ fn host(ip: IpAddr) -> Arc<str> {
 
 async fn connect(entrant: Entrant, seat: Seat, shared: Arc<Shared>, stop: CancellationToken) {
     let Entrant { stream, ip, endpoint } = entrant;
+    if !throttle::is_let_in(&shared, ip).await {
+        return;
+    }
     // Without it each answer may wait for the acknowledgement of the one before; failing to set it only costs time.
     let _ = stream.set_nodelay(true);
     let counted = Counted::new(Arc::clone(&shared));

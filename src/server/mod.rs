@@ -6,6 +6,7 @@
 
 mod admission;
 mod answering;
+mod authorize;
 mod blocking;
 mod complaints;
 mod connection;
@@ -21,9 +22,11 @@ mod limits;
 mod listener;
 mod memory;
 mod roster;
+mod sizes;
 mod stage;
 #[cfg(test)]
 mod testing;
+mod throttle;
 mod waits;
 mod work;
 
@@ -85,6 +88,8 @@ struct Shared {
     handle: Handle,
     metrics: Arc<Metrics>,
     authorizer: Option<Authorizer>,
+    denials: authorize::Denials,
+    buckets: throttle::Buckets,
     frame_memory: Memory,
     decode_memory: Memory,
     fetch_memory: Memory,
@@ -104,6 +109,8 @@ impl Shared {
         let session_slots = usize::try_from(config.max_incremental_fetch_session_cache_slots).unwrap_or(0);
         Self {
             authorizer: config.authorizer(),
+            denials: authorize::Denials::default(),
+            buckets: throttle::Buckets::new(config),
             frame_memory: Memory::new(FRAME_MEMORY_BYTES),
             decode_memory: Memory::new(DECODE_MEMORY_BYTES),
             fetch_memory: Memory::new(FETCH_MEMORY_BYTES),

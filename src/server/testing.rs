@@ -87,6 +87,8 @@ impl World {
         let (handle, inbox) = detached::handle(setup.config, image.clone(), logs, clock.clone(), setup.queued_max);
         let shared = Shared {
             authorizer: None,
+            denials: super::authorize::Denials::default(),
+            buckets: super::throttle::Buckets::new(handle.config()),
             handle,
             metrics: Arc::new(Metrics::new().unwrap()),
             frame_memory: Memory::new(setup.frame_memory_bytes),

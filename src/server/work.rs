@@ -23,6 +23,16 @@ pub(super) enum Answer {
     Close(&'static str),
 }
 
+impl Answer {
+    /// What is sent, if anything is.
+    pub(super) fn response_mut(&mut self) -> Option<&mut Response> {
+        match self {
+            Self::Response(response) | Self::Large(response, _) => Some(response),
+            Self::Unavailable(_) | Self::Silence | Self::Close(_) => None,
+        }
+    }
+}
+
 /// A request being worked on. Whatever order matters has been submitted to the machine when this exists.
 pub(super) enum Work {
     /// Done already.

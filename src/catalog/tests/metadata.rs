@@ -156,7 +156,7 @@ fn page(world: &World, names: &[&str], limit: i32, from: Option<(&str, i32)>) ->
         response_partition_limit: limit,
         cursor: cursor,
     });
-    let response = describe_topic_partitions(world.image(), world.config(), &request);
+    let response = describe_topic_partitions(world.image(), world.config(), &crate::types::Rights::default(), &request);
     Response::from(response.clone()).encode(0, 1).expect("an answer that fits its version");
     response
 }

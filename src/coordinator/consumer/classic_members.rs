@@ -98,6 +98,7 @@ fn told(group: &ConsumerGroup, image: &Image, asked: &Asked<JoinGroupRequest>, m
         instance_id: request.group_instance_id.as_deref().map(str::to_owned),
         rack_id: says.rack_id,
         client_id: asked.client_id.clone(),
+        rights: asked.rights.clone(),
         client_host: asked.client_host.clone(),
         rebalance_timeout_ms: Some(timeout_ms),
         topic_names: Some(says.topics.into_iter().map(TopicName::from).collect()),

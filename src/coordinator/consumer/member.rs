@@ -10,7 +10,7 @@ use crate::config::GroupConfig;
 use crate::machine::Asked;
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::protocol::topic_id;
-use crate::types::TopicName;
+use crate::types::{Rights, TopicName};
 
 /// "Not told" for a rebalance timeout.
 pub(super) const NO_REBALANCE_TIMEOUT: i32 = -1;
@@ -27,6 +27,7 @@ pub(in crate::coordinator) struct Told {
     pub(in crate::coordinator) rack_id: Option<String>,
     pub(in crate::coordinator) client_id: Arc<str>,
     pub(in crate::coordinator) client_host: Arc<str>,
+    pub(in crate::coordinator) rights: Rights,
     pub(in crate::coordinator) rebalance_timeout_ms: Option<i32>,
     pub(in crate::coordinator) topic_names: Option<BTreeSet<TopicName>>,
     /// "" for no pattern.
@@ -58,6 +59,7 @@ impl Told {
             rack_id: request.rack_id.as_deref().map(str::to_owned),
             client_id: Arc::clone(&asked.client_id),
             client_host: Arc::clone(&asked.client_host),
+            rights: asked.rights.clone(),
             rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != NO_REBALANCE_TIMEOUT),
             topic_names: names.map(|names| names.iter().map(|name| TopicName::from(&**name)).collect()),
             pattern: request.subscribed_topic_regex.as_deref().map(str::to_owned),

@@ -2,7 +2,7 @@
 //!
 //! Kafka matches patterns on another thread and lets the member wait for its topics. Here a pattern is matched in the
 //! heartbeat that brings it, in linear time, and again in the first heartbeat of a member that uses it after topics have
-//! come or gone.
+//! come or gone or ACLs have changed. As in Kafka it finds the topics that this member may describe.
 
 mod re2;
 
@@ -17,7 +17,7 @@ use super::soft::SoftGroup;
 use crate::coordinator::GroupError;
 use crate::machine::Env;
 use crate::protocol::shortened;
-use crate::types::{ErrorCode, Image, TopicName};
+use crate::types::{ErrorCode, Image, Lsn, Rights, TopicName};
 
 /// What a compiled pattern may take: enough for some hundred names one beside the other, and little enough that the most
 /// hostile pattern is matched with thousands of topics in a moment.
@@ -30,6 +30,7 @@ const PATTERN_TEXT_BYTES_MAX: usize = 64 * 1024;
 #[derive(Debug)]
 pub(super) struct Matched {
     pub(super) pattern: Arc<str>,
+    pub(super) acls_as_of: Option<Lsn>,
     /// What is to be stored, if it is something new.
     pub(super) next: Option<ConsumerGroupRegularExpressionValue>,
 }
@@ -39,15 +40,18 @@ pub(super) fn matched_anew(
     group: &ConsumerGroup,
     soft: Option<&SoftGroup>,
     env: &Env,
+    rights: &Rights,
     pattern: &str,
 ) -> Result<Option<Matched>, GroupError> {
     let stored = group.patterns.get(pattern);
     let matched_with = soft.and_then(|soft| soft.patterns.get(pattern));
-    if stored.is_some() && matched_with == Some(&env.image.topics_version) {
+    // It never goes back, or members with different rights would take turns at changing the group.
+    let acls_as_of = rights.limited_as_of().max(matched_with.and_then(|(_, acls_as_of)| *acls_as_of));
+    if stored.is_some() && matched_with == Some(&(env.image.topics_version, acls_as_of)) {
         return Ok(None);
     }
     let topics = match whole(pattern) {
-        Ok(regex) => matching(&regex, &env.image),
+        Ok(regex) => matching(&regex, &env.image, rights),
         // Somebody uses it already: it was good when it came.
         Err(_) if stored.is_some() => return Ok(None),
         Err(reason) => return Err(refused(pattern, &reason)),
@@ -58,11 +62,11 @@ pub(super) fn matched_anew(
         version: i64::try_from(env.image.lsn.0).unwrap_or(i64::MAX),
         timestamp: env.wall(),
     };
-    Ok(Some(Matched { pattern: pattern.into(), next: is_new.then(value) }))
+    Ok(Some(Matched { pattern: pattern.into(), acls_as_of, next: is_new.then(value) }))
 }
 
-fn matching(regex: &Regex, image: &Image) -> BTreeSet<TopicName> {
-    image.topics.keys().filter(|name| regex.is_match(name.as_bytes())).cloned().collect()
+fn matching(regex: &Regex, image: &Image, rights: &Rights) -> BTreeSet<TopicName> {
+    image.topics.keys().filter(|name| regex.is_match(name.as_bytes()) && rights.show_topic(name)).cloned().collect()
 }
 
 /// A pattern that a whole name has to match.

@@ -9,7 +9,8 @@ use std::fmt::Write as _;
 use super::config;
 use crate::coordinator::{Effect, InternalTopic, Soft};
 use crate::machine::Env;
-use crate::types::{GroupId, TimestampMs, TopicName};
+use crate::protocol::shortened;
+use crate::types::{GroupId, Rights, TimestampMs, TopicName};
 
 /// How many failed topics a status names.
 const NAMED_FAILURES_MAX: usize = 3;
@@ -19,6 +20,8 @@ const NAMED_FAILURES_MAX: usize = 3;
 pub(super) struct Creations {
     in_flight: BTreeSet<TopicName>,
     failed: BTreeMap<TopicName, Failure>,
+    /// Those that the member who was heard last may not create.
+    unauthorized: BTreeSet<TopicName>,
 }
 
 #[derive(Debug)]
@@ -28,9 +31,20 @@ struct Failure {
 }
 
 impl Creations {
-    /// Asks for those topics that are neither under way nor failed lately.
-    pub(super) fn ask(&mut self, group_id: &GroupId, missing: &[InternalTopic], now: TimestampMs) -> Option<Effect> {
+    /// Asks for those topics that are neither under way nor failed lately, if the member may create them all.
+    pub(super) fn ask(
+        &mut self,
+        group_id: &GroupId,
+        missing: &[InternalTopic],
+        rights: &Rights,
+        now: TimestampMs,
+    ) -> Option<Effect> {
         self.failed.retain(|_, failure| failure.expires > now);
+        self.unauthorized =
+            missing.iter().map(|topic| &topic.name).filter(|name| !rights.allow_new_topic(name)).cloned().collect();
+        if !self.unauthorized.is_empty() {
+            return None;
+        }
         let is_due =
             |topic: &&InternalTopic| !self.in_flight.contains(&topic.name) && !self.failed.contains_key(&topic.name);
         let topics: Vec<InternalTopic> = missing.iter().filter(is_due).cloned().collect();
@@ -44,6 +58,10 @@ impl Creations {
     /// What a status adds about missing topics that could not be created; "" if there is nothing to add. Failures that
     /// are over were forgotten when the topics were asked for.
     pub(super) fn failures(&self, missing: &[InternalTopic]) -> String {
+        if !self.unauthorized.is_empty() {
+            let names: Vec<&str> = self.unauthorized.iter().map(TopicName::as_str).collect();
+            return shortened(format!("; Unauthorized to CREATE on topics {}.", names.join(", ")));
+        }
         let of_topic = |topic: &InternalTopic| Some((topic.name.clone(), self.failed.get(&topic.name)?));
         let failures: BTreeMap<TopicName, &Failure> = missing.iter().filter_map(of_topic).collect();
         if failures.is_empty() {

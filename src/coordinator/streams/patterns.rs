@@ -9,7 +9,7 @@ use regex::{Regex, RegexBuilder};
 
 use super::records::{StreamsGroupTopologyValue, Subtopology};
 use crate::coordinator::GroupError;
-use crate::types::{ErrorCode, Image, TopicName};
+use crate::types::{ErrorCode, Image, Rights, TopicName};
 
 /// What a compiled pattern may take.
 const PATTERN_BYTES_MAX: usize = 64 * 1024;
@@ -39,7 +39,11 @@ pub(super) fn check(topology: &StreamsGroupTopologyValue) -> Result<(), GroupErr
 }
 
 /// The topology with the topics that match its patterns now; `None` if they are those it has.
-pub(super) fn matched_anew(topology: &StreamsGroupTopologyValue, image: &Image) -> Option<StreamsGroupTopologyValue> {
+pub(super) fn matched_anew(
+    topology: &StreamsGroupTopologyValue,
+    image: &Image,
+    rights: &Rights,
+) -> Option<StreamsGroupTopologyValue> {
     if topology.subtopologies.iter().all(|subtopology| subtopology.source_topic_regex.is_empty()) {
         return None;
     }
@@ -53,6 +57,7 @@ pub(super) fn matched_anew(topology: &StreamsGroupTopologyValue, image: &Image) 
             patterns.iter().any(|pattern| pattern.is_match(topic))
                 && !internal.contains(topic)
                 && !named.contains(topic)
+                && rights.show_topic(topic)
         };
         subtopology.matched_topics =
             if patterns.is_empty() { Vec::new() } else { image.topics.keys().filter(is_source).cloned().collect() };

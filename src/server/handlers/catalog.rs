@@ -38,7 +38,7 @@ pub(in crate::server) fn describe_topic_partitions(
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let handle = context.handle();
-    catalog::describe_topic_partitions(&handle.image(), handle.config(), request)
+    catalog::describe_topic_partitions(&handle.image(), handle.config(), &context.rights(), request)
 }
 
 pub(in crate::server) fn alter_partition_reassignments(

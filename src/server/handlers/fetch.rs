@@ -18,8 +18,11 @@ use super::topics::{self, Named};
 use crate::protocol::messages::fetch_response::{FetchableTopicResponse, PartitionData};
 use crate::protocol::messages::{FetchRequest, FetchResponse};
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
+use crate::server::authorize::Gate;
 use crate::server::context::Context;
+use crate::server::throttle;
 use crate::server::work::{Answer, Work};
+use crate::types::access::Operation;
 use crate::types::{ErrorCode, Image, TimestampMs, TopicId, TopicName, TopicPartition};
 use partition::{Ask, Key, Missing, Partition, TopicKey};
 use read::{Limits, Pass};
@@ -89,7 +92,7 @@ impl Asked {
         let replica_id =
             if version >= REPLICA_STATE_SINCE { request.replica_state.replica_id } else { request.replica_id };
         let bytes = |number: i32| usize::try_from(number).unwrap_or(0);
-        let max_bytes = bytes(request.max_bytes.min(config.fetch_max_bytes));
+        let max_bytes = bytes(request.max_bytes.min(config.fetch_max_bytes)).min(throttle::fetch_bytes_max(context));
         // In Kafka a client that waits for longer is cut off as idle.
         let wait_max_ms = u64::try_from(config.connections_max_idle_ms).unwrap_or(u64::MAX);
         let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0).min(wait_max_ms);
@@ -106,8 +109,13 @@ impl Asked {
     /// Finds each partition's log, or the error that stands for it.
     fn find_all(&self, context: &Context, asks: &[(Key, Ask)]) -> Arc<[Partition]> {
         let image = context.handle().image();
+        let gate = Gate::of(context);
         let partitions = asks.iter().map(|(key, ask)| {
-            let log = match find(&image, key) {
+            let allowed = gate.as_ref().map_or(Ok(()), |gate| match &key.topic {
+                TopicKey::Id(id) => gate.topic_by_id(Operation::Read, *id),
+                TopicKey::Name(name) => gate.topic(Operation::Read, name),
+            });
+            let log = match allowed.and_then(|()| find(&image, key)) {
                 Ok(_) if self.is_replica => Err(Missing::Refused(ErrorCode::NotLeaderOrFollower)),
                 Ok(partition) => Ok(context.handle().logs().get_or_empty(partition)),
                 Err(error) => Err(Missing::Unknown(error)),

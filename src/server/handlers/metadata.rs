@@ -1,27 +1,24 @@
 //! Metadata: answered from the durable catalogue. Topics that are named and do not exist may be created on the way.
 
-use std::sync::Arc;
-
 use crate::catalog;
-use crate::protocol::messages::MetadataRequest;
+use crate::protocol::messages::{MetadataRequest, MetadataResponse};
 use crate::runtime::Input;
+use crate::server::authorize::Gate;
 use crate::server::context::Context;
 use crate::server::work::{Answer, Work};
+use crate::types::TopicName;
 
 /// Answers a Metadata request. A topic that is only now created is in the answer, so that the first send to it succeeds; of
 /// Kafka it takes a second request, before which clients warn.
 pub(in crate::server) fn start(context: &Context, request: &MetadataRequest) -> Work {
-    let handle = context.handle();
-    let endpoint = &context.endpoint;
-    let address = (&*endpoint.host, endpoint.port);
-    let (response, wanted) = catalog::metadata(&handle.image(), handle.config(), address, request, context.version);
+    let (response, wanted) = answer(context, request);
     if wanted.is_empty() {
         return Work::answer(response);
     }
-    let (handle, endpoint, version, request) = (handle.clone(), Arc::clone(endpoint), context.version, request.clone());
+    let (context, request) = (context.clone(), request.clone());
     Work::running(async move {
         let create = |to| Input::Catalog(catalog::Input::AutoCreateTopics { to, topics: wanted });
-        let created = match handle.reserve().await {
+        let created = match context.handle().reserve().await {
             Ok(slot) => slot.ask(create).await,
             Err(unavailable) => Err(unavailable),
         };
@@ -29,10 +26,19 @@ pub(in crate::server) fn start(context: &Context, request: &MetadataRequest) -> 
             // They are unknown, and the client asks again.
             return Answer::Response(response.into());
         }
-        let address = (&*endpoint.host, endpoint.port);
-        let (response, _) = catalog::metadata(&handle.image(), handle.config(), address, &request, version);
-        Answer::Response(response.into())
+        Answer::Response(answer(&context, &request).0.into())
     })
+}
+
+/// What the client is told now, and the topics that are to be created for it.
+fn answer(context: &Context, request: &MetadataRequest) -> (MetadataResponse, Vec<TopicName>) {
+    let (handle, address) = (context.handle(), (&*context.endpoint.host, context.endpoint.port));
+    let (mut response, mut wanted) =
+        catalog::metadata(&handle.image(), handle.config(), address, request, context.version);
+    if let Some(gate) = Gate::of(context) {
+        gate.hide_metadata(request, &mut response, &mut wanted);
+    }
+    (response, wanted)
 }
 
 #[cfg(test)]

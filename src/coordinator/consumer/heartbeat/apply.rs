@@ -18,7 +18,7 @@ pub(super) fn to_soft(soft: &mut Soft, env: &Env, config: &GroupConfig, group_id
     if let Some(group) = soft.consumers.get_mut(group_id) {
         group.topics_version = Some(env.image.topics_version);
         if let Some(matched) = &plan.matched {
-            group.patterns.insert(matched.pattern.clone(), env.image.topics_version);
+            group.patterns.insert(matched.pattern.clone(), (env.image.topics_version, matched.acls_as_of));
         }
         if let Some(pattern) = &plan.dropped_pattern {
             group.patterns.remove(pattern);

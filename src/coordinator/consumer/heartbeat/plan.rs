@@ -68,7 +68,7 @@ pub(super) fn make<'a>(view: &View<'a, '_>, told: &Told) -> Result<Plan<'a>, Gro
     let next_metadata = member::updated(&member.metadata, told);
     let pattern = next_metadata.as_ref().unwrap_or(&member.metadata).subscribed_topic_regex.as_deref();
     let matched = match pattern {
-        Some(pattern) => patterns::matched_anew(view.group, view.soft, view.env, pattern)?,
+        Some(pattern) => patterns::matched_anew(view.group, view.soft, view.env, &told.rights, pattern)?,
         None => None,
     };
     let mut plan = Plan {

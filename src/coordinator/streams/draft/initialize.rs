@@ -14,7 +14,7 @@ use crate::coordinator::{Coordinator, Effect, GroupError, GroupType, Record, Sof
 use crate::machine::{Asked, Decision, Env};
 use crate::protocol::message;
 use crate::protocol::messages::{StreamsGroupInitializeRequest, StreamsGroupInitializeResponse};
-use crate::types::{ErrorCode, GroupId};
+use crate::types::{ErrorCode, GroupId, Rights};
 
 /// Gives a group its topology. Says the same as often as it is asked the same.
 pub(in crate::coordinator) fn decide(
@@ -43,7 +43,8 @@ pub(in crate::coordinator) fn decide(
     let mut decision = Decision::answer(asked.to, response.into(), rests_on);
     if let Some(Initialized { records, configured }) = initialized {
         decision.records = records;
-        decision.effects = keep(soft.streams.entry(group_id.clone()).or_default(), env, &group_id, configured);
+        decision.effects =
+            keep(soft.streams.entry(group_id.clone()).or_default(), env, &asked.rights, &group_id, configured);
     }
     decision
 }
@@ -84,7 +85,7 @@ fn prepare(
     let topology_id = topology_id_of(group, soft, asked)?;
     let mut next = group.topology.clone().unwrap_or(brought);
     next.topology_id = Some(topology_id.clone());
-    let next = patterns::matched_anew(&next, &env.image).unwrap_or(next);
+    let next = patterns::matched_anew(&next, &env.image, &asked.rights).unwrap_or(next);
     let configured = Arc::new(configure(&next, &env.image)?);
     let records = records(group, env, group_id, next, &configured, &topology_id);
     Ok(Some(Initialized { records, configured }))
@@ -148,8 +149,14 @@ fn records(
 }
 
 /// What the next heartbeat would find out is known already, and internal topics are asked for at once.
-fn keep(soft: &mut SoftGroup, env: &Env, group_id: &GroupId, configured: Arc<ConfiguredTopology>) -> Vec<Effect> {
-    let effect = soft.creations.ask(group_id, &configured.missing_internal, env.now);
+fn keep(
+    soft: &mut SoftGroup,
+    env: &Env,
+    rights: &Rights,
+    group_id: &GroupId,
+    configured: Arc<ConfiguredTopology>,
+) -> Vec<Effect> {
+    let effect = soft.creations.ask(group_id, &configured.missing_internal, rights, env.now);
     soft.configured = Some(CachedTopology { topics_version: env.image.topics_version, topology: configured });
     effect.into_iter().collect()
 }

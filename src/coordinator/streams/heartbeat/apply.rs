@@ -7,7 +7,7 @@ use crate::coordinator::streams::reconcile::MemberState;
 use crate::coordinator::streams::soft::{CachedTopology, SoftGroup};
 use crate::coordinator::{Effect, Soft, TimerKey};
 use crate::machine::{Env, Timers};
-use crate::types::GroupId;
+use crate::types::{GroupId, Rights};
 use std::sync::Arc;
 
 /// Writes a plan into the soft state. Returns what somebody else has to do for it.
@@ -18,6 +18,7 @@ pub(super) fn to_soft(
     group_id: &GroupId,
     plan: &Plan<'_>,
     shutdown_application: bool,
+    rights: &Rights,
 ) -> Vec<Effect> {
     let member_id = &plan.member.member_id;
     if plan.is_new_group || !soft.streams.contains_key(group_id) {
@@ -42,7 +43,7 @@ pub(super) fn to_soft(
     watch_revocation(&mut soft.timers, env, group, group_id, plan);
     let session = TimerKey::Session(group_id.clone(), member_id.clone());
     soft.timers.set(session, env.now.plus_ms(i64::from(config.streams_session_timeout_ms)));
-    group.creations.ask(group_id, &plan.configured.missing_internal, env.now).into_iter().collect()
+    group.creations.ask(group_id, &plan.configured.missing_internal, rights, env.now).into_iter().collect()
 }
 
 /// A static member that is back: what the one that went away reported is its own now, and nobody waits for that one.

@@ -25,11 +25,12 @@ use crate::coordinator::members::epochs::JOIN_EPOCH;
 use crate::coordinator::{Coordinator, GroupError, GroupType, Soft};
 use crate::machine::{Asked, Decision, Env};
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::types::GroupId;
+use crate::types::{GroupId, Rights};
 
 /// What a heartbeat is worked out on.
 pub(super) struct View<'a, 's> {
     pub(super) env: &'s Env,
+    pub(super) rights: &'s Rights,
     pub(super) config: GroupConfig,
     pub(super) group_id: GroupId,
     /// The group, or an empty one if this heartbeat makes it.
@@ -84,6 +85,7 @@ pub(super) fn work_out(
     let group_id = GroupId::from(&*request.group_id);
     let view = View {
         env,
+        rights: &asked.rights,
         config: config::of_dialect(env, &group_id, found.is_some_and(StreamsGroup::speaks_draft)),
         group: found.unwrap_or(&blank),
         is_new_group: found.is_none(),
@@ -95,7 +97,7 @@ pub(super) fn work_out(
     };
     let mut plan = plan::make(&view, asked)?;
     let (config, group_id) = (view.config, view.group_id);
-    let mut effects = apply::to_soft(soft, env, &config, &group_id, &plan, request.shutdown_application);
+    let mut effects = apply::to_soft(soft, env, &config, &group_id, &plan, request.shutdown_application, &asked.rights);
     effects.extend(plan.target.offloaded.take().map(|task| offload::begin(soft, task)));
     let soft_group = soft.streams.get(&group_id);
     let mut response = response::compose(&plan, soft_group, env, &config, asked);

@@ -152,7 +152,7 @@ fn next_topology(
     if first.is_some() || looked_at == Some(view.env.image.topics_version) {
         return Ok(first);
     }
-    Ok(view.group.topology.as_ref().and_then(|topology| patterns::matched_anew(topology, &view.env.image)))
+    Ok(view.group.topology.as_ref().and_then(|topology| patterns::matched_anew(topology, &view.env.image, view.rights)))
 }
 
 /// The topology that a join brings into a group without one. Into a group that has one, a join may bring the same

@@ -315,7 +315,11 @@ impl Node {
         let (sender, outcome) = oneshot::channel();
         let until = self.frozen_until.max(self.now) + ANSWER_MS_MAX + question.parked_ms_max;
         self.askers.push(Waiting { asker, speaker: question.speaker.clone(), taken_at: None, until, outcome });
-        self.inbox.push(Submission { input: (question.make)(to), asker: Some((to, sender)) });
+        self.inbox.push(Submission {
+            input: (question.make)(to),
+            asker: Some((to, sender)),
+            busy: crate::runtime::BusyTime::default(),
+        });
         self.woken_at.get_or_insert(self.now);
     }
 

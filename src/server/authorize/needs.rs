@@ -1,0 +1,334 @@
+//! What each API takes. The match is exhaustive: an API without a row does not compile.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{Checked, Gate, Verdict, refusals, topics_of};
+use crate::protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
+use crate::protocol::messages::{
+    AddPartitionsToTxnRequest, DeleteTopicsRequest, FindCoordinatorRequest, OffsetDeleteRequest, OffsetFetchRequest,
+};
+use crate::protocol::{Request, Response, StrBytes, message, topic_id};
+use crate::types::access::Operation::{
+    self, Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
+};
+use crate::types::access::ResourceType;
+use crate::types::{ErrorCode, TopicId};
+
+// From these versions on topics are named by id.
+const PRODUCE_IDS_SINCE: i16 = 13;
+pub(super) const OFFSET_IDS_SINCE: i16 = 10;
+const TXN_OFFSET_IDS_SINCE: i16 = 6;
+const DELETE_TOPICS_IDS_SINCE: i16 = 6;
+// From these versions on a request is about several groups or transactions.
+const OFFSET_FETCH_BATCHED_SINCE: i16 = 8;
+const FIND_COORDINATOR_BATCHED_SINCE: i16 = 4;
+const ADD_PARTITIONS_BATCHED_SINCE: i16 = 4;
+
+/// Takes the parts that fail a check out of a request's list, and later adds their errors to the answer's list.
+macro_rules! each {
+    ($gate:ident, $api:ident, $request:ident.$asked:ident => $answered:ident, |$part:ident| $check:expr) => {{
+        let (allowed, refused) = split(std::mem::take(&mut $request.$asked), |$part| $check);
+        let mut errors = Vec::new();
+        for (error, parts) in refused {
+            let mut refused = $request.clone();
+            refused.$asked = parts;
+            if let Response::$api(answer) = refusals::of(&Request::$api(refused.into()), $gate.context.version, error) {
+                errors.extend(answer.$answered);
+            }
+        }
+        $request.$asked = allowed;
+        Ok(adding(errors, |response| match response {
+            Response::$api(response) => Some(&mut response.$answered),
+            _ => None,
+        }))
+    }};
+}
+
+impl Gate {
+    /// Leaves in a request what is allowed. An error is for all of it.
+    #[allow(clippy::too_many_lines, clippy::match_same_arms, reason = "a row for each API")]
+    pub(super) fn admit(&self, request: &mut Request) -> Result<Verdict, ErrorCode> {
+        let whole = |checked: Checked| checked.map(|()| Verdict::Serve);
+        match request {
+            // Open to all.
+            Request::ApiVersions(_)
+            | Request::SaslHandshake(_)
+            | Request::SaslAuthenticate(_)
+            | Request::DescribeDelegationToken(_) => Ok(Verdict::Serve),
+            // Their answers are cut down in `hide`.
+            Request::DescribeCluster(_) | Request::ListGroups(_) | Request::ListTransactions(_) => Ok(Verdict::Serve),
+            // Their handlers ask for each topic: a session, a cursor or "all" stands for topics that are not named.
+            Request::Fetch(_) | Request::Metadata(_) | Request::DescribeTopicPartitions(_) => Ok(Verdict::Serve),
+
+            Request::Produce(request) => {
+                // The handler refuses a transactional batch that comes without its id.
+                request.transactional_id.iter().try_for_each(|id| self.transaction(Write, id))?;
+                each!(self, Produce, request.topic_data => responses, |topic| {
+                    self.topic_as_named(Write, &topic.name, topic_id(topic.topic_id), PRODUCE_IDS_SINCE)
+                })
+            }
+            Request::ListOffsets(request) => {
+                each!(self, ListOffsets, request.topics => topics, |topic| self.topic(Describe, &topic.name))
+            }
+            Request::OffsetForLeaderEpoch(request) => {
+                each!(self, OffsetForLeaderEpoch, request.topics => topics, |topic| {
+                    self.topic_or_cluster(Describe, &topic.topic, ClusterAction)
+                })
+            }
+            Request::DeleteRecords(request) => {
+                each!(self, DeleteRecords, request.topics => topics, |topic| self.topic(Delete, &topic.name))
+            }
+            Request::DescribeProducers(request) => {
+                each!(self, DescribeProducers, request.topics => topics, |topic| self.topic(Read, &topic.name))
+            }
+            Request::CreateTopics(request) => each!(self, CreateTopics, request.topics => topics, |topic| {
+                self.topic_or_cluster(Create, &topic.name, Create)
+            }),
+            Request::DeleteTopics(request) => self.delete_topics(request),
+            Request::CreatePartitions(request) => {
+                each!(self, CreatePartitions, request.topics => results, |topic| self.topic(Alter, &topic.name))
+            }
+            Request::DescribeConfigs(request) => each!(self, DescribeConfigs, request.resources => results, |of| {
+                self.configs(DescribeConfigs, of.resource_type, &of.resource_name)
+            }),
+            Request::AlterConfigs(request) => each!(self, AlterConfigs, request.resources => responses, |of| {
+                self.configs(AlterConfigs, of.resource_type, &of.resource_name)
+            }),
+            Request::IncrementalAlterConfigs(request) => {
+                each!(self, IncrementalAlterConfigs, request.resources => responses, |of| {
+                    self.configs(AlterConfigs, of.resource_type, &of.resource_name)
+                })
+            }
+
+            Request::FindCoordinator(request) => self.find_coordinator(request),
+            Request::JoinGroup(request) => whole(self.group(Read, &request.group_id)),
+            Request::SyncGroup(request) => whole(self.group(Read, &request.group_id)),
+            Request::Heartbeat(request) => whole(self.group(Read, &request.group_id)),
+            Request::LeaveGroup(request) => whole(self.group(Read, &request.group_id)),
+            Request::ConsumerGroupHeartbeat(request) => {
+                whole(self.member(&request.group_id, request.subscribed_topic_names.iter().flatten()))
+            }
+            Request::StreamsGroupHeartbeat(request) => {
+                let subtopologies = request.topology.iter().flat_map(|topology| &topology.subtopologies);
+                whole(self.member(&request.group_id, topics_of!(subtopologies, repartition_sink_topics)))
+            }
+            Request::StreamsGroupTopologyDescriptionUpdate(request) => whole(self.group(Read, &request.group_id)),
+            Request::DraftStreamsGroupHeartbeat(request) => whole(self.group(Read, &request.group_id)),
+            Request::StreamsGroupInitialize(request) => {
+                whole(self.member(&request.group_id, topics_of!(request.topology.iter(), repartition_sink_topics)))
+            }
+            Request::DescribeGroups(request) => {
+                each!(self, DescribeGroups, request.groups => groups, |id| self.group(Describe, id))
+            }
+            Request::ConsumerGroupDescribe(request) => {
+                each!(self, ConsumerGroupDescribe, request.group_ids => groups, |id| self.group(Describe, id))
+            }
+            Request::StreamsGroupDescribe(request) => {
+                each!(self, StreamsGroupDescribe, request.group_ids => groups, |id| self.group(Describe, id))
+            }
+            Request::DraftStreamsGroupDescribe(request) => {
+                each!(self, DraftStreamsGroupDescribe, request.group_ids => groups, |id| self.group(Describe, id))
+            }
+            // KIP-1359 says Read, unlike all other descriptions.
+            Request::DescribeGroupsGeneric(request) => {
+                each!(self, DescribeGroupsGeneric, request.group_ids => groups, |id| self.group(Read, id))
+            }
+            Request::DeleteGroups(request) => {
+                each!(self, DeleteGroups, request.groups_names => results, |id| self.group(Delete, id))
+            }
+            Request::OffsetCommit(request) => {
+                self.group(Read, &request.group_id)?;
+                each!(self, OffsetCommit, request.topics => topics, |topic| {
+                    self.topic_as_named(Read, &topic.name, topic_id(topic.topic_id), OFFSET_IDS_SINCE)
+                })
+            }
+            Request::OffsetFetch(request) => self.offset_fetch(request),
+            Request::OffsetDelete(request) => self.offset_delete(request),
+
+            Request::InitProducerId(request) => whole(match &request.transactional_id {
+                Some(id) => self.transaction(Write, id),
+                None if self.rights.allow_some_writing() => Ok(()),
+                None => self.cluster(IdempotentWrite),
+            }),
+            Request::AddPartitionsToTxn(request) => self.add_partitions(request),
+            Request::AddOffsetsToTxn(request) => {
+                self.transaction(Write, &request.transactional_id)?;
+                whole(self.group(Read, &request.group_id))
+            }
+            Request::TxnOffsetCommit(request) => {
+                self.transaction(Write, &request.transactional_id)?;
+                self.group(Read, &request.group_id)?;
+                each!(self, TxnOffsetCommit, request.topics => topics, |topic| {
+                    self.topic_as_named(Read, &topic.name, topic_id(topic.topic_id), TXN_OFFSET_IDS_SINCE)
+                })
+            }
+            Request::EndTxn(request) => whole(self.transaction(Write, &request.transactional_id)),
+            Request::DescribeTransactions(request) => {
+                each!(self, DescribeTransactions, request.transactional_ids => transaction_states, |id| {
+                    self.transaction(Describe, id)
+                })
+            }
+            Request::WriteTxnMarkers(_) if self.rights.allow_on_cluster(ClusterAction) => Ok(Verdict::Serve),
+
+            Request::DescribeAcls(_)
+            | Request::DescribeUserScramCredentials(_)
+            | Request::DescribeLogDirs(_)
+            | Request::DescribeQuorum(_)
+            | Request::ListPartitionReassignments(_) => whole(self.cluster(Describe)),
+            Request::CreateAcls(_)
+            | Request::DeleteAcls(_)
+            | Request::AlterUserScramCredentials(_)
+            | Request::AlterPartitionReassignments(_)
+            | Request::ElectLeaders(_)
+            | Request::UpdateFeatures(_)
+            | Request::WriteTxnMarkers(_) => whole(self.cluster(Alter)),
+            Request::DescribeClientQuotas(_) | Request::ListConfigResources(_) => whole(self.cluster(DescribeConfigs)),
+            Request::AlterClientQuotas(_) => whole(self.cluster(AlterConfigs)),
+        }
+    }
+
+    fn topic_as_named(&self, operation: Operation, name: &str, id: TopicId, ids_since: i16) -> Checked {
+        if self.context.version >= ids_since { self.topic_by_id(operation, id) } else { self.topic(operation, name) }
+    }
+
+    fn member<'a>(&self, group: &str, mut topics: impl Iterator<Item = &'a StrBytes>) -> Checked {
+        self.group(Read, group)?;
+        topics.try_for_each(|topic| self.topic(Describe, topic))
+    }
+
+    fn configs(&self, operation: Operation, resource_type: i8, name: &str) -> Checked {
+        const TOPIC: i8 = 2;
+        const GROUP: i8 = 32;
+        match resource_type {
+            TOPIC => self.topic(operation, name),
+            GROUP => self.group(operation, name),
+            _ => self.cluster(operation),
+        }
+    }
+
+    fn delete_topics(&self, request: &mut DeleteTopicsRequest) -> Result<Verdict, ErrorCode> {
+        if self.rights.allow_on_cluster(Delete) {
+            return Ok(Verdict::Serve);
+        }
+        let image = self.context.handle().image();
+        let by_name = |name: &str| {
+            if self.rights.show_topic(name)
+                && image.topic(name).is_none()
+                && !self.rights.allow(Delete, ResourceType::Topic, name)
+            {
+                return Err(ErrorCode::UnknownTopicOrPartition);
+            }
+            self.topic(Delete, name).and_then(|()| self.topic(Describe, name))
+        };
+        if self.context.version < DELETE_TOPICS_IDS_SINCE {
+            return each!(self, DeleteTopics, request.topic_names => responses, |name| by_name(name));
+        }
+        each!(self, DeleteTopics, request.topics => responses, |topic| match &topic.name {
+            // The catalogue refuses one that has an id as well.
+            Some(name) => by_name(name),
+            None => self.topic_by_id(Delete, topic_id(topic.topic_id)),
+        })
+    }
+
+    fn find_coordinator(&self, request: &mut FindCoordinatorRequest) -> Result<Verdict, ErrorCode> {
+        const GROUP: i8 = 0;
+        const TRANSACTION: i8 = 1;
+        let key_type = request.key_type;
+        let check = |key: &str| match key_type {
+            GROUP => self.group(Describe, key),
+            TRANSACTION => self.transaction(Describe, key),
+            _ => self.cluster(ClusterAction),
+        };
+        if self.context.version < FIND_COORDINATOR_BATCHED_SINCE {
+            return check(&request.key).map(|()| Verdict::Serve);
+        }
+        each!(self, FindCoordinator, request.coordinator_keys => coordinators, |key| check(key))
+    }
+
+    /// Its topics are looked at in the answer, since it may ask for all.
+    fn offset_fetch(&self, request: &mut OffsetFetchRequest) -> Result<Verdict, ErrorCode> {
+        if self.context.version < OFFSET_FETCH_BATCHED_SINCE {
+            self.group(Describe, &request.group_id)?;
+            let wants_all = request.topics.is_none();
+            return Ok(Verdict::Serve.after(move |gate, response| gate.hide_offsets(response, |_| wants_all)));
+        }
+        let want_all = request.groups.iter().filter(|group| group.topics.is_none());
+        let want_all: BTreeSet<_> = want_all.map(|group| group.group_id.to_string()).collect();
+        each!(self, OffsetFetch, request.groups => groups, |group| self.group(Describe, &group.group_id))
+            .map(|verdict| verdict.after(move |gate, response| gate.hide_offsets(response, |id| want_all.contains(id))))
+    }
+
+    fn offset_delete(&self, request: &mut OffsetDeleteRequest) -> Result<Verdict, ErrorCode> {
+        self.group(Delete, &request.group_id)?;
+        let code = ErrorCode::TopicAuthorizationFailed.code();
+        let refused = request.topics.extract_if(.., |topic| self.topic(Read, &topic.name).is_err()).map(|topic| {
+            let partitions = topic.partitions.iter().map(|partition| {
+                message!(OffsetDeleteResponsePartition { partition_index: partition.partition_index, error_code: code })
+            });
+            message!(OffsetDeleteResponseTopic { name: topic.name, partitions: partitions.collect() })
+        });
+        Ok(adding(refused.collect(), |response| match response {
+            Response::OffsetDelete(response) if response.error_code == 0 => Some(&mut response.topics),
+            _ => None,
+        }))
+    }
+
+    /// Partitions are added all or none. The later versions are between brokers.
+    fn add_partitions(&self, request: &AddPartitionsToTxnRequest) -> Result<Verdict, ErrorCode> {
+        let version = self.context.version;
+        if version >= ADD_PARTITIONS_BATCHED_SINCE {
+            return self.cluster(ClusterAction).map(|()| Verdict::Serve);
+        }
+        self.transaction(Write, &request.v3_and_below_transactional_id)?;
+        if request.v3_and_below_topics.iter().all(|topic| self.topic(Write, &topic.name).is_ok()) {
+            return Ok(Verdict::Serve);
+        }
+        let mut response = refusals::of(&request.clone().into(), version, ErrorCode::OperationNotAttempted);
+        if let Response::AddPartitionsToTxn(response) = &mut response {
+            let topics = response.results_by_topic_v3_and_below.iter_mut();
+            let refused = topics.filter(|topic| self.topic(Write, &topic.name).is_err());
+            for partition in refused.flat_map(|topic| &mut topic.results_by_partition) {
+                partition.partition_error_code = ErrorCode::TopicAuthorizationFailed.code();
+            }
+        }
+        Ok(Verdict::Answer(response))
+    }
+}
+
+impl Verdict {
+    /// The same, with something else done to a served answer first.
+    fn after(self, first: impl FnOnce(&Gate, &mut Response) + Send + 'static) -> Self {
+        match self {
+            Self::Serve => Self::Amend(Box::new(first)),
+            Self::Amend(then) => Self::Amend(Box::new(|gate, response| {
+                first(gate, response);
+                then(gate, response);
+            })),
+            Self::Answer(_) => self,
+        }
+    }
+}
+
+/// The parts that pass, and the others by their error.
+fn split<T>(parts: Vec<T>, check: impl Fn(&T) -> Checked) -> (Vec<T>, BTreeMap<ErrorCode, Vec<T>>) {
+    let (mut allowed, mut refused) = (Vec::with_capacity(parts.len()), BTreeMap::<_, Vec<T>>::new());
+    for part in parts {
+        match check(&part) {
+            Ok(()) => allowed.push(part),
+            Err(error) => refused.entry(error).or_default().push(part),
+        }
+    }
+    (allowed, refused)
+}
+
+/// Has errors, if there are any, added to a list of the answer.
+fn adding<T: Send + 'static>(errors: Vec<T>, list: fn(&mut Response) -> Option<&mut Vec<T>>) -> Verdict {
+    if errors.is_empty() {
+        return Verdict::Serve;
+    }
+    Verdict::Amend(Box::new(move |_, response| {
+        if let Some(list) = list(response) {
+            list.extend(errors);
+        }
+    }))
+}

@@ -1,0 +1,133 @@
+//! Client quotas (KIP-13, KIP-124, KIP-219). A client over its quota is answered at once and told how long to pause; for that
+//! time no further request of its connection is looked at.
+
+mod answers;
+mod buckets;
+mod connections;
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context as TaskContext, Poll, ready};
+use std::time::Duration;
+
+use tokio::time::{Instant, Sleep};
+
+pub(super) use buckets::Buckets;
+pub(super) use connections::{is_let_in, pace_accepts};
+
+use super::context::Context;
+use crate::protocol::{ApiKey, Response};
+use crate::runtime::BusyTime;
+use crate::types::access::{EntityName, Quota, QuotaEntity};
+use crate::types::{AccessImage, Lsn, Principal};
+use buckets::Allowance;
+
+/// One connection's part in the quotas.
+#[derive(Default)]
+pub(super) struct Throttle {
+    /// For whom and when the allowances were looked up; `None` while nobody has a quota.
+    looked_up: Option<(Lsn, Principal, Arc<str>)>,
+    produce: Option<Allowance>,
+    fetch: Option<Allowance>,
+    time: Option<Allowance>,
+    pub(super) busy: BusyTime,
+    pause: Option<Pin<Box<Sleep>>>,
+}
+
+impl Throttle {
+    /// A request has arrived. Its records count now, so that those sent behind it wait too.
+    pub(super) fn begin(&mut self, context: &Context, api: ApiKey, frame_bytes: usize) {
+        self.look_up(context);
+        if let Some(allowance) = self.produce.filter(|_| api == ApiKey::Produce) {
+            self.pause_for(context, allowance, amount(frame_bytes));
+        }
+    }
+
+    /// A request is done; its answer, if it has one, says how long the pause is.
+    pub(super) fn end(&mut self, context: &Context, response: Option<&mut Response>) {
+        if let Some(allowance) = self.time {
+            self.pause_for(context, allowance, self.busy.take().as_secs_f64() * 100.0);
+        }
+        let Some(response) = response else { return };
+        if let Some(allowance) = self.fetch
+            && let Some(bytes) = answers::fetched_bytes(response)
+        {
+            self.pause_for(context, allowance, amount(bytes));
+        }
+        if let Some(pause) = &self.pause {
+            let left = pause.deadline().saturating_duration_since(Instant::now());
+            answers::tell_pause(response, i32::try_from(left.as_millis()).unwrap_or(i32::MAX));
+        }
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.pause.is_some()
+    }
+
+    /// Ready when a pause ends, and never without one.
+    pub(super) fn poll_resumed(&mut self, task: &mut TaskContext<'_>) -> Poll<()> {
+        let Some(pause) = &mut self.pause else { return Poll::Pending };
+        ready!(pause.as_mut().poll(task));
+        self.pause = None;
+        Poll::Ready(())
+    }
+
+    fn look_up(&mut self, context: &Context) {
+        let access = context.handle().access();
+        let is_current = self.looked_up.as_ref().map_or(access.quotas.is_empty(), |(lsn, principal, client_id)| {
+            (*lsn, principal, client_id) == (access.lsn, &context.principal, &context.client_id)
+        });
+        if is_current {
+            return;
+        }
+        self.looked_up = Some((access.lsn, context.principal.clone(), Arc::clone(&context.client_id)));
+        let was_timed = self.time.is_some();
+        [self.produce, self.fetch, self.time] =
+            [Quota::ProducerByteRate, Quota::ConsumerByteRate, Quota::RequestPercentage]
+                .map(|quota| allowance(context, &access, quota));
+        if was_timed != self.time.is_some() {
+            self.busy = if was_timed { BusyTime::default() } else { BusyTime::measured() };
+        }
+    }
+
+    fn pause_for(&mut self, context: &Context, allowance: Allowance, used: f64) {
+        let now = Instant::now();
+        let wait = context.shared.buckets.charge(allowance, used, now);
+        let paused_until = self.pause.as_ref().map_or(now, |pause| pause.deadline().max(now));
+        let more = (now + wait).saturating_duration_since(paused_until);
+        if more >= Duration::from_millis(1) {
+            context.shared.metrics.requests.throttled(more);
+            self.pause = Some(Box::pin(tokio::time::sleep_until(now + wait)));
+        }
+    }
+}
+
+/// The most that one fetch should bring, so that the pause behind it is no longer than the window.
+#[allow(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is positive, and the cast saturates")]
+pub(super) fn fetch_bytes_max(context: &Context) -> usize {
+    let allowance = allowance(context, &context.handle().access(), Quota::ConsumerByteRate);
+    allowance.map_or(usize::MAX, |allowance| context.shared.buckets.burst(allowance) as usize)
+}
+
+/// The quota that holds for a client: the most specific one, in Kafka's order. Clients share it if they are the same in what
+/// its entity names.
+fn allowance(context: &Context, access: &AccessImage, quota: Quota) -> Option<Allowance> {
+    if access.quotas.is_empty() {
+        return None;
+    }
+    let (user, client_id) = (context.principal.name(), &*context.client_id);
+    let choices = |name: &str| [Some(EntityName::Named(name.into())), Some(EntityName::Default), None];
+    let mut entities = choices(user)
+        .into_iter()
+        .flat_map(|user| choices(client_id).map(|client_id| QuotaEntity { user: user.clone(), client_id, ip: None }));
+    entities.find_map(|entity| {
+        let rate = *access.quotas.get(&entity)?.get(&quota)?;
+        let shared_by = (quota.key(), entity.user.map(|_| user), entity.client_id.map(|_| client_id));
+        Some(context.shared.buckets.allowance(shared_by, rate))
+    })
+}
+
+fn amount(count: usize) -> f64 {
+    f64::from(u32::try_from(count).unwrap_or(u32::MAX))
+}

@@ -1,0 +1,56 @@
+//! What quotas read from answers, and write into them.
+
+use crate::protocol::Response;
+
+/// The bytes of records, if it is an answer that carries some.
+pub(super) fn fetched_bytes(response: &Response) -> Option<usize> {
+    match response {
+        Response::Fetch(response) => {
+            let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+            Some(partitions.filter_map(|partition| partition.records.as_ref()).map(bytes::Bytes::len).sum())
+        }
+        _ => None,
+    }
+}
+
+/// Sets the throttle time, where an answer has one.
+pub(super) fn tell_pause(response: &mut Response, pause_ms: i32) {
+    macro_rules! set {
+        ($($api:ident)+; not $($without:ident)+) => {
+            match response {
+                $(Response::$api(response) => response.throttle_time_ms = pause_ms,)+
+                $(Response::$without(_))|+ => {}
+            }
+        };
+    }
+    set! {
+        Produce Fetch ListOffsets Metadata OffsetCommit OffsetFetch FindCoordinator JoinGroup Heartbeat LeaveGroup
+        SyncGroup DescribeGroups ListGroups ApiVersions CreateTopics DeleteTopics DeleteRecords InitProducerId
+        OffsetForLeaderEpoch AddPartitionsToTxn AddOffsetsToTxn EndTxn TxnOffsetCommit DescribeAcls CreateAcls
+        DeleteAcls DescribeConfigs AlterConfigs DescribeLogDirs CreatePartitions DescribeDelegationToken DeleteGroups
+        ElectLeaders IncrementalAlterConfigs AlterPartitionReassignments ListPartitionReassignments OffsetDelete
+        DescribeClientQuotas AlterClientQuotas DescribeUserScramCredentials AlterUserScramCredentials UpdateFeatures
+        DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupHeartbeat
+        ConsumerGroupDescribe ListConfigResources DescribeTopicPartitions StreamsGroupHeartbeat StreamsGroupDescribe
+        StreamsGroupTopologyDescriptionUpdate DraftStreamsGroupHeartbeat DraftStreamsGroupDescribe
+        StreamsGroupInitialize DescribeGroupsGeneric;
+        not SaslHandshake SaslAuthenticate WriteTxnMarkers DescribeQuorum
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::errors::error_response;
+    use crate::protocol::samples;
+    use crate::types::ErrorCode;
+
+    #[test]
+    fn a_throttled_answer_fits_every_version_also_those_without_the_field() {
+        for (api, version) in samples::all_versions() {
+            let mut response = error_response(&samples::request(api, version), version, ErrorCode::InvalidRequest);
+            tell_pause(&mut response, 7);
+            assert!(response.encode(version, 1).is_ok(), "{api:?} {version}");
+        }
+    }
+}
