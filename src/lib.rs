@@ -19,6 +19,7 @@ mod machine;
 mod metrics;
 mod offline;
 mod runtime;
+mod security;
 mod server;
 mod store;
 mod tools;

@@ -15,6 +15,7 @@ const ROOMS: &[(&str, u8)] = &[
     ("machine", 1),
     ("metrics", 1),
     ("disk", 1),
+    ("security", 1),
     ("coordinator", 2),
     ("txn", 2),
     ("heads", 2),
@@ -34,8 +35,8 @@ const ROOMS: &[(&str, u8)] = &[
     ("cli", 6),
 ];
 
-/// `machine` hands the settings to the cores; otherwise rooms of one level do not know each other.
-const SAME_LEVEL_ALLOWED: &[(&str, &str)] = &[("machine", "config")];
+/// `machine` hands the settings to the cores, `security` reads them; otherwise rooms of one level do not know each other.
+const SAME_LEVEL_ALLOWED: &[(&str, &str)] = &[("machine", "config"), ("security", "config")];
 
 const CORES: &[&str] = &["access", "coordinator", "txn", "heads", "catalog"];
 

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::alter::{self, resource};
 use super::{CatalogError, ITEMS_PER_REQUEST_MAX, names};
 use crate::config::{
-    BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, THROTTLES, TOPIC_KEYS, TopicConfig,
-    of_listener,
+    BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, SECURITY_KEYS, THROTTLES, TOPIC_KEYS,
+    TopicConfig, of_listener,
 };
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::{
@@ -182,7 +182,8 @@ fn node_id(name: &str) -> Result<i32, CatalogError> {
 
 /// A key of the broker, with an effect here or without.
 pub(super) fn broker_key(name: &str) -> Option<&'static Key> {
-    Config::key(name).or_else(|| KNOWN_WITHOUT_EFFECT.iter().chain(THROTTLES).find(|key| key.name == name))
+    Config::key(name)
+        .or_else(|| KNOWN_WITHOUT_EFFECT.iter().chain(SECURITY_KEYS).chain(THROTTLES).find(|key| key.name == name))
 }
 
 /// The key whose rules hold for a name: for `listener.name.NAME.KEY` those of `KEY`.
@@ -296,8 +297,9 @@ fn node(image: &Image, config: &Config) -> Vec<Described> {
         let value = values.text(key.name).unwrap_or_else(stored);
         Some(with_source(key, value, source, chain))
     };
-    let known = BROKER_KEYS.iter().chain(KNOWN_WITHOUT_EFFECT).filter_map(describe);
-    let is_in_tables = |name: &str| BROKER_KEYS.iter().chain(KNOWN_WITHOUT_EFFECT).any(|key| key.name == name);
+    let tables = || BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(KNOWN_WITHOUT_EFFECT);
+    let known = tables().filter_map(describe);
+    let is_in_tables = |name: &str| tables().any(|key| key.name == name);
     let others = image.broker_configs.keys().filter(|name| !is_in_tables(name));
     known.chain(others.map(|name| other_key(image, config, name))).collect()
 }

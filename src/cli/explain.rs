@@ -12,7 +12,7 @@ use serde::de::DeserializeOwned;
 use super::http::{self, Unreachable};
 use super::print;
 use super::serve::address;
-use crate::config::Address;
+use crate::config::{Address, ConfigError};
 use crate::server::GroupGoal;
 use crate::server::explain::Explanation;
 
@@ -27,6 +27,8 @@ pub(super) struct ExplainArguments {
     /// Where the server serves /metrics.
     #[arg(long, value_name = "HOST:PORT", value_parser = address, default_value = "127.0.0.1:9464")]
     http: Address,
+    #[command(flatten)]
+    access: http::AccessArguments,
     /// Wait instead until the group is stable (all members have what is theirs), empty (there are none) or caught-up (it has
     /// read everything). Exit code 0, or 1 with what is missing.
     #[arg(long, value_name = "stable|empty|caught-up", value_parser = PossibleValuesParser::new(GroupGoal::ALL.map(|(name, _)| name)))]
@@ -54,6 +56,8 @@ fn time(text: &str) -> Result<Duration, &'static str> {
 pub(super) enum ExplainError {
     #[error(transparent)]
     Unreachable(#[from] Unreachable),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     /// In the server's words.
     #[error("{0}")]
     Refused(String),
@@ -76,7 +80,8 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
     if let Some(goal) = &arguments.wait {
         return wait(arguments, &format!("/groups/{group}/wait?for={goal}"));
     }
-    let (status, body) = http::get(&arguments.http, &format!("/groups/{group}/explain"), TIMEOUT)?;
+    let (status, body) =
+        http::get(&arguments.http, &arguments.access.read()?, &format!("/groups/{group}/explain"), TIMEOUT)?;
     if status != StatusCode::OK {
         return Err(ExplainError::Refused(String::from_utf8_lossy(&body).trim().to_owned()));
     }
@@ -86,7 +91,7 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
 fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
     let ExplainArguments { group, http, timeout, .. } = arguments;
     let path = format!("{path}&timeout_ms={}", timeout.as_millis());
-    let (status, body) = http::get(http, &path, timeout.saturating_add(TIMEOUT))?;
+    let (status, body) = http::get(http, &arguments.access.read()?, &path, timeout.saturating_add(TIMEOUT))?;
     let waited: Waited = read(arguments, &body)?;
     match waited {
         Waited { state: Some(state), members: Some(members), .. } if status == StatusCode::OK => {
@@ -97,9 +102,7 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
 }
 
 fn read<T: DeserializeOwned>(arguments: &ExplainArguments, body: &[u8]) -> Result<T, Unreachable> {
-    let unreadable = |error: serde_json::Error| Unreachable {
-        address: arguments.http.clone(),
-        reason: format!("its answer cannot be read: {error}"),
-    };
+    let unreadable =
+        |error: serde_json::Error| Unreachable::new(&arguments.http, &format!("its answer cannot be read: {error}"));
     serde_json::from_slice(body).map_err(unreadable)
 }

@@ -8,7 +8,7 @@ use hyper::StatusCode;
 use super::http::{self, Unreachable};
 use super::serve::address;
 use super::{environment, print};
-use crate::config::{Address, container_listeners, parse_address};
+use crate::config::{Address, ConfigError, container_listeners, parse_address};
 
 /// How long the server may take. A supervisor asks again soon.
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -19,8 +19,10 @@ pub(super) struct HealthArguments {
     /// Where the server serves /readyz.
     #[arg(long, value_name = "HOST:PORT", value_parser = address, default_value = "127.0.0.1:9464")]
     http: Address,
+    #[command(flatten)]
+    access: http::AccessArguments,
     /// Ask where `serve --env` serves it: the port of `KAFKA_HTTP_LISTEN`, or else 9464.
-    #[arg(long, conflicts_with = "http")]
+    #[arg(long, conflicts_with_all = ["http", "command_config"])]
     env: bool,
 }
 
@@ -29,6 +31,8 @@ pub(super) struct HealthArguments {
 pub(super) enum HealthError {
     #[error(transparent)]
     Unreachable(#[from] Unreachable),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
     #[error("the server at {address} is not ready: {reason}")]
     NotReady { address: Address, reason: String },
     #[error("KAFKA_HTTP_LISTEN is '{0}', where nobody can be asked")]
@@ -39,8 +43,9 @@ pub(super) enum HealthError {
 
 /// Asks once, and prints what the server says if it is ready.
 pub(super) fn run(arguments: HealthArguments) -> Result<(), HealthError> {
+    let access = if arguments.env { http::Access::beside(environment())? } else { arguments.access.read()? };
     let address = if arguments.env { told_by_environment()? } else { arguments.http };
-    let (status, body) = http::get(&address, "/readyz", TIMEOUT)?;
+    let (status, body) = http::get(&address, &access, "/readyz", TIMEOUT)?;
     let said = String::from_utf8_lossy(&body).trim().to_owned();
     if status != StatusCode::OK {
         return Err(HealthError::NotReady { address, reason: said });

@@ -10,7 +10,7 @@ use crate::config::{Address, Config, ConfigError, Listener};
 pub(super) fn listeners(arguments: &ServeArguments, config: &Config) -> Result<Vec<Listener>, ConfigError> {
     let mut listeners = config.client_listeners()?;
     if let Some(address) = &arguments.listen {
-        // It takes the place of all; what the settings advertise still leads there.
+        // It takes the place of all, with the protocol of the first; what the settings advertise still leads there.
         listeners.truncate(1);
         if let Some(first) = listeners.first_mut() {
             first.address = address.clone();
@@ -20,7 +20,18 @@ pub(super) fn listeners(arguments: &ServeArguments, config: &Config) -> Result<V
         first.advertised = Some(address.clone());
     }
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
-    listeners.into_iter().map(|listener| reachable(listener, &host)).collect()
+    let mut served = Vec::<Listener>::new();
+    for listener in listeners {
+        let name = listener.name.clone();
+        // A broker's file with PLAINTEXT first has always started, whatever its listeners with TLS or SASL want.
+        let is_extra =
+            !config.is_plaintext(&name) && served.first().is_some_and(|first| config.is_plaintext(&first.name));
+        match reachable(listener, &host) {
+            Err(error) if is_extra => tracing::error!("listener {name} is not served: {error}"),
+            listener => served.push(listener?),
+        }
+    }
+    Ok(served)
 }
 
 /// As in Kafka, clients of a listener without a host are told the machine's name, and 0.0.0.0 needs an advertised address.

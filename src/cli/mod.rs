@@ -12,6 +12,7 @@ mod offline;
 mod serve;
 mod topics;
 mod torture;
+mod users;
 
 use std::ffi::OsString;
 use std::fmt::Display;

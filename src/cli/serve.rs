@@ -14,6 +14,7 @@ use tokio::sync::oneshot;
 use super::listeners::listeners;
 use super::notify::say_started;
 use super::topics::topics;
+use super::users::users;
 use super::{environment, print};
 use crate::config::{
     Address, Config, ConfigError, NewTopic, Setting, container_listeners, parse_address, parse_properties,
@@ -61,6 +62,13 @@ pub(super) struct ServeArguments {
     /// A file of such topics, one in each line; # begins a comment.
     #[arg(long, value_name = "FILE")]
     pub(super) topics: Vec<PathBuf>,
+    /// A SCRAM user to make before the server is ready, unless there is one of that name (docs/security.md). May be given
+    /// several times. Others on this machine can read a command line; --users keeps passwords out of it.
+    #[arg(long, value_name = "NAME:PASSWORD")]
+    pub(super) user: Vec<String>,
+    /// A file of such users, one in each line; a line that begins with # is a comment.
+    #[arg(long, value_name = "FILE")]
+    pub(super) users: Vec<PathBuf>,
     #[arg(long, help = dev_help())]
     dev: bool,
     /// Let tests move the clock, reset and crash the server, and more, at the --http address (docs/test-control.md).
@@ -149,14 +157,9 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     };
     let data_dir = arguments.data_dir.clone().or_else(|| config.data_dir().map(PathBuf::from));
 
-    let mut builder = Server::builder();
-    for (index, listener) in listeners(arguments, &config)?.into_iter().enumerate() {
-        let (address, advertised) = (listener.address.to_string(), listener.advertised.map(|told| told.to_string()));
-        builder = match (index, advertised) {
-            (0, None) => builder.listen(address),
-            (0, Some(advertised)) => builder.listen(address).advertised_listener(advertised),
-            (_, advertised) => builder.also_listen(address, advertised),
-        };
+    let mut builder = Server::builder().listeners(listeners(arguments, &config)?);
+    for (name, password) in users(arguments, &config)? {
+        builder = builder.user(name, password);
     }
     if !http.is_empty() {
         builder = builder.http(http);

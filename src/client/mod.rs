@@ -5,9 +5,12 @@
 
 pub mod admin;
 pub mod draft;
+pub(crate) mod http;
 pub(crate) mod records;
+pub(crate) mod security;
 
 pub use self::admin::{Admin, AdminError, AdminOptions};
+pub use self::security::Security;
 
 use std::collections::VecDeque;
 use std::io;
@@ -64,6 +67,12 @@ pub enum ClientError {
     /// The server refuses to say what it serves.
     #[error("ApiVersions was refused: {0:?}")]
     Refused(Option<ErrorCode>),
+    /// One side does not trust the other, or only one speaks TLS.
+    #[error("TLS: {0}")]
+    Tls(String),
+    /// The SASL login has failed.
+    #[error("{0}")]
+    Login(String),
 }
 
 /// A request whose answer has not come yet.
@@ -221,7 +230,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// [`ClientError`].
     pub async fn send_raw(&mut self, bytes: &[u8]) -> Result<(), ClientError> {
         let timeout = self.timeout;
-        within(timeout, self.stream.write_all(bytes)).await
+        within(timeout, self.stream.write_all(bytes)).await?;
+        within(timeout, self.stream.flush()).await
     }
 
     /// Reads one answer frame without its length, whatever it answers; for tests of hostile input.
@@ -248,8 +258,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let api = request.api();
         let api_key = self.numbering.code(api).ok_or(ClientError::NoCommonVersion(api))?;
         let frame = request.encode_as(api_key, version, correlation_id, self.own_id.as_deref())?;
-        let timeout = self.timeout;
-        within(timeout, self.stream.write_all(&frame)).await?;
+        self.send_raw(&frame).await?;
         Ok(correlation_id)
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use super::ConfigError;
 use super::key::Bounds;
+use super::security::is_security;
 use super::table::{ClassName, config_table};
 
 config_table! {
@@ -46,7 +47,7 @@ config_table! {
         node_id: i32 = "node.id", "1", Bounds::AtLeast(0), fixed;
         /// The rack of this node, told in metadata answers.
         broker_rack: Option<String> = "broker.rack", unset, Bounds::Any, fixed;
-        /// Where clients connect, as NAME://host:port, separated by commas. Each that is PLAINTEXT and not a controller's is served.
+        /// Where clients connect, as NAME://host:port, separated by commas. Each that is not a controller's is served.
         listeners: Vec<String> = "listeners", "PLAINTEXT://127.0.0.1:9092", Bounds::NotEmpty, fixed;
         /// The address that clients of each listener are told, by the listener's name; that of `listeners` if not set.
         advertised_listeners: Option<Vec<String>> = "advertised.listeners", unset, Bounds::NotEmpty, fixed;
@@ -357,12 +358,12 @@ const HOUR_MS: i64 = 3_600_000;
 const MINUTE_MS: i64 = 60_000;
 
 impl Config {
-    /// Sets one key from text. `None` if there is no such key.
+    /// Sets one key from text. `None` if there is no such key. Those of TLS and SASL are checked when a listener uses them.
     ///
     /// # Errors
     /// [`ConfigError`] if the value is not of the type or out of bounds; nothing is changed.
     pub fn set(&mut self, name: &str, value: &str) -> Option<Result<(), ConfigError>> {
-        let outcome = self.assign(name, value)?;
+        let outcome = self.assign(name, value).or_else(|| is_security(name).then_some(Ok(())))?;
         if outcome.is_ok() {
             self.explicit.insert(name.to_owned(), value.trim().to_owned());
         }
@@ -373,6 +374,11 @@ impl Config {
     #[must_use]
     pub fn explicit_text(&self, name: &str) -> Option<&str> {
         self.explicit.get(name).map(String::as_str)
+    }
+
+    /// All such texts by key.
+    pub(crate) fn given(&self) -> &BTreeMap<String, String> {
+        &self.explicit
     }
 
     /// These settings with what was changed while the server ran (`Image::broker_configs`).

@@ -1,7 +1,7 @@
 //! Settings from environment variables, by the rules of Kafka's container images, so that what was written for those
 //! works here.
 
-use super::{Setting, parse_address};
+use super::{JAAS_FILE, Setting, parse_address};
 
 /// Variables of Kafka's start scripts and of Java, by how their names begin.
 const NO_SETTINGS: &[&str] = &[
@@ -32,11 +32,21 @@ const HTTP_LISTEN: &str = "0.0.0.0:9464";
 /// `-`. `KAFKA_CFG_` is taken for `KAFKA_`, as in Bitnami's images.
 #[must_use]
 pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)>) -> Vec<Setting> {
-    let setting = |(name, value): (String, String)| Some(Setting { key: key(&name)?, value, place: name });
+    let setting = |(name, value): (String, String)| {
+        let (key, value) =
+            if name == "KAFKA_OPTS" { (JAAS_FILE.to_owned(), jaas_file(&value)?) } else { (key(&name)?, value) };
+        Some(Setting { key, value, place: name })
+    };
     let mut settings: Vec<Setting> = variables.into_iter().filter_map(setting).collect();
     // The environment has no order of its own.
     settings.sort_by(|one, other| one.place.cmp(&other.place));
     settings
+}
+
+/// The file of logins that options for Java name.
+pub(crate) fn jaas_file(options: &str) -> Option<String> {
+    let (_, rest) = options.rsplit_once(&format!("-D{JAAS_FILE}="))?;
+    Some(rest.split_whitespace().next()?.trim_matches(['"', '\'']).to_owned())
 }
 
 /// Where a server in a container listens if `given` does not say so: on all interfaces, at the ports that clients are told.

@@ -3,8 +3,8 @@
 //!
 //! A key that gains an effect moves to [`super::broker`].
 
-use super::Config;
 use super::key::{Bounds, Key, Kind};
+use super::{Config, security_key};
 
 macro_rules! known_keys {
     ($($update:ident $kind:ident $name:literal = $default:tt, $bounds:ident $(($($limit:literal),+))?;)+) => {
@@ -49,8 +49,6 @@ known_keys! {
     fixed Int "broker.session.timeout.ms" = "9000", Any;
     fixed Class "client.quota.callback.class" = unset, Any;
     cluster List "config.providers" = "", Any;
-    fixed Int "connection.failed.authentication.delay.ms" = "100", AtLeast(0);
-    fixed Long "connections.max.reauth.ms" = "0", Any;
     fixed Boolean "controlled.shutdown.enable" = "true", Any;
     hidden Long "controller.performance.always.log.threshold.ms" = "2000", AtLeast(0);
     hidden Long "controller.performance.sample.period.ms" = "60000", AtLeast(100);
@@ -176,8 +174,6 @@ known_keys! {
     fixed Int "replication.quota.window.size.seconds" = "1", AtLeast(1);
     fixed Int "request.timeout.ms" = "30000", Any;
     fixed Class "sasl.client.callback.handler.class" = unset, Any;
-    broker List "sasl.enabled.mechanisms" = "GSSAPI", Any;
-    broker Password "sasl.jaas.config" = unset, Any;
     broker String "sasl.kerberos.kinit.cmd" = unset, Any;
     broker Long "sasl.kerberos.min.time.before.relogin" = "60000", Any;
     broker List "sasl.kerberos.principal.to.local.rules" = "DEFAULT", Any;
@@ -196,8 +192,6 @@ known_keys! {
     fixed Long "sasl.login.retry.backoff.ms" = "100", Any;
     fixed String "sasl.mechanism.controller.protocol" = "GSSAPI", Any;
     broker String "sasl.mechanism.inter.broker.protocol" = "GSSAPI", Any;
-    fixed Boolean "sasl.oauthbearer.allow.unverified.audience" = "false", Any;
-    fixed Boolean "sasl.oauthbearer.allow.unverified.issuer" = "false", Any;
     fixed String "sasl.oauthbearer.assertion.algorithm" = "RS256", Any;
     fixed String "sasl.oauthbearer.assertion.claim.aud" = unset, Any;
     fixed Int "sasl.oauthbearer.assertion.claim.exp.seconds" = "300", Between(0, 86_400);
@@ -211,21 +205,15 @@ known_keys! {
     fixed String "sasl.oauthbearer.assertion.template.file" = unset, Any;
     fixed String "sasl.oauthbearer.client.credentials.client.id" = unset, Any;
     fixed Password "sasl.oauthbearer.client.credentials.client.secret" = unset, Any;
-    fixed Int "sasl.oauthbearer.clock.skew.seconds" = "30", Any;
-    fixed List "sasl.oauthbearer.expected.audience" = "", Any;
-    fixed String "sasl.oauthbearer.expected.issuer" = unset, Any;
     fixed Long "sasl.oauthbearer.jwks.endpoint.refresh.ms" = "3600000", Any;
     fixed Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms" = "10000", Any;
     fixed Long "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms" = "100", Any;
-    fixed String "sasl.oauthbearer.jwks.endpoint.url" = unset, Any;
     fixed Class "sasl.oauthbearer.jwt.retriever.class" = unset, Any;
     fixed Class "sasl.oauthbearer.jwt.validator.class" = unset, Any;
     fixed String "sasl.oauthbearer.scope" = unset, Any;
     fixed String "sasl.oauthbearer.scope.claim.name" = "scope", Any;
-    fixed String "sasl.oauthbearer.sub.claim.name" = "sub", Any;
     fixed String "sasl.oauthbearer.token.endpoint.url" = unset, Any;
     fixed Class "sasl.server.callback.handler.class" = unset, Any;
-    fixed Int "sasl.server.max.receive.size" = "524288", Any;
     fixed String "security.inter.broker.protocol" = "PLAINTEXT", Any;
     fixed String "security.providers" = unset, Any;
     hidden Long "server.max.startup.time.ms" = "9223372036854775807", AtLeast(0);
@@ -250,27 +238,13 @@ known_keys! {
     fixed Int "socket.send.buffer.bytes" = "102400", Any;
     fixed Boolean "ssl.allow.dn.changes" = "false", Any;
     fixed Boolean "ssl.allow.san.changes" = "false", Any;
-    broker List "ssl.cipher.suites" = "", Any;
-    broker String "ssl.client.auth" = "none", Any;
-    broker List "ssl.enabled.protocols" = "TLSv1.2,TLSv1.3", Any;
     broker String "ssl.endpoint.identification.algorithm" = "https", Any;
     broker Class "ssl.engine.factory.class" = unset, Any;
-    broker Password "ssl.key.password" = unset, Any;
     broker String "ssl.keymanager.algorithm" = "SunX509", Any;
-    broker Password "ssl.keystore.certificate.chain" = unset, Any;
-    broker Password "ssl.keystore.key" = unset, Any;
-    broker String "ssl.keystore.location" = unset, Any;
-    broker Password "ssl.keystore.password" = unset, Any;
-    broker String "ssl.keystore.type" = "JKS", Any;
-    fixed String "ssl.principal.mapping.rules" = "DEFAULT", Any;
     broker String "ssl.protocol" = "TLSv1.3", Any;
     broker String "ssl.provider" = unset, Any;
     broker String "ssl.secure.random.implementation" = unset, Any;
     broker String "ssl.trustmanager.algorithm" = "PKIX", Any;
-    broker Password "ssl.truststore.certificates" = unset, Any;
-    broker String "ssl.truststore.location" = unset, Any;
-    broker Password "ssl.truststore.password" = unset, Any;
-    broker String "ssl.truststore.type" = "JKS", Any;
     fixed Int "telemetry.max.bytes" = "1048576", AtLeast(1);
     cluster Boolean "transaction.partition.verification.enable" = "true", Any;
     fixed Int "transaction.state.log.load.buffer.size" = "5242880", AtLeast(1);
@@ -308,7 +282,7 @@ throttles! {
 /// The key that `listener.name.NAME.KEY` sets for one listener.
 pub(crate) fn of_listener(name: &str) -> Option<&'static Key> {
     let (_, key) = name.strip_prefix("listener.name.")?.split_once('.')?;
-    Config::key(key).or_else(|| row(key))
+    Config::key(key).or_else(|| security_key(key)).or_else(|| row(key))
 }
 
 /// Keys of older releases of Kafka, and of parts of it that bring their own.
@@ -341,7 +315,7 @@ const OTHERS: &[&str] = &[
 const PREFIXES: &[&str] =
     &["config.providers.", "listener.name.", "password.encoder.", "rlmm.config.", "rsm.config.", "zookeeper."];
 
-/// Keys that promise a protection which this server does not give.
+/// Keys that promise a protection which a listener without TLS and SASL does not give.
 const PROTECTIONS: &[&str] = &["listener.name.", "sasl.", "ssl."];
 
 /// The row of a key without effect.
@@ -362,14 +336,14 @@ pub(super) fn is_protection(name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::BROKER_KEYS;
+    use crate::config::{BROKER_KEYS, SECURITY_KEYS};
 
     #[test]
     fn a_key_has_an_effect_or_none_but_not_both() {
         for pair in KNOWN_WITHOUT_EFFECT.windows(2) {
             assert!(pair[0].name < pair[1].name, "{} stands before {}", pair[0].name, pair[1].name);
         }
-        for key in BROKER_KEYS {
+        for key in BROKER_KEYS.iter().chain(SECURITY_KEYS) {
             assert!(!is_known(key.name), "{} is in both tables", key.name);
         }
     }

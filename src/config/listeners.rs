@@ -1,8 +1,7 @@
 //! Reads `listeners` and `advertised.listeners`: where to listen, and what to tell clients.
 //!
-//! Answers to Kafka's `SocketServerConfigs`. Every plaintext listener for clients is served; a file written for a broker
-//! that is its own controller has the controller's listener in it, which is passed over. A listener that promises
-//! encryption or authentication is not served rather than served without, and refused where there is no other.
+//! Answers to Kafka's `SocketServerConfigs`. Every listener for clients is served; a file written for a broker that is its
+//! own controller has the controller's listener in it, which is passed over.
 
 use std::fmt;
 use std::net::IpAddr;
@@ -39,6 +38,29 @@ pub struct Listener {
     pub advertised: Option<Address>,
 }
 
+/// One of Kafka's four security protocols.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Protocol {
+    pub(crate) has_tls: bool,
+    pub(crate) has_sasl: bool,
+}
+
+impl Protocol {
+    pub(crate) fn named(name: &str) -> Result<Self, String> {
+        match name.trim().to_ascii_uppercase().as_str() {
+            "PLAINTEXT" => Ok(Self { has_tls: false, has_sasl: false }),
+            "SSL" => Ok(Self { has_tls: true, has_sasl: false }),
+            "SASL_PLAINTEXT" => Ok(Self { has_tls: false, has_sasl: true }),
+            "SASL_SSL" => Ok(Self { has_tls: true, has_sasl: true }),
+            _ => Err(format!("'{name}' is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL")),
+        }
+    }
+
+    pub(crate) fn is_plaintext(self) -> bool {
+        !self.has_tls && !self.has_sasl
+    }
+}
+
 /// Reads `host:port`, with brackets around an IPv6 address. `None` if it is no such thing.
 #[must_use]
 pub fn parse_address(text: &str) -> Option<Address> {
@@ -64,53 +86,63 @@ impl Address {
 type Named = (String, Address);
 
 impl Config {
-    /// Where clients connect; of several places the first.
+    /// Where clients connect without TLS and SASL; of several places the first.
     ///
     /// # Errors
     /// [`ConfigError`] if `listeners` cannot be read or has no plaintext listener for clients.
     pub fn listener(&self) -> Result<Address, ConfigError> {
-        self.named_addresses("listeners", &self.listeners).map(|((_, first), _)| first)
+        self.first_plaintext("listeners", self.named_addresses("listeners", &self.listeners)?)
     }
 
-    /// What clients are told; `None` to tell them where they connect. Of several addresses the first.
+    /// What those clients are told; `None` to tell them where they connect. Of several addresses the first.
     ///
     /// # Errors
     /// [`ConfigError`] if `advertised.listeners` cannot be read, or names no host that a client could reach.
     pub fn advertised_listener(&self) -> Result<Option<Address>, ConfigError> {
-        Ok(self.advertised()?.into_iter().next().map(|(_, address)| address))
+        let advertised = self.advertised()?;
+        (!advertised.is_empty()).then(|| self.first_plaintext("advertised.listeners", advertised)).transpose()
     }
 
     /// Every listener for clients, in the order of `listeners`, with what its clients are told.
     ///
     /// # Errors
-    /// Those of [`Config::listener`] and [`Config::advertised_listener`].
+    /// [`ConfigError`] if `listeners` or `advertised.listeners` cannot be read.
     pub fn client_listeners(&self) -> Result<Vec<Listener>, ConfigError> {
-        let (first, others) = self.named_addresses("listeners", &self.listeners)?;
+        let listeners = self.named_addresses("listeners", &self.listeners)?;
         let advertised = self.advertised()?;
-        let is_alone = others.is_empty();
-        let listener = |(name, address): (String, Address)| {
+        let listener = |(name, address): Named| {
             let own = advertised.iter().find(|(other, _)| other.eq_ignore_ascii_case(&name));
             // Where there is nothing to mix up the names need not agree.
-            let told = own.or_else(|| advertised.first().filter(|_| is_alone));
+            let is_alike = |(other, _): &&Named| self.protocol_of(other) == self.protocol_of(&name);
+            let is_alone = listeners.iter().filter(is_alike).count() == 1;
+            let told = own.or_else(|| advertised.iter().find(is_alike).filter(|_| is_alone));
             Listener { name, address, advertised: told.map(|(_, address)| address.clone()) }
         };
-        Ok(std::iter::once(first).chain(others).map(listener).collect())
+        Ok(listeners.iter().cloned().map(listener).collect())
     }
 
-    /// Listeners that are not served, since they ask for encryption or authentication.
-    pub(super) fn unserved_listeners(&self) -> Vec<&str> {
-        let is_unserved = |listener: &&String| {
-            let name = listener.split_once("://").map_or("", |(name, _)| name);
-            !self.controller_listener_names.iter().any(|controller| controller == name)
-                && self.protocol_of(name).is_some_and(|protocol| protocol != "PLAINTEXT")
-        };
-        self.listeners.iter().filter(is_unserved).map(String::as_str).collect()
+    /// Whether any listener for clients has TLS or SASL.
+    pub(crate) fn has_secured_listener(&self) -> bool {
+        self.client_listeners()
+            .is_ok_and(|listeners| listeners.iter().any(|listener| !self.is_plaintext(&listener.name)))
+    }
+
+    /// Whether the listener of this name has neither.
+    pub(crate) fn is_plaintext(&self, listener_name: &str) -> bool {
+        self.protocol_of(listener_name).is_ok_and(Protocol::is_plaintext)
+    }
+
+    /// Whoever asks for a bare address would serve it without the protection that its name promises.
+    fn first_plaintext(&self, key: &str, listeners: Vec<Named>) -> Result<Address, ConfigError> {
+        let first = listeners.into_iter().find(|(name, _)| self.is_plaintext(name));
+        first
+            .map(|(_, address)| address)
+            .ok_or_else(|| ConfigError::new(key, format!("{key} has no PLAINTEXT listener")))
     }
 
     fn advertised(&self) -> Result<Vec<(String, Address)>, ConfigError> {
         let Some(listeners) = &self.advertised_listeners else { return Ok(Vec::new()) };
-        let (first, others) = self.named_addresses("advertised.listeners", listeners)?;
-        let addresses: Vec<(String, Address)> = std::iter::once(first).chain(others).collect();
+        let addresses = self.named_addresses("advertised.listeners", listeners)?;
         match addresses.iter().find(|(_, address)| address.is_everywhere()) {
             None => Ok(addresses),
             Some((_, address)) => Err(ConfigError::new(
@@ -123,10 +155,9 @@ impl Config {
         }
     }
 
-    /// The plaintext listeners for clients, with their names: the first one, and the others.
-    fn named_addresses(&self, key: &str, listeners: &[String]) -> Result<(Named, Vec<Named>), ConfigError> {
+    /// The listeners for clients, with their names; at least one.
+    fn named_addresses(&self, key: &str, listeners: &[String]) -> Result<Vec<Named>, ConfigError> {
         let mut served = Vec::new();
-        let mut refused = None;
         for listener in listeners {
             let unreadable =
                 || ConfigError::new(key, format!("{key}: '{listener}' is not of the form NAME://host:port"));
@@ -135,32 +166,23 @@ impl Config {
             if self.controller_listener_names.iter().any(|controller| controller == name) {
                 continue;
             }
-            let protocol = self.protocol_of(name).ok_or_else(|| {
-                let text = format!(
-                    "{key}: no security protocol is defined for listener {name}; see listener.security.protocol.map"
-                );
-                ConfigError::new(key, text)
-            })?;
-            if protocol != "PLAINTEXT" {
-                let text = format!("{key}: {listener} asks for {protocol}, but only PLAINTEXT is served");
-                refused = refused.or(Some(ConfigError::new(key, text)));
-                continue;
-            }
+            self.protocol_of(name).map_err(|error| ConfigError::new(key, format!("{key}: {error}")))?;
             served.push((name.to_owned(), address));
         }
-        let mut served = served.into_iter();
-        match served.next() {
-            Some(first) => Ok((first, served.collect())),
-            None => {
-                Err(refused.unwrap_or_else(|| ConfigError::new(key, format!("{key} names no listener for clients"))))
-            }
+        if served.is_empty() {
+            return Err(ConfigError::new(key, format!("{key} names no listener for clients")));
         }
+        Ok(served)
     }
 
-    fn protocol_of(&self, listener_name: &str) -> Option<&str> {
-        let pairs = self.listener_security_protocol_map.split(',');
-        let mut pairs = pairs.filter_map(|pair| pair.trim().split_once(':'));
-        pairs.find(|(name, _)| name.eq_ignore_ascii_case(listener_name)).map(|(_, protocol)| protocol)
+    pub(crate) fn protocol_of(&self, listener_name: &str) -> Result<Protocol, ConfigError> {
+        let key = "listener.security.protocol.map";
+        let mut pairs = self.listener_security_protocol_map.split(',').filter_map(|pair| pair.trim().split_once(':'));
+        let found = match pairs.find(|(name, _)| name.eq_ignore_ascii_case(listener_name)) {
+            Some((_, protocol)) => Protocol::named(protocol),
+            None => Err(format!("no security protocol is defined for listener {listener_name}")),
+        };
+        found.map_err(|why| ConfigError::new(key, format!("{why}; see {key}")))
     }
 }
 
@@ -206,9 +228,12 @@ mod tests {
             ("listener.security.protocol.map", "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,SSL:SSL"),
         ]);
         let (inside, outside) = (Some(("broker", 9092)), Some(("localhost", 9093)));
-        let expected = [listener("INSIDE", ("", 9092), inside), listener("OUTSIDE", ("127.0.0.1", 9093), outside)];
+        let expected = [
+            listener("INSIDE", ("", 9092), inside),
+            listener("SSL", ("", 9094), None),
+            listener("OUTSIDE", ("127.0.0.1", 9093), outside),
+        ];
         assert_eq!(two.client_listeners().unwrap(), expected);
-        assert_eq!(two.unserved_listeners(), ["SSL://:9094"]);
         let one = config(&[("advertised.listeners", "SSL://a:1,PLAINTEXT://b:2")]);
         let expected = [listener("PLAINTEXT", ("127.0.0.1", 9092), Some(("b", 2)))];
         assert_eq!(one.client_listeners().unwrap(), expected);
@@ -221,9 +246,9 @@ mod tests {
     }
 
     #[test]
-    fn a_promise_of_encryption_is_refused_and_so_is_what_cannot_be_read() {
+    fn there_is_no_bare_address_of_what_promises_encryption_or_cannot_be_read() {
         for (listeners, part) in [
-            ("SASL_SSL://:9093", "only PLAINTEXT"),
+            ("SASL_SSL://:9093", "no PLAINTEXT listener"),
             ("FOO://:9093", "no security protocol"),
             ("garbage", "NAME://host:port"),
             ("PLAINTEXT://host:70000", "NAME://host:port"),

@@ -3,7 +3,8 @@
 
 use std::fmt;
 
-use super::{BROKER_KEYS, Config, ConfigError, Setting, hints, known, nearest};
+use super::security::is_security;
+use super::{BROKER_KEYS, Config, ConfigError, SECURITY_KEYS, Setting, hints, known, nearest};
 
 /// Something in the settings that a reader should look at, but that does not keep the server from starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,7 +64,7 @@ impl Config {
         config.check().map_err(|error| config.with_numbers(error, &settings))?;
         config.client_listeners().map_err(|error| placed(error, &settings))?;
         warnings.extend(config.settle_for_one_node(&settings));
-        warnings.extend(unkept_promise(&settings));
+        warnings.extend(unkept_promise(&settings).filter(|_| !config.uses_security()));
         Ok((config, warnings))
     }
 
@@ -73,10 +74,16 @@ impl Config {
         let has_none = |name: &&str| match Self::key(name) {
             // Share groups are not served.
             Some(key) => key.doc.trim_start().starts_with("Stored and told") || name.starts_with("group.share."),
-            // Protection is a promise, of which a warning tells.
-            None => !ALIASES.iter().any(|(alias, _)| alias == name) && !known::is_protection(name),
+            None if is_security(name) => false,
+            // Protection is a promise, of which a warning tells where there is none at all.
+            None if known::is_protection(name) => self.uses_security(),
+            None => !ALIASES.iter().any(|(alias, _)| alias == name),
         };
         self.explicit.keys().map(String::as_str).filter(has_none).collect()
+    }
+
+    fn uses_security(&self) -> bool {
+        self.has_secured_listener() || self.explicit_text("http.ssl.enable").is_some()
     }
 
     /// An error about settings that do not go together, with their values, and with the place of one that was given.
@@ -134,13 +141,6 @@ impl Config {
             }
             warnings.push(Warning::new(setting, text));
         }
-        let unserved = self.unserved_listeners();
-        if let Some(setting) = last("listeners")
-            && !unserved.is_empty()
-        {
-            let text = format!("not served: {}; there is no encryption and no authentication", unserved.join(", "));
-            warnings.push(Warning::new(setting, text));
-        }
         warnings
     }
 }
@@ -162,13 +162,13 @@ fn with_hint(mut error: ConfigError, setting: &Setting) -> ConfigError {
 }
 
 fn unknown(setting: &Setting) -> Warning {
-    let names = BROKER_KEYS.iter().chain(known::KNOWN_WITHOUT_EFFECT).map(|key| key.name);
+    let names = BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(known::KNOWN_WITHOUT_EFFECT).map(|key| key.name);
     let hint =
         nearest(&setting.key, names).map(|name| format!("; the nearest known one is {name}")).unwrap_or_default();
     Warning::new(setting, format!("unknown key {}{hint}", setting.key))
 }
 
-/// One warning for all keys that ask for a protection this server does not have.
+/// One warning for all keys that ask for a protection which no listener uses.
 fn unkept_promise(settings: &[Setting]) -> Option<Warning> {
     let is_promise = |setting: &&Setting| known::is_protection(&setting.key) && !setting.value.trim().is_empty();
     let first = settings.iter().find(is_promise)?;
@@ -176,7 +176,7 @@ fn unkept_promise(settings: &[Setting]) -> Option<Warning> {
     keys.sort_unstable();
     keys.dedup();
     let text = format!(
-        "no effect: {}; there is no encryption, authentication or authorization, whoever reaches the listener may do everything",
+        "no effect: {}; no listener has TLS or SASL (see listeners and listener.security.protocol.map)",
         keys.join(", ")
     );
     Some(Warning::new(first, text))
@@ -293,13 +293,6 @@ mod tests {
     }
 
     #[test]
-    fn a_listener_that_is_not_served_is_named() {
-        let told = warnings("listeners=PLAINTEXT://:9092,SSL://:9093");
-        assert_eq!(told.len(), 1);
-        assert!(told[0].contains("not served: SSL://:9093"), "{}", told[0]);
-    }
-
-    #[test]
     fn a_java_class_cannot_keep_descriptions_of_topologies() {
         let key = "group.streams.topology.description.plugin.class";
         assert_eq!(
@@ -339,6 +332,6 @@ mod tests {
         assert!(told[0].contains("ssl.keystore.location"), "{}", told[0]);
         let (config, warnings) = read("default.replication.factor=3").unwrap();
         assert_eq!((config.default_replication_factor, warnings.len()), (1, 1));
-        assert!(read("listeners=SSL://:9093").is_err());
+        assert_eq!(read("listeners=SSL://:9093\nssl.keystore.location=/k").unwrap().1, []);
     }
 }

@@ -128,14 +128,14 @@ impl Server {
 pub(super) type Orders = Option<(mpsc::Sender<Order>, mpsc::Receiver<Order>)>;
 
 /// Makes that way, unless others could take it.
-pub(super) fn orders(is_wanted: bool, http: Option<SocketAddr>) -> Result<Orders, StartError> {
+pub(super) fn orders(is_wanted: bool, http: Option<SocketAddr>, is_guarded: bool) -> Result<Orders, StartError> {
     if !is_wanted {
         return Ok(None);
     }
     match http {
-        Some(address) if address.ip().to_canonical().is_loopback() => Ok(Some(mpsc::channel(ORDERS_MAX))),
+        Some(address) if is_guarded || address.ip().to_canonical().is_loopback() => Ok(Some(mpsc::channel(ORDERS_MAX))),
         Some(address) => Err(StartError::TestControl(format!(
-            "test control lets whoever reaches {address} delete everything, and there is no login; serve HTTP on 127.0.0.1"
+            "test control lets whoever reaches {address} delete everything, and there is no login; serve HTTP on 127.0.0.1, or set http.token"
         ))),
         None => Err(StartError::TestControl("test control needs an HTTP address; give one of 127.0.0.1".to_owned())),
     }

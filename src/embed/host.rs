@@ -14,6 +14,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::folder::Folder;
 use super::snapshots::{Snapshot, Snapshots};
+use super::users::Users;
 use super::{ServerFailed, StartError, topics};
 use crate::config::{Config, NewTopic};
 use crate::coordinator::Assignors;
@@ -35,6 +36,7 @@ const PRODUCER_IDS_MAX: i64 = 1 << 40;
 pub(super) struct Plan {
     pub(super) config: Config,
     pub(super) topics: BTreeMap<String, NewTopic>,
+    pub(super) users: Users,
     pub(super) assignors: Assignors,
     pub(super) clock: Clock,
     pub(super) seed: u64,
@@ -312,6 +314,7 @@ impl Host {
         let machine = Machine { runtime: opened.start(), folder };
         let (handle, loaded) = (machine.runtime.handle().clone(), machine.runtime.loaded());
         topics::make(&handle, &self.plan.topics).await?;
+        self.plan.users.make(&handle).await?;
         let ready_after = started.elapsed();
         metrics.loaded(ready_after.as_secs_f64(), loaded.records);
 

@@ -10,6 +10,7 @@ mod host;
 mod server;
 mod snapshots;
 mod topics;
+mod users;
 
 use std::path::PathBuf;
 
@@ -18,6 +19,7 @@ pub use server::{Server, ServerBuilder};
 
 pub use crate::server::{ControlError, Fault, Faults, GroupGoal, WaitError};
 
+use crate::config::ConfigError;
 use crate::runtime::OpenError;
 
 /// Why a server did not start. Nothing was changed.
@@ -56,6 +58,22 @@ pub enum StartError {
         name: String,
         /// What is wrong.
         reason: String,
+    },
+    /// A user who was to be there from the start.
+    #[error("cannot make user {name:?}: {reason}")]
+    User {
+        /// The name.
+        name: String,
+        /// What is wrong.
+        reason: String,
+    },
+    /// The settings or files for TLS or logins.
+    #[error("{of}: {source}")]
+    Security {
+        /// Which listener, or the HTTP side.
+        of: String,
+        /// What is wrong.
+        source: ConfigError,
     },
     /// Where others could reach it, nobody is to control a server.
     #[error("{0}")]

@@ -13,13 +13,14 @@ use tokio_util::sync::CancellationToken;
 
 use super::folder::Folder;
 use super::host::{Host, Plan};
+use super::users::Users;
 use super::{ServerFailed, StartError, control};
 use crate::assignor::TaskAssignor;
-use crate::config::{Address, Config, NewTopic, parse_address};
+use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::coordinator::Assignors;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
-use crate::server::http::{self, control::Control};
-use crate::server::{Door, Endpoint, Faults, Roster, Stage};
+use crate::server::http::{self, Gate, control::Control};
+use crate::server::{Door, Endpoint, Faults, Guard, Roster, Stage};
 use crate::types::TimestampMs;
 
 /// Where a manual clock begins, unless told otherwise: 2020-01-01 UTC.
@@ -34,6 +35,7 @@ pub struct ServerBuilder {
     http: Option<String>,
     config: Config,
     topics: BTreeMap<String, NewTopic>,
+    users: Users,
     assignors: Assignors,
     clock: Option<Clock>,
     seed: Option<u64>,
@@ -43,6 +45,8 @@ pub struct ServerBuilder {
 /// A place where clients connect, and what they are told.
 #[derive(Clone, Debug)]
 struct Listening {
+    /// The settings say by this name whether it has TLS and SASL; without one it has neither.
+    name: Option<String>,
     address: String,
     advertised: Option<String>,
 }
@@ -82,7 +86,39 @@ impl ServerBuilder {
     /// [`ServerBuilder::listen`] and [`ServerBuilder::advertised_listener`].
     #[must_use]
     pub fn also_listen(mut self, address: impl Into<String>, advertised: Option<String>) -> Self {
-        self.others.push(Listening { address: address.into(), advertised });
+        self.others.push(Listening { name: None, address: address.into(), advertised });
+        self
+    }
+
+    /// These places instead of all others, each with the TLS and SASL that the settings have for its name
+    /// (`docs/security.md`). Without this a server has neither, whatever its settings say.
+    ///
+    /// ```
+    /// use streamkeeper::{Config, Server};
+    ///
+    /// let mut config = Config::default();
+    /// config.set("listeners", "SASL_PLAINTEXT://127.0.0.1:0").transpose()?;
+    /// config.set("sasl.enabled.mechanisms", "SCRAM-SHA-512").transpose()?;
+    /// let builder = Server::builder().listeners(config.client_listeners()?).config(config).user("ann", "secret");
+    /// # Ok::<(), streamkeeper::config::ConfigError>(())
+    /// ```
+    #[must_use]
+    pub fn listeners(mut self, listeners: impl IntoIterator<Item = Listener>) -> Self {
+        let mut listeners = listeners.into_iter().map(|listener| Listening {
+            name: Some(listener.name),
+            address: listener.address.to_string(),
+            advertised: listener.advertised.map(|told| told.to_string()),
+        });
+        if let Some(first) = listeners.next() {
+            (self.listen, self.others) = (first, listeners.collect());
+        }
+        self
+    }
+
+    /// Makes a user for both SCRAM mechanisms before the first client comes. One who is there already stays as he is.
+    #[must_use]
+    pub fn user(mut self, name: impl Into<String>, password: impl Into<String>) -> Self {
+        self.users.0.insert(name.into(), password.into());
         self
     }
 
@@ -136,7 +172,8 @@ impl ServerBuilder {
     }
 
     /// Lets whoever reaches [`ServerBuilder::http`] do to the server what a test can do here: move its clock, reset it, crash
-    /// it (`docs/test-control.md`). The address must be one of this machine alone.
+    /// it (`docs/test-control.md`). The address must be one of this machine alone, unless the settings ask for a token or
+    /// a client certificate there.
     #[must_use]
     pub fn test_control(mut self) -> Self {
         self.has_test_control = true;
@@ -159,7 +196,14 @@ impl ServerBuilder {
         };
         let http_address = http_listener.as_ref().map(local_address);
         let bootstrap = addresses.first().cloned().unwrap_or_default();
-        let orders = control::orders(builder.has_test_control, http_address)?;
+        let gate = http_address.map_or_else(|| Ok(Gate::default()), |_| Gate::new(&builder.config));
+        let gate = gate.map_err(|source| StartError::Security { of: "the HTTP side".to_owned(), source })?;
+        let orders = control::orders(builder.has_test_control, http_address, gate.is_guarded())?;
+        if let Some(address) = http_address.filter(|address| !is_loopback(*address) && !gate.is_guarded()) {
+            tracing::warn!(
+                "whoever reaches {address} sees metrics and groups over HTTP; http.token keeps strangers out"
+            );
+        }
 
         let (told, stage) = watch::channel(Stage::Loading);
         let stop = CancellationToken::new();
@@ -170,12 +214,13 @@ impl ServerBuilder {
             Control { bootstrap, orders, faults, roster }
         });
         let http = http_listener.map(|listener| {
-            let site = Arc::new(http::Site::new(stage, control, stop.clone()));
+            let site = Arc::new(http::Site::new(stage, control, stop.clone()).behind(gate));
             tokio::spawn(http::serve(listener, site))
         });
         let plan = Plan {
             config: builder.config,
             topics: builder.topics,
+            users: builder.users,
             assignors: builder.assignors,
             clock: builder.clock.unwrap_or_else(Clock::system),
             seed: builder.seed.unwrap_or_else(random_seed),
@@ -192,14 +237,29 @@ impl ServerBuilder {
     /// Listens wherever clients are to connect. Returned with what these are told, as text; the builder has the ports that
     /// were taken then.
     async fn open_doors(&mut self) -> Result<(Vec<Door>, Vec<String>), StartError> {
-        let (mut doors, mut addresses) = (Vec::new(), Vec::new());
-        for Listening { address, advertised: given } in std::iter::once(&mut self.listen).chain(&mut self.others) {
+        let (mut doors, mut addresses) = (Vec::<Door>::new(), Vec::new());
+        for Listening { name, address, advertised: given } in std::iter::once(&mut self.listen).chain(&mut self.others)
+        {
+            let of = format!("listener {}://{address}", name.as_deref().unwrap_or("PLAINTEXT"));
+            let guard = match name.as_ref().map(|name| Guard::new(&self.config, name)).transpose() {
+                Ok(guard) => guard.unwrap_or_default(),
+                // A broker's file with PLAINTEXT first has always started, whatever its other listeners want.
+                Err(error) if doors.first().is_some_and(|first| first.guard.is_open()) => {
+                    tracing::error!("{of} is not served: {error}");
+                    continue;
+                }
+                Err(source) => return Err(StartError::Security { of, source }),
+            };
             let listener = listen_for_clients(address).await?;
             let bound = local_address(&listener);
             let told = advertised(given.as_deref(), address, bound)?;
+            if let Some(warning) = guard.warning().filter(|_| !is_loopback(bound)) {
+                tracing::warn!("{of} is open to other machines and {warning} (docs/security.md)");
+            }
             addresses.push(told.to_string());
             doors.push(Door {
                 listener,
+                guard: Arc::new(guard),
                 endpoint: Arc::new(Endpoint { host: told.host.as_str().into(), port: told.port }),
             });
             *address = bound.to_string();
@@ -242,11 +302,12 @@ impl Server {
     pub fn builder() -> ServerBuilder {
         ServerBuilder {
             data_dir: None,
-            listen: Listening { address: "127.0.0.1:0".to_owned(), advertised: None },
+            listen: Listening { name: None, address: "127.0.0.1:0".to_owned(), advertised: None },
             others: Vec::new(),
             http: None,
             config: Config::default(),
             topics: BTreeMap::new(),
+            users: Users::default(),
             assignors: Assignors::default(),
             clock: None,
             seed: None,
@@ -350,6 +411,10 @@ async fn listen(address: &str) -> Result<TcpListener, StartError> {
 
 fn parse(address: &str) -> Result<Address, StartError> {
     parse_address(address).ok_or_else(|| StartError::Address(address.to_owned()))
+}
+
+fn is_loopback(address: SocketAddr) -> bool {
+    address.ip().to_canonical().is_loopback()
 }
 
 fn local_address(listener: &TcpListener) -> SocketAddr {

@@ -7,6 +7,7 @@
 mod compaction;
 mod disk;
 mod groups;
+mod logins;
 mod process;
 mod requests;
 mod states;
@@ -33,6 +34,8 @@ const LATENCY_BUCKETS_SECONDS: &[f64] =
 pub(crate) struct Metrics {
     registry: Registry,
     pub(crate) requests: RequestMetrics,
+    /// Logins and TLS handshakes.
+    pub(crate) logins: logins::LoginMetrics,
     pub(crate) disk: DiskMetrics,
     groups: GroupMetrics,
     journal_syncs: Timed,
@@ -62,6 +65,7 @@ impl Metrics {
         registry.register(Box::new(build_info))?;
         Ok(Self {
             requests: RequestMetrics::register(&registry)?,
+            logins: logins::LoginMetrics::register(&registry)?,
             disk: DiskMetrics::register(&registry)?,
             groups: GroupMetrics::register(&registry)?,
             journal_syncs: Timed {

@@ -19,7 +19,7 @@ use super::memory::{Memory, Share};
 const FREE_BYTES: usize = 16 * 1024;
 /// A large frame takes its share in steps: this, and then as much again as has arrived.
 const STEP_BYTES: usize = 64 * 1024;
-/// A large frame must bring so many bytes, or its rest, in each such time.
+/// A frame must bring so many bytes, or its rest, in each such time.
 const PROGRESS_BYTES: usize = 512 * 1024;
 const PROGRESS_TIME: Duration = Duration::from_secs(30);
 
@@ -41,7 +41,7 @@ pub(super) enum Held {
     Shares(#[allow(dead_code, reason = "held, not read")] Option<Share>, #[allow(dead_code, reason = "as well")] Share),
 }
 
-/// How a large frame comes along.
+/// How a frame comes along.
 #[derive(Debug)]
 struct Progress {
     checked: Instant,
@@ -72,6 +72,9 @@ impl Admission {
         stop: &CancellationToken,
     ) -> Admitted {
         if self.is_free(next) {
+            if buffered < next.len {
+                self.note_progress(buffered);
+            }
             return Admitted::Yes;
         }
         let deadline = self.note_progress(buffered);
@@ -118,12 +121,12 @@ impl Admission {
         }
     }
 
-    /// When the frame that is arriving must have come along, if it is a large one.
+    /// When the frame that is arriving must have come along.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.progress.as_ref().map(|progress| progress.checked + PROGRESS_TIME)
     }
 
-    /// Whether a large frame has come along well enough since the last look; then it gets time anew.
+    /// Whether a frame has come along well enough since the last look; then it gets time anew.
     pub(super) fn has_come_along(&mut self, buffered: usize) -> bool {
         let is_well = |progress: &Progress| buffered >= progress.buffered.saturating_add(PROGRESS_BYTES);
         let is_well = self.progress.as_ref().is_none_or(is_well);

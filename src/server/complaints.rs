@@ -11,8 +11,7 @@ use crate::protocol::{ApiKey, WireError};
 /// So many complaints are remembered; further ones are not told.
 const TOLD_MAX: usize = 1000;
 
-pub(super) const SASL: &str =
-    "it wants to log in with SASL, which this server does not have; set security.protocol=PLAINTEXT in the client";
+pub(super) const SASL: &str = "it wants to log in with SASL, which this listener does not have; set security.protocol=PLAINTEXT or SSL in the client";
 
 /// What has been told, by the client's address.
 #[derive(Debug, Default)]
@@ -41,7 +40,7 @@ impl Complaints {
 fn words(end: &End) -> Option<String> {
     let told = match end {
         End::Frame(FrameError::Tls) => {
-            "it speaks TLS, which this server does not have; set security.protocol=PLAINTEXT in the client".to_owned()
+            "it speaks TLS, which this listener does not have; set security.protocol=PLAINTEXT or SASL_PLAINTEXT in the client".to_owned()
         }
         End::Frame(FrameError::Http) => {
             "it speaks HTTP, and this is the port for Kafka clients; metrics are at the address of --http".to_owned()
@@ -55,6 +54,7 @@ fn words(end: &End) -> Option<String> {
             format!("it asks for {what} that this server does not have (request {key} of Kafka's protocol)")
         }
         End::Wire(WireError::UnsupportedVersion { api, version }) => unsupported(*api, *version),
+        End::Stranger(why) => why.clone(),
         _ => return None,
     };
     Some(told)

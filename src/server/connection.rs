@@ -8,36 +8,35 @@
 //!
 //! What a client can make the server hold: frames as far as they are admitted ([`Admission`]); answers up to
 //! [`OUTPUT_BYTES`] and one more; a large answer (Fetch) is made only when it is the only request under way. Who does
-//! not read, or does not send the rest of a large frame, is closed.
+//! not read, or does not send the rest of a frame, is closed.
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
 use std::io::IoSlice;
 use std::pin::{Pin, pin};
-use std::sync::Arc;
 use std::task::{Context as TaskContext, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, Sleep};
-use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
+use tokio_util::sync::WaitForCancellationFutureOwned;
 
 use super::admission::{Admission, Admitted, Held};
 use super::context::Context;
 use super::dispatch;
 use super::frames::{Declared, FrameError, Frames};
 use super::handlers::api_versions;
+use super::login::Session;
 use super::memory::Share;
 use super::roster::Place;
 use super::sizes;
 use super::throttle::Throttle;
 use super::work::{Answer, Work};
-use super::{Endpoint, Shared, answering, complaints};
+use super::{answering, complaints};
 use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::{ApiKey, Request, Response, Segments, WireError};
-use crate::types::Principal;
 
 /// How many requests of one connection may be under way.
 const IN_FLIGHT_MAX: usize = 32;
@@ -72,6 +71,9 @@ pub(super) enum End {
     NotReading,
     #[error("{0}")]
     Refused(&'static str),
+    /// It has not got through its handshake or first login.
+    #[error("{0}")]
+    Stranger(String),
     #[error("the server is stopping")]
     Stopping,
     #[error("a test has cut it")]
@@ -105,6 +107,8 @@ enum Event {
 pub(super) struct Connection<S> {
     stream: S,
     context: Context,
+    /// Its SASL login.
+    session: Option<Session>,
     frames: Frames,
     in_flight: VecDeque<InFlight>,
     admission: Admission,
@@ -124,30 +128,18 @@ pub(super) struct Connection<S> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
-    /// A connection from `client_host`, which is `/` and the address, to a client that is told `endpoint`. `stop` should be this connection's own token.
-    pub(super) fn new(
-        stream: S,
-        shared: Arc<Shared>,
-        endpoint: Arc<Endpoint>,
-        client_host: Arc<str>,
-        stop: CancellationToken,
-    ) -> Self {
+    /// The connection of a client that has been let in.
+    pub(super) fn of(stream: S, context: Context, session: Option<Session>) -> Self {
+        let (shared, stop) = (&context.shared, context.stop.clone());
         let config = shared.handle.config();
         let frame_bytes_max = usize::try_from(config.socket_request_max_bytes).unwrap_or(0);
         let idle = u64::try_from(config.connections_max_idle_ms).ok().map(Duration::from_millis);
         let place = shared.roster.enter();
-        let context = Context {
-            shared,
-            endpoint,
-            version: 0,
-            client_id: "".into(),
-            client_host,
-            principal: Principal::default(),
-            stop: stop.clone(),
-        };
+        place.set_client_id(&context.client_id);
         Self {
             stream,
             context,
+            session,
             frames: Frames::new(frame_bytes_max),
             in_flight: VecDeque::new(),
             admission: Admission::default(),
@@ -260,9 +252,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
         self.context.version = header.version;
-        if api == ApiKey::SaslHandshake {
-            let Context { shared, client_host, client_id, .. } = &self.context;
-            shared.complaints.tell(client_host, client_id, complaints::SASL);
+        if api == ApiKey::SaslHandshake && self.session.is_none() {
+            self.context.complain(complaints::SASL);
         }
         tracing::trace!(api = api.name(), version = header.version, correlation_id = header.correlation_id, "request");
         self.throttle.begin(&self.context, api, frame_bytes);
@@ -283,6 +274,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let version = self.context.version;
         if version < min || version > max {
             return Err(WireError::UnsupportedVersion { api, version });
+        }
+        if let Some(session) = self.session.as_mut().filter(|session| session.takes(api)) {
+            let work = session.start(&self.context, api, body.clone())?;
+            self.ending = session.has_failed().then_some(End::Refused("its login has run out"));
+            return Ok(work);
         }
         let Some(blow) = self.context.shared.faults.strike(api, &self.context.client_id) else {
             return self.begin_unharmed(api, body).await;

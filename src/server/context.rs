@@ -31,6 +31,21 @@ pub(super) struct Context {
 }
 
 impl Context {
+    /// Of a client that has said nothing yet. `stop` should be its connection's own token.
+    pub(super) fn new(
+        shared: Arc<Shared>,
+        endpoint: Arc<Endpoint>,
+        client_host: Arc<str>,
+        stop: CancellationToken,
+    ) -> Self {
+        Self { shared, endpoint, version: 0, client_id: "".into(), client_host, principal: Principal::default(), stop }
+    }
+
+    /// Says in the log why this client is not served.
+    pub(super) fn complain(&self, why: &str) {
+        self.shared.complaints.tell(&self.client_host, &self.client_id, why);
+    }
+
     /// The machine.
     pub(super) fn handle(&self) -> &Handle {
         &self.shared.handle

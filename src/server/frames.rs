@@ -33,6 +33,20 @@ pub(super) enum FrameError {
     Http,
 }
 
+impl FrameError {
+    /// Refuses a length. What other protocols begin with is a large number here.
+    pub(super) fn check(len: usize, max: usize) -> Result<(), Self> {
+        if len <= max {
+            return Ok(());
+        }
+        Err(match u32::try_from(len).map(u32::to_be_bytes) {
+            Ok([TLS_HANDSHAKE, TLS_MAJOR, ..]) => Self::Tls,
+            Ok(word) if HTTP_METHODS.contains(&&word) => Self::Http,
+            _ => Self::TooLarge { len, max },
+        })
+    }
+}
+
 /// What a frame says of itself before it is whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Declared {
@@ -63,25 +77,13 @@ impl Frames {
         if len < HEADER_BYTES_MIN {
             return Err(FrameError::TooShort(prefix));
         }
-        self.check(len, self.max_bytes)?;
+        FrameError::check(len, self.max_bytes)?;
         let api_key = self.buffer.get(PREFIX_BYTES..).and_then(<[u8]>::first_chunk::<API_KEY_BYTES>);
         let Some(api_key) = api_key.map(|bytes| i16::from_be_bytes(*bytes)) else { return Ok(None) };
         if api_key != ApiKey::Produce.code() {
-            self.check(len, OTHER_FRAME_BYTES_MAX)?;
+            FrameError::check(len, OTHER_FRAME_BYTES_MAX)?;
         }
         Ok(Some(Declared { len, api_key }))
-    }
-
-    /// Refuses a length. What other protocols begin with is a large number here.
-    fn check(&self, len: usize, max: usize) -> Result<(), FrameError> {
-        if len <= max {
-            return Ok(());
-        }
-        Err(match self.buffer.first_chunk::<PREFIX_BYTES>() {
-            Some([TLS_HANDSHAKE, TLS_MAJOR, ..]) => FrameError::Tls,
-            Some(word) if HTTP_METHODS.contains(&word) => FrameError::Http,
-            _ => FrameError::TooLarge { len, max },
-        })
     }
 
     /// Takes the declared frame if it is whole.

@@ -29,9 +29,14 @@ pub(super) struct Seat {
 }
 
 impl ConnectionCounts {
+    /// Whether so many connections are open.
+    pub(super) fn is_at(&self, max: usize) -> bool {
+        self.lock().total >= max
+    }
+
     /// Whether so many connections are open and never were before.
     pub(super) fn is_first_time_at(&self, max: usize) -> bool {
-        self.lock().total >= max && !self.was_full.swap(true, Ordering::Relaxed)
+        self.is_at(max) && !self.was_full.swap(true, Ordering::Relaxed)
     }
 
     /// Waits while `max` or more connections are open. As in Kafka, further ones wait in the listen queue.

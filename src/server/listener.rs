@@ -2,16 +2,21 @@
 
 use std::future::poll_fn;
 use std::net::{IpAddr, SocketAddr};
+use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::connection::Connection;
+use super::context::Context;
 use super::limits::{ConnectionCounts, Seat};
+use super::login::{self, Guard, Stranger};
 use super::{Endpoint, Shared, throttle};
 
 /// How long requests that are under way may still take when the server stops.
@@ -20,11 +25,12 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Where clients come in.
-#[derive(Debug)]
 pub(crate) struct Door {
     pub(crate) listener: TcpListener,
     /// What those who come in here are told to connect to.
     pub(crate) endpoint: Arc<Endpoint>,
+    /// What they must show.
+    pub(crate) guard: Arc<Guard>,
 }
 
 /// Serves connections until `stop`, then lets requests under way finish for a bounded time. Returns when no connection
@@ -32,16 +38,26 @@ pub(crate) struct Door {
 pub(super) async fn serve(doors: Arc<[Door]>, shared: Arc<Shared>, stop: CancellationToken) {
     let counts = Arc::new(ConnectionCounts::default());
     let mut connections = JoinSet::new();
+    // Before anybody comes: what was changed at run time outlives a restart.
+    let guards: Vec<_> = doors.iter().map(|door| Arc::clone(&door.guard)).filter(|guard| !guard.is_open()).collect();
+    login::refresh(&guards, &shared.handle).await;
+    let mut keep_fresh = pin!(async {
+        while !guards.is_empty() {
+            tokio::time::sleep(login::REFRESH_INTERVAL).await;
+            login::refresh(&guards, &shared.handle).await;
+        }
+    });
     let mut turn = 0;
     loop {
         tokio::select! {
             accepted = accept(&doors, &mut turn, &counts, &shared) => {
                 if let Some(entrant) = accepted
-                    && let Some(seat) = enter(&counts, &shared, entrant.ip)
+                    && let Some(seat) = enter(&counts, &shared, entrant.stranger.ip)
                 {
                     connections.spawn(connect(entrant, seat, Arc::clone(&shared), stop.child_token()));
                 }
             }
+            () = &mut keep_fresh, if !guards.is_empty() => {}
             Some(_) = connections.join_next() => {}
             () = stop.cancelled() => break,
         }
@@ -66,8 +82,8 @@ pub(crate) async fn turn_away(doors: &[Door]) {
 
 /// A client that has come in.
 struct Entrant {
-    stream: TcpStream,
-    ip: IpAddr,
+    stranger: Stranger,
+    guard: Arc<Guard>,
     endpoint: Arc<Endpoint>,
 }
 
@@ -79,8 +95,8 @@ async fn next(doors: &[Door], turn: &mut usize) -> std::io::Result<Entrant> {
                 *turn = (*turn + 1) % doors.len();
                 let endpoint = Arc::clone(&door.endpoint);
                 let entrant = |(stream, peer): (TcpStream, SocketAddr)| Entrant {
-                    stream,
-                    ip: peer.ip().to_canonical(),
+                    stranger: Stranger { stream, ip: peer.ip().to_canonical(), is_last: false },
+                    guard: Arc::clone(&door.guard),
                     endpoint,
                 };
                 return Poll::Ready(accepted.map(entrant));
@@ -99,14 +115,16 @@ async fn accept(doors: &[Door], turn: &mut usize, counts: &ConnectionCounts, sha
             "further connections wait: the server needs the rest of the files it may open (ulimit -n) itself"
         );
     }
-    counts.wait_below(wanted.min(shared.connections_max)).await;
+    let max = wanted.min(shared.connections_max);
+    counts.wait_below(max).await;
     let rate = limit(shared, "max.connection.creation.rate", shared.handle.config().max_connection_creation_rate);
     if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
         tokio::time::sleep(wait).await;
     }
     match next(doors, turn).await {
-        Ok(entrant) => {
+        Ok(mut entrant) => {
             throttle::pace_accepts(shared, rate, 1);
+            entrant.stranger.is_last = counts.is_at(max.saturating_sub(1));
             Some(entrant)
         }
         Err(error) => {
@@ -141,14 +159,27 @@ fn host(ip: IpAddr) -> Arc<str> {
 }
 
 async fn connect(entrant: Entrant, seat: Seat, shared: Arc<Shared>, stop: CancellationToken) {
-    let Entrant { stream, ip, endpoint } = entrant;
+    let Entrant { stranger, guard, endpoint } = entrant;
+    let ip = stranger.ip;
     if !throttle::is_let_in(&shared, ip).await {
         return;
     }
     // Without it each answer may wait for the acknowledgement of the one before; failing to set it only costs time.
-    let _ = stream.set_nodelay(true);
+    let _ = stranger.stream.set_nodelay(true);
     let counted = Counted::new(Arc::clone(&shared));
-    let end = Connection::new(stream, shared, endpoint, host(ip), stop).run().await;
+    let mut context = Context::new(shared, endpoint, host(ip), stop);
+    let end = match login::let_in(stranger, &guard, &mut context).await {
+        Ok((mut stream, session)) => {
+            let end = Connection::of(&mut stream, context, session).run().await;
+            // TLS says goodbye, if the socket takes it at once.
+            let _ = stream.shutdown().now_or_never();
+            end
+        }
+        Err(end) => {
+            context.shared.complaints.tell_end(&context.client_host, &context.client_id, &end);
+            end
+        }
+    };
     tracing::debug!(%ip, %end, "connection ended");
     drop((seat, counted));
 }

@@ -20,6 +20,7 @@ mod handlers;
 pub(crate) mod http;
 mod limits;
 mod listener;
+mod login;
 mod memory;
 mod roster;
 mod sizes;
@@ -48,6 +49,8 @@ pub use faults::{Fault, Faults};
 use handlers::fetch::Sessions;
 use handlers::produce::RulesCache;
 pub(crate) use listener::{Door, turn_away};
+pub(crate) use login::Guard;
+use login::Logins;
 use memory::Memory;
 pub(crate) use roster::Roster;
 pub(crate) use stage::{Running, Stage};
@@ -97,6 +100,7 @@ struct Shared {
     produce_rules: RulesCache,
     read_pool: ReadPool,
     complaints: Complaints,
+    logins: Logins,
     faults: Arc<Faults>,
     roster: Arc<Roster>,
     /// How many connections leave enough files to the server itself.
@@ -119,6 +123,7 @@ impl Shared {
             read_pool: ReadPool::new(),
             connections_max: Descriptors::of_process().connections,
             complaints: Complaints::default(),
+            logins: Logins::default(),
             faults: options.faults,
             roster: options.roster,
             handle: options.handle,

@@ -98,6 +98,7 @@ impl World {
             produce_rules: RulesCache::default(),
             read_pool: ReadPool::new(),
             complaints: Complaints::default(),
+            logins: super::Logins::default(),
             faults: Arc::default(),
             roster: Arc::default(),
             connections_max: setup.connections_max,
@@ -189,6 +190,19 @@ impl World {
         let (shared, stop) = (Arc::clone(&self.shared), self.stop.child_token());
         let connection = Connection::new(far, shared, endpoint(), "/127.0.0.1".into(), stop);
         (Client::over(near), tokio::spawn(connection.run()))
+    }
+}
+
+impl Connection<DuplexStream> {
+    /// A connection to a listener without TLS and SASL.
+    pub(super) fn new(
+        stream: DuplexStream,
+        shared: Arc<Shared>,
+        endpoint: Arc<Endpoint>,
+        host: Arc<str>,
+        stop: CancellationToken,
+    ) -> Self {
+        Self::of(stream, Context::new(shared, endpoint, host, stop), None)
     }
 }
 

@@ -8,8 +8,9 @@ use super::menu::Menu;
 use super::options::Options;
 use super::output::{self, Format, Output};
 use super::{Tool, ToolError};
+use crate::client::Security;
 use crate::client::admin::{Admin, AdminError, AdminOptions};
-use crate::config::{Setting, parse_properties, properties_text};
+use crate::config::{JAAS_FILE, Setting, jaas_file, parse_properties, properties_text};
 use crate::runtime::Clock;
 
 /// Kafka's default for `--timeout`.
@@ -113,10 +114,10 @@ impl Frame {
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let (output, done) = match (self.admin_options(&options), runtime) {
-            (Ok(admin_options), Ok(runtime)) => runtime.block_on(async {
+            (Ok((admin_options, security)), Ok(runtime)) => runtime.block_on(async {
                 let timeout = admin_options.timeout;
                 let tell = |error: &AdminError| output::at_once(format_args!("{error}; trying again for {timeout:?}"));
-                match Admin::connect_telling(&[bootstrap], admin_options, tell).await {
+                match Admin::connect_telling(&[bootstrap], admin_options, security, tell).await {
                     Ok(admin) => {
                         let mut session = Session { tool, options, admin, output, clock: Clock::system() };
                         let done = act(&mut session).await;
@@ -190,10 +191,11 @@ fn given(options: &Options, option: &str) -> Result<Vec<Setting>, ToolError> {
 
 impl Frame {
     /// What the options and the settings of the client say.
-    fn admin_options(self, options: &Options) -> Result<AdminOptions, ToolError> {
+    fn admin_options(self, options: &Options) -> Result<(AdminOptions, Security), ToolError> {
         let timeout = Duration::from_millis(options.number(self.patience)?.unwrap_or(TIMEOUT_MS));
         let mut admin = AdminOptions { client_id: self.name.to_owned(), timeout, ..AdminOptions::default() };
-        for setting in client_settings(options)? {
+        let settings = client_settings(options)?;
+        for setting in &settings {
             let told =
                 |why: &str| ToolError::Failed(format!("{}: {} = {}: {why}", setting.place, setting.key, setting.value));
             let millis = || {
@@ -206,13 +208,19 @@ impl Frame {
                 "retry.backoff.ms" => admin.retry_backoff = millis()?,
                 "retry.backoff.max.ms" => admin.retry_backoff_max = millis()?,
                 "default.api.timeout.ms" if !options.has(self.patience) => admin.timeout = millis()?,
-                "security.protocol" if !setting.value.trim().eq_ignore_ascii_case("PLAINTEXT") => {
-                    return Err(told("only PLAINTEXT is supported"));
-                }
-                // Others are for clients that do more.
+                // Others are for TLS and SASL, or for clients that do more.
                 _ => {}
             }
         }
-        Ok(admin)
+        Ok((admin, security(&settings)?))
     }
+}
+
+fn security(settings: &[Setting]) -> Result<Security, ToolError> {
+    let file = std::env::var("KAFKA_OPTS").ok().and_then(|options| jaas_file(&options));
+    let given = settings.iter().map(|setting| (setting.key.as_str(), &setting.value));
+    Security::from_settings(file.iter().map(|file| (JAAS_FILE, file)).chain(given)).map_err(|mut error| {
+        error.place = settings.iter().rfind(|setting| setting.key == error.key).map(|setting| setting.place.clone());
+        ToolError::Failed(error.to_string())
+    })
 }

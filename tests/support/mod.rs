@@ -11,6 +11,7 @@
 pub mod brokers;
 pub mod http;
 pub mod kafka;
+pub mod secured;
 
 use std::ffi::OsString;
 use std::fs::File;

@@ -2,7 +2,9 @@
 
 use std::fmt::Write;
 
-use streamkeeper::config::{BROKER_KEYS, Bounds, GROUP_KEYS, KNOWN_WITHOUT_EFFECT, Key, Kind, TOPIC_KEYS};
+use streamkeeper::config::{
+    BROKER_KEYS, Bounds, GROUP_KEYS, KNOWN_WITHOUT_EFFECT, Key, Kind, SECURITY_KEYS, TOPIC_KEYS,
+};
 
 const HEAD: &str = "\
 <!-- Made from the tables in src/config: `UPDATE_EXPECT=1 cargo test --test tidy settings` writes it anew. -->
@@ -33,6 +35,8 @@ pub fn render() -> String {
         BROKER_KEYS.iter().filter(is_shown).partition(|key| OWN.contains(&key.name));
     section(&mut page, "Only here", "Settings that Kafka does not have.", &own);
     section(&mut page, "Server", "", &kafkas);
+    let text = "See [security](security.md). `listener.name.NAME.` in front sets one for a listener; only so can it change at run time.";
+    section(&mut page, "TLS and logins", text, &SECURITY_KEYS.iter().collect::<Vec<_>>());
     let topic_keys: Vec<&Key> = TOPIC_KEYS.iter().filter(is_shown).collect();
     let text = "Set on a topic; where one is not set, the server's setting named under *else* counts.";
     section(&mut page, "Topics", text, &topic_keys);
@@ -67,7 +71,8 @@ const OWN: &[&str] = &[
 ];
 
 fn section(page: &mut String, title: &str, text: &str, keys: &[&Key]) {
-    let is_of_server = keys.iter().all(|key| BROKER_KEYS.iter().any(|other| other.name == key.name));
+    let is_of_server =
+        keys.iter().all(|key| BROKER_KEYS.iter().chain(SECURITY_KEYS).any(|other| other.name == key.name));
     let last = if is_of_server { "at run time" } else { "else" };
     write!(page, "\n## {title}\n\n{text}{}", if text.is_empty() { "" } else { "\n\n" }).expect("a text takes all");
     writeln!(page, "| setting | default | values | {last} | meaning |\n|---|---|---|---|---|")

@@ -291,7 +291,10 @@ fn a_file_of_settings_is_read_before_anything_is_asked() {
     let list = "kafka-consumer-groups --list --bootstrap-server unused:1 --command-config";
     let failed = "out|\nout| Error: Executing consumer group command failed due to";
     for (text, told) in [
-        ("client.id=me\nsecurity.protocol=SSL\n", ", line 2: security.protocol = SSL: only PLAINTEXT is supported"),
+        (
+            "client.id=me\nsecurity.protocol=TLS\n",
+            ", line 2: security.protocol: 'TLS' is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL",
+        ),
         ("request.timeout.ms=soon\n", ", line 1: request.timeout.ms = soon: it is not a number of milliseconds"),
     ] {
         let path = file(dir.path(), "client.properties", text);

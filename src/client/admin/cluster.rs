@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::connect::{Link, Tries};
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions, ByGroup, Node};
-use crate::client::ClientError;
+use crate::client::{ClientError, Security};
 use crate::protocol::messages::find_coordinator_response::Coordinator;
 use crate::protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 use crate::protocol::{Exchange, StrBytes, message};
@@ -29,6 +29,7 @@ const GROUPS_AT_ONCE: usize = 10_000;
 #[derive(Debug)]
 pub(super) struct Cluster {
     pub(super) options: AdminOptions,
+    security: Security,
     bootstrap: Vec<String>,
     nodes: BTreeMap<i32, Node>,
     controller: i32,
@@ -55,10 +56,11 @@ impl Versions {
 }
 
 impl Cluster {
-    pub(super) fn new(bootstrap: Vec<String>, options: AdminOptions) -> Self {
+    pub(super) fn new(bootstrap: Vec<String>, options: AdminOptions, security: Security) -> Self {
         let until = Tries::new(&options).until();
         Self {
             options,
+            security,
             until,
             bootstrap,
             nodes: BTreeMap::new(),
@@ -207,7 +209,7 @@ impl Cluster {
 
     async fn open(&self, node_id: i32) -> Result<Link, AdminError> {
         let address = self.nodes.get(&node_id).map(Node::address).ok_or_else(|| gone(node_id))?;
-        Link::open(&address, &self.options, self.patience()).await
+        Link::open(&address, &self.options, &self.security, self.patience()).await
     }
 
     /// Sends a request to the first broker that answers: one that is connected, any other, or one of the addresses that
@@ -227,7 +229,7 @@ impl Cluster {
             }
         }
         for address in &self.bootstrap {
-            let answered = match Link::open(address, &self.options, self.patience()).await {
+            let answered = match Link::open(address, &self.options, &self.security, self.patience()).await {
                 Ok(mut link) => match link.version::<R>(at_most) {
                     Ok(version) => link.ask(&build(version), version, self.patience()).await,
                     Err(error) => Err(error),

@@ -1,9 +1,9 @@
 //! One connection to one broker, and what that broker can do.
 //!
-//! [`Link::open`] is the only place where connections are made: TLS and SASL belong there, between the connection and the
-//! first request.
+//! [`Link::open`] is the only place where connections are made, encrypted and logged in.
 
 use std::collections::BTreeMap;
+use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,20 +11,28 @@ use tokio::time::Instant;
 
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions};
-use crate::client::{Client, ClientError};
+use crate::client::{Client, ClientError, Security, security, within};
 use crate::protocol::messages::ApiVersionsRequest;
 use crate::protocol::{Exchange, message};
+use crate::security::{Stream, tls};
 
 /// The version of `ApiVersions` to ask in: the first that names the client, known to every broker since 2.4.
 const API_VERSIONS_VERSION: i16 = 3;
 /// How long a broker may take to accept a connection (`socket.connection.setup.timeout.ms`).
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// What an alert of TLS begins with, read as the length of an answer.
+const TLS_ALERT: std::ops::Range<i64> = 0x1503_0000..0x1504_0000;
 
 /// A connection.
 #[derive(Debug)]
 pub(super) struct Link {
     address: String,
-    client: Client,
+    client: Client<Box<dyn Stream>>,
+    security: Security,
+    /// From when on a login goes before the next request.
+    login_due: Option<Instant>,
+    /// Whether the broker has answered more than it tells anybody.
+    is_let_in: bool,
     /// Oldest and newest version by API key.
     served: BTreeMap<i16, (i16, i16)>,
     options: AdminOptions,
@@ -32,27 +40,38 @@ pub(super) struct Link {
 
 impl Link {
     /// Connects and asks what the broker can do.
-    pub(super) async fn open(address: &str, options: &AdminOptions, patience: Duration) -> Result<Self, AdminError> {
-        let failed = |error| AdminError::Connection { address: address.to_owned(), error: Arc::new(error) };
+    pub(super) async fn open(
+        address: &str,
+        options: &AdminOptions,
+        security: &Security,
+        patience: Duration,
+    ) -> Result<Self, AdminError> {
+        let failed = |error| failed(address, error);
         // Whoever does not answer leaves time for the next.
         let setup = CONNECT_TIMEOUT.min(patience / 2);
-        let connecting = tokio::time::timeout(setup, Client::connect(address)).await;
-        let timed_out = |_| Err(ClientError::TimedOut(setup));
-        let mut client = connecting.unwrap_or_else(timed_out).map_err(failed)?;
+        let mut client =
+            Client::over(within(setup, security::open(address, security.tls.as_ref())).await.map_err(failed)?);
         client.set_client_id(Some(&options.client_id));
         client.set_numbering(options.numbering);
-        let mut link = Self { address: address.to_owned(), client, served: BTreeMap::new(), options: options.clone() };
+        client.set_timeout(patience);
         let request = message!(ApiVersionsRequest {
             client_software_name: "streamkeeper".into(),
             client_software_version: env!("CARGO_PKG_VERSION").into(),
         });
-        let answer = link.ask(&request, API_VERSIONS_VERSION, patience).await?;
+        let answer = client.ask(&request, API_VERSIONS_VERSION).await.map_err(failed)?;
         check(answer.error_code, None, || Subject::Request("ApiVersions"))?;
         let range = |api: &crate::protocol::messages::api_versions_response::ApiVersion| {
             (api.api_key, (api.min_version, api.max_version))
         };
-        link.served = answer.api_keys.iter().map(range).collect();
-        Ok(link)
+        Ok(Self {
+            address: address.to_owned(),
+            client,
+            security: security.clone(),
+            login_due: Some(Instant::now()),
+            is_let_in: security.credentials.is_some(),
+            served: answer.api_keys.iter().map(range).collect(),
+            options: options.clone(),
+        })
     }
 
     /// The newest version that both sides know.
@@ -72,9 +91,39 @@ impl Link {
         patience: Duration,
     ) -> Result<R::Answer, AdminError> {
         self.client.set_timeout(patience);
-        let failed = |error| AdminError::Connection { address: self.address.clone(), error: Arc::new(error) };
-        self.client.ask(request, version).await.map_err(failed)
+        self.log_in(patience).await.map_err(|error| failed(&self.address, error))?;
+        let answer = match self.client.ask(request, version).await {
+            Err(ClientError::Io(error)) if !self.is_let_in && error.kind() == io::ErrorKind::UnexpectedEof => {
+                let why = "closed at the first request; if the broker wants a login, set security.protocol";
+                Err(io::Error::new(error.kind(), why).into())
+            }
+            answer => answer,
+        };
+        self.is_let_in = true;
+        answer.map_err(|error| failed(&self.address, error))
     }
+
+    async fn log_in(&mut self, patience: Duration) -> Result<(), ClientError> {
+        let is_due = self.login_due.is_some_and(|due| Instant::now() >= due);
+        if let Some(credentials) = self.security.credentials.as_ref().filter(|_| is_due) {
+            let login = tokio::time::timeout(patience, credentials.log_in(&mut self.client)).await;
+            let holds = login.map_err(|_| ClientError::TimedOut(patience))??;
+            self.login_due = holds.map(|holds| from_now(holds / 4 * 3));
+        }
+        Ok(())
+    }
+}
+
+/// Tells failures of TLS, which no further try mends, from those of the network.
+fn failed(address: &str, error: ClientError) -> AdminError {
+    let of_tls = match &error {
+        ClientError::Io(error) => tls::failure(error),
+        ClientError::Length(length) if TLS_ALERT.contains(length) => {
+            Some("it speaks nothing else; set security.protocol to SSL or SASL_SSL".to_owned())
+        }
+        _ => None,
+    };
+    AdminError::Connection { address: address.to_owned(), error: Arc::new(of_tls.map_or(error, ClientError::Tls)) }
 }
 
 /// A time so far away that it is never reached, for whoever wants to wait for ever.

@@ -113,7 +113,10 @@ impl AdminError {
     pub(super) fn is_retriable(&self) -> bool {
         match self {
             Self::Refused { code, .. } => is_retriable(*code),
-            Self::Connection { error, .. } => !matches!(**error, ClientError::Wire(_) | ClientError::Length(_)),
+            Self::Connection { error, .. } => !matches!(
+                **error,
+                ClientError::Wire(_) | ClientError::Length(_) | ClientError::Tls(_) | ClientError::Login(_)
+            ),
             _ => false,
         }
     }

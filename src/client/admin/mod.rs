@@ -51,6 +51,7 @@ pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
 
 use self::cluster::Cluster;
+use super::Security;
 use crate::protocol::Numbering;
 
 /// How to speak with a cluster.
@@ -98,19 +99,32 @@ impl Admin {
     /// # Errors
     /// [`AdminError::TimedOut`] if no broker answers in time, [`AdminError::NoAddress`] if there is no address.
     pub async fn connect(bootstrap: &[impl AsRef<str>], options: AdminOptions) -> Result<Self, AdminError> {
-        Self::connect_telling(bootstrap, options, |_| ()).await
+        Self::connect_with(bootstrap, options, Security::default()).await
+    }
+
+    /// As [`Admin::connect`], with TLS or SASL.
+    ///
+    /// # Errors
+    /// Also [`AdminError::Connection`], without another try, if a certificate or the login is refused.
+    pub async fn connect_with(
+        bootstrap: &[impl AsRef<str>],
+        options: AdminOptions,
+        security: Security,
+    ) -> Result<Self, AdminError> {
+        Self::connect_telling(bootstrap, options, security, |_| ()).await
     }
 
     /// As [`Admin::connect`]. `tell` is told why the first try has failed, if there is another one.
     pub(crate) async fn connect_telling(
         bootstrap: &[impl AsRef<str>],
         options: AdminOptions,
+        security: Security,
         tell: impl FnOnce(&AdminError),
     ) -> Result<Self, AdminError> {
         let mut tell = Some(tell);
         let addresses = bootstrap.iter().flat_map(|list| list.as_ref().split(','));
         let addresses: Vec<String> = addresses.map(|one| one.trim().to_owned()).filter(|one| !one.is_empty()).collect();
-        let mut cluster = Cluster::new(addresses, options);
+        let mut cluster = Cluster::new(addresses, options, security);
         let mut tries = cluster.begin();
         loop {
             match cluster.refresh().await {

@@ -1,4 +1,5 @@
-//! `SaslHandshake` and `SaslAuthenticate` on a listener without SASL: refused, and the connection stays usable.
+//! `SaslHandshake` and `SaslAuthenticate` on a listener without SASL, or behind a login that never runs out: refused, and the
+//! connection stays usable. Logins themselves are in `server/login`.
 
 use crate::protocol::message;
 use crate::protocol::messages::{SaslAuthenticateResponse, SaslHandshakeResponse};
@@ -11,6 +12,6 @@ pub(in crate::server) fn handshake() -> SaslHandshakeResponse {
 pub(in crate::server) fn authenticate() -> SaslAuthenticateResponse {
     message!(SaslAuthenticateResponse {
         error_code: ErrorCode::IllegalSaslState.code(),
-        error_message: Some("This listener does not authenticate clients".into()),
+        error_message: Some("This connection takes no login".into()),
     })
 }

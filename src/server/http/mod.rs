@@ -4,6 +4,7 @@
 
 mod answers;
 pub(crate) mod control;
+mod gate;
 mod routes;
 mod waits;
 
@@ -21,6 +22,7 @@ use tokio_util::task::TaskTracker;
 
 use super::Stage;
 use control::Control;
+pub(crate) use gate::Gate;
 
 /// How many HTTP connections are served at once; further ones wait.
 const CONNECTIONS_MAX: usize = 64;
@@ -38,6 +40,7 @@ pub(crate) struct Site {
     stage: watch::Receiver<Stage>,
     /// For tests, if they may.
     control: Option<Control>,
+    gate: Arc<Gate>,
     /// Cancelled when the server stops.
     stop: CancellationToken,
     /// Room for those who wait for a group or a topic.
@@ -46,7 +49,17 @@ pub(crate) struct Site {
 
 impl Site {
     pub(crate) fn new(stage: watch::Receiver<Stage>, control: Option<Control>, stop: CancellationToken) -> Self {
-        Self { stage, control, stop, waits: Semaphore::new(waits::WAITS_MAX) }
+        Self { stage, control, gate: Arc::default(), stop, waits: Semaphore::new(waits::WAITS_MAX) }
+    }
+
+    /// With TLS, a token or client certificates.
+    pub(crate) fn behind(self, gate: Gate) -> Self {
+        Self { gate: Arc::new(gate), ..self }
+    }
+
+    /// Whether only those get through who have a token or a certificate.
+    fn is_guarded(&self) -> bool {
+        self.gate.is_guarded()
     }
 }
 
@@ -55,6 +68,7 @@ pub(crate) async fn serve(listener: TcpListener, site: Arc<Site>) {
     let slots = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let connections = TaskTracker::new();
     let stop = site.stop.clone();
+    connections.spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&site.gate).keep_fresh()));
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener, &slots) => accepted,
@@ -64,9 +78,16 @@ pub(crate) async fn serve(listener: TcpListener, site: Arc<Site>) {
         let site = Arc::clone(&site);
         let stop = stop.clone();
         connections.spawn(async move {
+            let opened = stop.run_until_cancelled(tokio::time::timeout(HEADER_TIMEOUT, site.gate.open(stream))).await;
+            let Some(Ok(Ok((stream, has_certificate)))) = opened else { return };
             let service = service_fn(move |request| {
                 let site = Arc::clone(&site);
-                async move { Ok::<_, Infallible>(routes::answer(request, &site).await) }
+                async move {
+                    Ok::<_, Infallible>(match site.gate.refusal(&request, has_certificate) {
+                        Some(refusal) => refusal,
+                        None => routes::answer(request, &site).await,
+                    })
+                }
             });
             let connection = hyper::server::conn::http1::Builder::new()
                 .timer(TokioTimer::new())

@@ -23,7 +23,7 @@ async fn serve_world(world: World) -> (Served, crate::runtime::detached::Inbox) 
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let (shared, stop) = (world.shared, world.stop);
-    let doors = Arc::new([Door { listener, endpoint: endpoint() }]);
+    let doors = Arc::new([Door { listener, endpoint: endpoint(), guard: Arc::default() }]);
     let task = tokio::spawn(serve(doors, Arc::clone(&shared), stop.clone()));
     (Served { address, stop, task, shared }, world.inbox)
 }

@@ -1,5 +1,7 @@
 //! Bytes from anywhere: the worst that may happen is that their connection is closed.
 
+use std::sync::Arc;
+
 use super::*;
 use crate::machine::Rng;
 use crate::runtime::Unavailable;

@@ -10,13 +10,13 @@ use hyper::header::{HOST, HeaderMap, ORIGIN};
 
 use super::super::answers::Refused;
 
-/// Refuses what a browser sends for a page.
-pub(super) fn check(headers: &HeaderMap) -> Result<(), Refused> {
+/// Refuses what a browser sends for a page. A server that `is_guarded` by a token or certificates may have any name.
+pub(super) fn check(headers: &HeaderMap, is_guarded: bool) -> Result<(), Refused> {
     if headers.contains_key(ORIGIN) {
         return Err(Refused::new(StatusCode::FORBIDDEN, "web pages may not control this server"));
     }
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
-    if is_loopback(host) {
+    if is_guarded || is_loopback(host) {
         return Ok(());
     }
     let why = format!("{host:?} is no name of this machine alone; ask 127.0.0.1 or localhost");

@@ -88,7 +88,7 @@ async fn act(request: Request<Incoming>, site: &Site) -> Result<Answer, Refused>
         let why = "this server lets no test control it; start it with --test-control";
         return Err(Refused::new(StatusCode::NOT_FOUND, why));
     };
-    guard::check(request.headers())?;
+    guard::check(request.headers(), site.is_guarded())?;
     let (head, body) = request.into_parts();
     let (method, path) = (&head.method, head.uri.path());
     let route = path.strip_prefix(PREFIX).map(|route| route.split('/').skip(1).collect::<Vec<_>>());

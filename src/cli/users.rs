@@ -1,0 +1,36 @@
+//! The users that a server is started with: those of the settings, of files, then of the command line.
+
+use super::serve::{ServeArguments, ServeError};
+use crate::config::{Config, ConfigError, properties_text};
+
+const KEY: &str = "create.users";
+
+/// Names and passwords.
+pub(super) fn users(arguments: &ServeArguments, config: &Config) -> Result<Vec<(String, String)>, ServeError> {
+    let mut users = Vec::new();
+    let listed = config.explicit_text(KEY).unwrap_or_default().split(';').map(str::trim);
+    for (text, number) in listed.zip(1..).filter(|(text, _)| !text.is_empty()) {
+        users.push(user(text, &format!("{KEY}, entry {number}"))?);
+    }
+    for path in &arguments.users {
+        let bytes =
+            std::fs::read(path).map_err(|error| ServeError::File { path: path.display().to_string(), error })?;
+        let text = properties_text(&bytes).replace("\r\n", "\n");
+        let lines = text.split(['\n', '\r']).map(str::trim).zip(1..);
+        for (line, number) in lines.filter(|(line, _)| !line.is_empty() && !line.starts_with('#')) {
+            users.push(user(line, &format!("{}, line {number}", path.display()))?);
+        }
+    }
+    for text in &arguments.user {
+        users.push(user(text, "--user")?);
+    }
+    Ok(users)
+}
+
+/// The error does not quote what may be a password.
+fn user(text: &str, place: &str) -> Result<(String, String), ConfigError> {
+    match text.split_once(':') {
+        Some((name, password)) if !name.is_empty() && !password.is_empty() => Ok((name.into(), password.into())),
+        _ => Err(ConfigError::new(KEY, "a user is written as NAME:PASSWORD").at(place)),
+    }
+}

@@ -1,0 +1,78 @@
+//! TLS and SASL towards any cluster, from the settings that Kafka's clients know.
+
+mod login;
+mod tokens;
+
+use std::sync::Arc;
+use std::{fmt, io};
+
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+
+use crate::config::{ConfigError, Protocol, parse_address};
+use crate::security::{Settings, Stream, tls};
+pub(super) use login::Credentials;
+
+/// How to encrypt and log in; by default not at all. For [`Admin::connect_with`](super::Admin::connect_with).
+///
+/// ```
+/// let security = streamkeeper::client::Security::from_settings([
+///     ("security.protocol", "SASL_SSL"),
+///     ("sasl.mechanism", "SCRAM-SHA-512"),
+///     ("sasl.jaas.config", r#"ScramLoginModule required username="ann" password="secret";"#),
+/// ])?;
+/// # Ok::<(), streamkeeper::config::ConfigError>(())
+/// ```
+#[derive(Clone, Default)]
+pub struct Security {
+    pub(super) tls: Option<Arc<ClientConfig>>,
+    pub(super) credentials: Option<Arc<Credentials>>,
+}
+
+impl Security {
+    /// Reads `security.protocol` and the `ssl.` and `sasl.` settings of Kafka's Java client, and the files they name. Others
+    /// are passed over.
+    ///
+    /// # Errors
+    /// [`ConfigError`] if one is missing or wrong, or a file cannot be read. It quotes no secret.
+    pub fn from_settings(
+        settings: impl IntoIterator<Item = (impl Into<String>, impl Into<String>)>,
+    ) -> Result<Self, ConfigError> {
+        let settings = Settings::new(settings.into_iter().map(|(key, value)| (key.into(), value.into())).collect());
+        let protocol = protocol(&settings)?;
+        Ok(Self {
+            tls: protocol.has_tls.then(|| tls::client(&settings)).transpose()?,
+            credentials: protocol.has_sasl.then(|| Credentials::new(&settings)).transpose()?.map(Arc::new),
+        })
+    }
+}
+
+impl fmt::Debug for Security {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.debug_struct("Security")
+            .field("tls", &self.tls.is_some())
+            .field("sasl", &self.credentials.is_some())
+            .finish()
+    }
+}
+
+fn protocol(settings: &Settings) -> Result<Protocol, ConfigError> {
+    let key = "security.protocol";
+    Protocol::named(settings.text(key).unwrap_or("PLAINTEXT")).map_err(|why| settings.error(key, why))
+}
+
+/// Connects to `host:port`.
+pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Stream>> {
+    let stream = TcpStream::connect(address).await?;
+    stream.set_nodelay(true)?;
+    let Some(tls) = tls else { return Ok(Box::new(stream)) };
+    let host = parse_address(address).map(|address| address.host).unwrap_or_default();
+    let name = ServerName::try_from(host).map_err(io::Error::other)?;
+    match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
+        Ok(stream) => Ok(Box::new(stream)),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
+        Err(error) => Err(io::Error::new(error.kind(), "closed during the handshake; does this listener speak TLS?")),
+    }
+}

@@ -1,0 +1,32 @@
+//! TLS and SASL for both ends of a connection, under Kafka's settings: what is read from files, what is sent, and what is
+//! believed. Sockets and waiting belong to `server` and `client`; the cryptography is that of `rustls` and `ring`.
+
+mod fresh;
+pub(crate) mod jaas;
+mod jks;
+mod jwt;
+mod names;
+pub(crate) mod sasl;
+pub(crate) mod scram;
+mod settings;
+mod stores;
+pub(crate) mod tls;
+mod trust;
+
+use ring::digest::{SHA256, digest};
+use subtle::ConstantTimeEq;
+use tokio::io::{AsyncRead, AsyncWrite};
+
+pub(crate) use fresh::Fresh;
+pub(crate) use jwt::Issuer;
+pub(crate) use settings::{Settings, file_of_url, read_text};
+
+/// A connection, encrypted or not.
+pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync + std::fmt::Debug {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync + std::fmt::Debug> Stream for S {}
+
+/// Compares in a time that tells neither where two secrets differ nor whether their lengths do.
+pub(crate) fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
+    digest(&SHA256, one).as_ref().ct_eq(digest(&SHA256, other).as_ref()).into()
+}

@@ -1,0 +1,48 @@
+//! A buffer between a socket and TLS, which by itself reads 4 KiB a system call. An idle connection has none.
+
+use std::io;
+use std::pin::{Pin, pin};
+use std::task::{Context, Poll};
+
+use bytes::{Buf, BufMut, BytesMut};
+use tokio::io::{AsyncRead, AsyncReadExt, ReadBuf};
+
+const BUFFER_BYTES: usize = 64 * 1024;
+
+#[derive(Debug)]
+pub(super) struct ReadAhead<R> {
+    reader: R,
+    buffer: BytesMut,
+    /// The last read has got all it had room for.
+    has_more: bool,
+}
+
+impl<R> ReadAhead<R> {
+    pub(super) fn new(reader: R) -> Self {
+        Self { reader, buffer: BytesMut::new(), has_more: false }
+    }
+}
+
+impl<R: AsyncRead + Unpin> AsyncRead for ReadAhead<R> {
+    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+        let Self { reader, buffer, has_more } = self.get_mut();
+        if buffer.is_empty() && !*has_more {
+            *buffer = BytesMut::new();
+            let read = Pin::new(reader).poll_read(context, out);
+            *has_more = out.remaining() == 0;
+            return read;
+        }
+        if buffer.is_empty() {
+            buffer.reserve(BUFFER_BYTES);
+            let read = pin!(reader.read_buf(buffer)).poll(context)?;
+            *has_more = buffer.len() >= BUFFER_BYTES;
+            if read.is_pending() {
+                *buffer = BytesMut::new();
+                return Poll::Pending;
+            }
+        }
+        let room = out.remaining();
+        out.put(buffer.take(room));
+        Poll::Ready(Ok(()))
+    }
+}

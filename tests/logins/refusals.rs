@@ -1,0 +1,51 @@
+//! Settings that cannot protect as they promise.
+
+use crate::assert_refused;
+use crate::support::secured::Secured;
+
+const REFUSED: &str = "\
+ssl.keystore.location= => listener SASL_SSL://127.0.0.1:0: ssl.keystore.location: it is not set
+listener.name.ssl.ssl.keystore.location=gone => listener.name.ssl.ssl.keystore.location: cannot read gone
+ssl.keystore.location=. => it is not a file
+ssl.keystore.location=jwks.json => neither PEM nor JKS
+ssl.keystore.location=server.crt => there is no private key
+ssl.keystore.location=server.key => there is no certificate
+ssl.keystore.location=mixed.pem => the first certificate is not that of the key
+ssl.keystore.key=hush => ssl.keystore.location is set too
+ssl.truststore.location= => set ssl.truststore.location
+ssl.client.auth=true => 'true' is not one of required
+ssl.enabled.protocols=TLSv1.1 => neither TLSv1.2 nor TLSv1.3
+ssl.cipher.suites=TLS_RSA_WITH_RC4_128_MD5 => it has none of TLS_AES_256_GCM_SHA384
+ssl.principal.mapping.rules=RULE:x => ssl.principal.mapping.rules: 'RULE:x'
+principal.builder.class=com.example.Names => com.example.Names cannot be loaded
+sasl.enabled.mechanisms=GSSAPI => there is no Kerberos
+sasl.enabled.mechanisms=SCRAM => 'SCRAM' is not one of PLAIN
+sasl.jaas.config= => listener.name.sasl_ssl.plain.sasl.jaas.config: PLAIN has no users
+sasl.jaas.config=PlainLoginModule required user_a=hush => it is not of the form
+sasl.oauthbearer.jwks.endpoint.url= => keys in a file
+sasl.oauthbearer.expected.audience= => allow.unverified.audience=true
+connections.max.reauth.ms=1h => Invalid value 1h
+create.users=a:b;hush => create.users, entry 2: a user is written as NAME:PASSWORD
+http.token=hush => 16 or more
+http.token= => 16 or more
+http.ssl.client.auth=required => http.ssl.enable: it must be true";
+
+#[test]
+fn the_start_ends_with_the_key_and_without_a_secret_or_a_data_directory() {
+    let Some(secured) = Secured::new() else { return };
+    secured.shell("cat server.key ann.crt >mixed.pem");
+    for (setting, why) in REFUSED.lines().map(|line| line.split_once(" => ").unwrap()) {
+        let outcome = secured.run(&mut secured.serve(setting));
+        assert!(!format!("{outcome:?}").contains("hush"), "{outcome:?}");
+        assert_refused(outcome, why);
+        assert!(!secured.path().join("data").exists(), "{setting}");
+    }
+}
+
+#[test]
+fn behind_a_plaintext_listener_one_that_cannot_protect_stays_closed() {
+    let Some(secured) = Secured::new() else { return };
+    let server = secured.start("listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location=gone");
+    assert!(server.ready["listeners"].is_null());
+    assert!(secured.read("log").contains("listener SSL://127.0.0.1:0 is not served: ssl.keystore.location"));
+}

@@ -1,0 +1,101 @@
+//! A server with TLS and all SASL mechanisms, in a folder with what the script `secrets` makes.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use super::{Process, are_installed, http};
+
+/// That of the user `ann`.
+pub const PASSWORD: &str = "s3crët=,:x";
+
+const SETTINGS: &str = "\
+listeners=SASL_SSL://127.0.0.1:0,SSL://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0,PLAINTEXT://127.0.0.1:0
+ssl.keystore.location=server.pem
+ssl.truststore.location=ca.crt
+ssl.client.auth=required
+sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
+sasl.jaas.config=PlainLoginModule required user_ann='PASSWORD' user_bob='other';
+create.users=ann:PASSWORD
+sasl.oauthbearer.jwks.endpoint.url=file:jwks.json
+sasl.oauthbearer.expected.issuer=shop
+sasl.oauthbearer.expected.audience=kafka
+connection.failed.authentication.delay.ms=1
+http.listen=127.0.0.1:0
+";
+
+/// The folder. Programs run in it.
+pub struct Secured(TempDir);
+
+impl Secured {
+    /// `None` without `openssl`.
+    pub fn new() -> Option<Self> {
+        are_installed(&[("openssl", "version")]).then(|| {
+            let secured = Self(tempfile::tempdir().expect("a temporary folder"));
+            secured
+                .run(Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/secrets")).arg("."))
+                .expect("it works");
+            secured
+        })
+    }
+
+    pub fn path(&self) -> &Path {
+        self.0.path()
+    }
+
+    pub fn write(&self, name: &str, text: &str) {
+        fs::write(self.path().join(name), text).expect("a file can be written");
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path().join(name)).expect("a file can be read")
+    }
+
+    /// What a program prints if it ends well, and else all that it says.
+    pub fn run(&self, command: &mut Command) -> Result<String, String> {
+        let output = command.current_dir(self.path()).output().expect("the program starts");
+        let (out, errors) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        if output.status.success() { Ok(out.into_owned()) } else { Err(format!("{out}{errors}")) }
+    }
+
+    pub fn shell(&self, script: &str) {
+        self.run(Command::new("sh").args(["-ec", script]).env("LC_ALL", "C.UTF-8")).expect(script);
+    }
+
+    /// Our program with these words.
+    pub fn program(&self, words: &str) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+        command.args(words.split(' ')).current_dir(self.path());
+        command
+    }
+
+    /// The server with more settings.
+    pub fn serve(&self, more: &str) -> Command {
+        self.write("server.properties", &(SETTINGS.replace("PASSWORD", PASSWORD) + more));
+        self.program("serve --dev --config server.properties --topic orders")
+    }
+
+    /// The same, started, with its log in the file `log`.
+    pub fn start(&self, more: &str) -> Process {
+        Process::wait_for(
+            self.serve(more).stderr(fs::File::create(self.path().join("log")).expect("a file can be made")),
+        )
+    }
+}
+
+impl Process {
+    /// The address of one of the listeners above.
+    pub fn listener(&self, name: &str) -> &str {
+        let index = ["SASL_SSL", "SSL", "SASL_PLAINTEXT", "PLAINTEXT"].iter().position(|known| *known == name);
+        self.ready["listeners"][index.expect("there is such a listener")].as_str().expect("it is served")
+    }
+
+    /// How many logins were `ok`, or have `failed`.
+    pub fn logins(&self, mechanism: &str, result: &str) -> u64 {
+        let (_, metrics) = http::get(self.http(), "/metrics").expect("metrics are served");
+        let name = format!("streamkeeper_logins_total{{mechanism=\"{mechanism}\",result=\"{result}\"}} ");
+        metrics.lines().find_map(|line| line.strip_prefix(&name)?.parse().ok()).unwrap_or(0)
+    }
+}
