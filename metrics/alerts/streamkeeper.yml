@@ -26,8 +26,8 @@ groups:
         annotations:
           summary: "{{ $value }} streams groups on {{ $labels.instance }} cannot start"
           description: >-
-            Source topics are missing, or topics that belong together differ in their partition counts. The
-            application's log names them.
+            Source topics are missing, or topics that belong together differ in their partition counts.
+            `streamkeeper top` names groups and topics; create the topics, or add partitions.
 
       - alert: StreamkeeperGroupsNotStable
         expr: >-
@@ -37,7 +37,82 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} streams groups on {{ $labels.instance }} have been rebalancing for 15 minutes"
-          description: A member does not give up its tasks, or members come and go. Describe the groups to see who.
+          description: A member does not give up its tasks, or members come and go. `streamkeeper top` tells who.
+
+      - alert: StreamkeeperRebalanceStuck
+        expr: >-
+          streamkeeper_group_unstable_seconds > 600
+          unless ignoring (protocol, reason) streamkeeper_streams_group_not_ready_seconds
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has not been stable for {{ $value | humanizeDuration }}"
+          description: >-
+            `streamkeeper explain` names the member that it waits for. Read the log of that instance, or restart it.
+
+      - alert: StreamkeeperLagGrows
+        # Lag rises between two commits, so the lowest points are compared.
+        expr: >-
+          min_over_time(kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}[5m])
+          > 1000 + min_over_time(kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper"}[5m] offset 5m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} keeps falling behind, by {{ $value | humanize }} records now"
+          description: >-
+            `streamkeeper top GROUP` shows where. If all partitions lag, add instances; if one does, look for a hot key. Delete
+            a group that is no longer used.
+
+      - alert: StreamkeeperPartitionStuck
+        # Markers of transactions leave a small lag for good.
+        expr: >-
+          min_over_time(kafka_consumergroup_lag{job="streamkeeper"}[10m]) > 10
+          and changes(kafka_consumergroup_current_offset[10m]) == 0
+          and ignoring (topic, partition) kafka_consumergroup_members > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.consumergroup }} has members, but does not get on in {{ $labels.topic }}-{{ $labels.partition }}"
+          description: >-
+            `streamkeeper top GROUP` names the client. Look in its log for a record that it fails on, and on the page of the
+            topic for a last stable offset that an open transaction holds back.
+
+      - alert: StreamkeeperRestoreSlow
+        expr: sum without (task, role) (streamkeeper_streams_task_restore_lag{role="active"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.group }} has been restoring for 15 minutes, with {{ $value | humanize }} records to go"
+          description: >-
+            These tasks process nothing meanwhile. Keep state directories over restarts, set streams.num.standby.replicas, or
+            use the highly_available assignor.
+
+      - alert: StreamkeeperTopologiesDiffer
+        expr: streamkeeper_streams_group_stale_members > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} members of {{ $labels.group }} run another topology than their group"
+          description: >-
+            The page of the group marks their instances. Deploy the current version there.
+
+      - alert: StreamkeeperLagNotSampled
+        expr: kafka_server_group_coordinator_metrics_group_lag_sample_age_ms{job="streamkeeper"} > 300000
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Lag on {{ $labels.instance }} has not been sampled for 5 minutes"
+          description: >-
+            Alerts on lag see old values meanwhile. Look at the disk and at the server's log.
+
+      - alert: StreamkeeperSeriesOmitted
+        expr: streamkeeper_metrics_omitted_series > 0
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} leaves out {{ $value }} series of groups and partitions"
+          description: >-
+            No alert can fire for these. Raise metrics.max.series, or delete groups that are no longer used.
 
       - alert: StreamkeeperSlowFsync
         expr: histogram_quantile(0.99, rate(streamkeeper_journal_sync_duration_seconds_bucket[5m])) > 0.1
@@ -109,7 +184,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanize1024 }}B left and will be full within hours"
-          description: Below streamkeeper_disk_floor_bytes records and commits are refused.
+          description: Below streamkeeper_disk_floor_bytes records and commits are refused. Shorten retention.ms, or make the disk larger.
 
       - alert: StreamkeeperServerErrors
         # A series begins with the first error, which increase() does not see.
@@ -145,7 +220,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} keeps getting requests that it cannot read"
-          description: Something that is no Kafka client, or one that wants TLS, connects to the Kafka port.
+          description: Something that is no Kafka client, or one that wants TLS, connects to the Kafka port. Look for its address in the server's log.
 
       - alert: StreamkeeperFilesRunOut
         expr: process_open_fds{job="streamkeeper"} > 0.8 * process_max_fds

@@ -39,7 +39,7 @@ pub(super) struct ExplainArguments {
 }
 
 /// A time as people write it.
-fn time(text: &str) -> Result<Duration, &'static str> {
+pub(super) fn time(text: &str) -> Result<Duration, &'static str> {
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
     let unit_ms = match text.get(digits.len()..) {
         Some("ms") => Some(1),

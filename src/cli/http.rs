@@ -1,4 +1,4 @@
-//! Asks a running server over HTTP, for `explain` and `health`.
+//! Asks a running server over HTTP, for `explain`, `top` and `health`.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,6 +15,7 @@ use crate::client::http::AnyError;
 use crate::client::{self, security};
 use crate::config::{Address, ConfigError, Setting, parse_properties};
 use crate::security::{Settings, tls};
+use crate::server::http::page::TOOL_HEADER;
 
 const TOKEN_VARIABLE: &str = "STREAMKEEPER_HTTP_TOKEN";
 const CONFIG_HELP: &str = "For a server with a token or TLS: a file with http.token or http.token.file, and with \
@@ -23,7 +24,7 @@ const CONFIG_HELP: &str = "For a server with a token or TLS: a file with http.to
 const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// How to get in.
-#[derive(Args, Debug)]
+#[derive(Args, Clone, Debug)]
 pub(super) struct AccessArguments {
     #[arg(long, value_name = "FILE.properties", help = CONFIG_HELP)]
     command_config: Option<PathBuf>,
@@ -112,7 +113,7 @@ pub(super) fn get(
 
 async fn ask(address: &Address, access: &Access, path: &str) -> Result<(StatusCode, Bytes), AnyError> {
     let stream = security::open(&address.to_string(), access.tls.as_ref()).await?;
-    let mut request = Request::get(path).header(HOST, address.to_string());
+    let mut request = Request::get(path).header(HOST, address.to_string()).header(TOOL_HEADER, "1");
     if let Some(token) = &access.token {
         request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
     }

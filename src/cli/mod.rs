@@ -10,6 +10,7 @@ mod listeners;
 mod notify;
 mod offline;
 mod serve;
+mod top;
 mod topics;
 mod torture;
 mod users;
@@ -39,6 +40,8 @@ enum Command {
     Serve(serve::ServeArguments),
     /// Say why a group is as it is, what it waits for and who has which tasks.
     Explain(explain::ExplainArguments),
+    /// Watch groups, their lag and their tasks; in a pipe, print them once.
+    Top(top::TopArguments),
     /// Say whether a server is ready, for health checks: exit code 0, or 1 with the reason.
     Health(health::HealthArguments),
     #[command(flatten)]
@@ -88,6 +91,7 @@ pub fn main() -> ExitCode {
     let outcome = match arguments.command {
         Command::Serve(arguments) => serve::run(arguments).map_err(|error| error.to_string()),
         Command::Explain(arguments) => explain::run(&arguments).map_err(|error| error.to_string()),
+        Command::Top(arguments) => top::run(arguments).map_err(|error| error.to_string()),
         Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),
         Command::Offline(command) => offline::run(&command).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),

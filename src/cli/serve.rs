@@ -51,7 +51,7 @@ pub(super) struct ServeArguments {
     /// What clients are told to connect to [default: advertised.listeners, else the address listened on].
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     pub(super) advertised_listener: Option<Address>,
-    /// Where /metrics, /healthz and /readyz are served; port 0 takes a free one [default: http.listen, else 127.0.0.1:9464,
+    /// Where the page, /metrics, /healthz and /readyz are served; port 0 takes a free one [default: http.listen, else 127.0.0.1:9464,
     /// or a free port with --ephemeral and --listen HOST:0].
     #[arg(long, value_name = "HOST:PORT", value_parser = address)]
     http: Option<Address>,

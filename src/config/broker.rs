@@ -25,8 +25,14 @@ config_table! {
         dump_interval_ms: i64 = "dump.interval.ms", "0", Bounds::AtLeast(0), fixed;
         /// How many dumps are kept.
         dump_count: i32 = "dump.count", "3", Bounds::AtLeast(1), fixed;
-        /// The address on which metrics and health are served, as host:port; "" for none.
+        /// The address on which the page, metrics and health are served, as host:port; "" for none.
         http_listen: String = "http.listen", "127.0.0.1:9464", Bounds::Any, fixed;
+        /// Host names under which the page is served, beside IP addresses, `localhost` and the names in `http.listen` and `advertised.listeners`; `*` for any.
+        http_allowed_hosts: Vec<String> = "http.allowed.hosts", "", Bounds::Any, fixed;
+        /// Whether the page shows records. If not set, it does on a loopback address and to those who have logged in. Where Kafka clients have to log in or need rights, it never does without a login.
+        http_records_enable: Option<bool> = "http.records.enable", unset, Bounds::Any, fixed;
+        /// How many series each metric of single groups, topics, partitions or tasks may have.
+        metrics_max_series: i32 = "metrics.max.series", "10000", Bounds::AtLeast(0), fixed;
         /// Topics that are made at the start unless they are there, as in `orders:6;payments:3:cleanup.policy=compact`.
         create_topics: String = "create.topics", "", Bounds::Any, fixed;
         /// How many partitions all topics together may have.

@@ -20,6 +20,8 @@ pub(crate) mod offsets;
 mod records;
 mod replay;
 pub(crate) mod streams;
+pub(crate) mod survey;
+pub(crate) mod unstable;
 
 #[cfg(test)]
 pub(crate) mod harness;
@@ -124,6 +126,7 @@ pub(crate) struct Soft {
     expiry_cursor: Option<offsets::expiry::Cursor>,
     bare_groups: offsets::BareGroups,
     meters: Meters,
+    unstable: unstable::Unstable,
 }
 
 impl Soft {
@@ -354,6 +357,7 @@ impl Core for Coordinator {
         offsets::expiry::arm(&mut soft, env);
         for (group_id, group) in &self.groups {
             self.begin_again(&mut soft, env, group_id, &group.kind);
+            self.note_state(&mut soft, group_id.clone(), env.now);
         }
         soft
     }

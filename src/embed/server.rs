@@ -19,6 +19,7 @@ use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::coordinator::Assignors;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
+use crate::server::http::page::{Access, Page};
 use crate::server::http::{self, Gate, control::Control};
 use crate::server::{Door, Endpoint, Faults, Guard, Roster, Stage};
 use crate::types::TimestampMs;
@@ -214,8 +215,13 @@ impl ServerBuilder {
             Control { bootstrap, orders, faults, roster }
         });
         let http = http_listener.map(|listener| {
-            let site = Arc::new(http::Site::new(stage, control, stop.clone()).behind(gate));
-            tokio::spawn(http::serve(listener, site))
+            let own = addresses.iter().chain(&builder.http);
+            let access = Access::new(&builder.config, local_address(&listener), gate.is_guarded(), own);
+            let page = Page::new(access, Arc::clone(&roster));
+            let site = Arc::new(http::Site::new(stage, control, stop.clone(), page).behind(gate));
+            tokio::spawn(async move {
+                tokio::join!(http::serve(listener, Arc::clone(&site)), site.sample());
+            })
         });
         let plan = Plan {
             config: builder.config,

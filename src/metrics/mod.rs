@@ -1,22 +1,24 @@
 //! Metrics: every name in one place, counted by whoever sees the thing happen, read by Prometheus.
 //!
 //! What Kafka has carries the name that its JMX exporter gives it, so that dashboards carry over; what only this server
-//! has begins with `streamkeeper_`. Label values come from fixed sets: no group, member, topic or client ids. The list
+//! has begins with `streamkeeper_`. Label values come from fixed sets, but for those of [`sampled`]. The list
 //! with units is in `metrics/README.md`, and a test keeps it equal to the registry.
 
 mod compaction;
 mod disk;
+mod figures;
 mod groups;
 mod logins;
 mod process;
 mod requests;
+pub(crate) mod sampled;
 mod states;
 #[cfg(test)]
 mod tests;
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use prometheus::{Gauge, Histogram, HistogramOpts, IntCounter, IntGauge, Opts, Registry, TextEncoder};
+use prometheus::{Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry, TextEncoder};
 
 use compaction::CompactionMetrics;
 use disk::DiskMetrics;
@@ -38,6 +40,7 @@ pub(crate) struct Metrics {
     pub(crate) logins: logins::LoginMetrics,
     pub(crate) disk: DiskMetrics,
     groups: GroupMetrics,
+    time_to_stable: HistogramVec,
     journal_syncs: Timed,
     journal_rounds: IntCounter,
     journal_entries: IntCounter,
@@ -68,6 +71,7 @@ impl Metrics {
             logins: logins::LoginMetrics::register(&registry)?,
             disk: DiskMetrics::register(&registry)?,
             groups: GroupMetrics::register(&registry)?,
+            time_to_stable: time_to_stable(&registry)?,
             journal_syncs: Timed {
                 seconds: histogram(
                     &registry,
@@ -128,6 +132,12 @@ impl Metrics {
     /// Shows what there is of groups and offsets.
     pub(crate) fn groups(&self, counts: &GroupCounts) {
         self.groups.show(counts);
+    }
+
+    /// Counts a group of this protocol that has become stable.
+    pub(crate) fn stabilized(&self, protocol: &str, after_ms: i64) {
+        let after = Duration::from_millis(after_ms.try_into().unwrap_or(0));
+        self.time_to_stable.with_label_values(&[protocol]).observe(after.as_secs_f64());
     }
 
     /// Begins to time an fsync of the journal.
@@ -240,5 +250,16 @@ fn counter(registry: &Registry, name: &str, help: &str) -> Result<IntCounter, pr
 fn histogram(registry: &Registry, name: &str, help: &str) -> Result<Histogram, prometheus::Error> {
     let options = HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS_SECONDS.to_vec());
     let histogram = Histogram::with_opts(options)?;
+    registry.register(Box::new(histogram.clone())).map(|()| histogram)
+}
+
+fn time_to_stable(registry: &Registry) -> Result<HistogramVec, prometheus::Error> {
+    let help = "Time from when a group was last stable or empty until it is stable";
+    let options = HistogramOpts::new("streamkeeper_group_time_to_stable_seconds", help)
+        .buckets(vec![0.1, 0.5, 1.0, 2.5, 5.0, 10.0, 20.0, 60.0, 300.0, 1800.0]);
+    let histogram = HistogramVec::new(options, &["protocol"])?;
+    for protocol in PROTOCOLS {
+        histogram.with_label_values(&[protocol]);
+    }
     registry.register(Box::new(histogram.clone())).map(|()| histogram)
 }

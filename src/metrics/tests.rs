@@ -18,6 +18,8 @@ fn unit(name: &str) -> &'static str {
         "seconds"
     } else if name.ends_with("_bytes") {
         "bytes"
+    } else if name.ends_with("_ms") {
+        "ms"
     } else {
         "count"
     }
@@ -37,7 +39,11 @@ fn the_list_for_operators_is_the_registry() {
         let labels = Vec::from_iter(labels).join(", ");
         format!("| `{name}` | {} | {} | {labels} | {} |", type_of(name), unit(name), family.help())
     };
-    let registered: Vec<String> = used().registry.gather().iter().map(row).collect();
+    let of_samples = sampled::ALL.iter().map(|family| {
+        let labels = family.labels.iter().map(|label| format!("`{label}`")).collect::<Vec<_>>().join(", ");
+        format!("| `{}` | {} | {} | {labels} | {} |", family.name, family.kind(), unit(family.name), family.help)
+    });
+    let registered: Vec<String> = used().registry.gather().iter().map(row).chain(of_samples).collect();
 
     let listed: Vec<&str> =
         include_str!("../../metrics/README.md").lines().filter(|line| line.starts_with("| `")).collect();
@@ -54,17 +60,20 @@ fn the_list_for_operators_is_the_registry() {
 #[test]
 fn alerts_and_dashboard_ask_for_metrics_that_exist() {
     let shown = used().text().unwrap();
-    let samples: BTreeSet<&str> = shown.lines().filter_map(|line| line.split(['{', ' ']).next()).collect();
+    let samples: BTreeSet<&str> = shown
+        .lines()
+        .filter_map(|line| line.split(['{', ' ']).next())
+        .chain(sampled::ALL.iter().map(|family| family.name))
+        .collect();
     let alerts = include_str!("../../metrics/alerts/streamkeeper.yml");
     let dashboard = include_str!("../../metrics/dashboards/streamkeeper.json");
     let parsed: serde_json::Value = serde_json::from_str(dashboard).unwrap();
     let variable = parsed.pointer("/templating/list/1").unwrap();
     // "All" are the instances that have `streamkeeper_build_info`, not those of other programs.
     assert!(variable.get("query").is_some() && variable.get("allValue").is_none(), "{variable}");
-    for text in [alerts, dashboard] {
+    for text in [alerts, dashboard, include_str!("../../metrics/dashboards/groups.json")] {
         let words = text.split(|char: char| !char.is_ascii_alphanumeric() && char != '_');
-        let is_metric =
-            |word: &&str| ["kafka_server_", "streamkeeper_", "process_"].iter().any(|own| word.starts_with(own));
+        let is_metric = |word: &&str| ["kafka_", "streamkeeper_", "process_"].iter().any(|own| word.starts_with(own));
         let named: BTreeSet<&str> = words.filter(is_metric).collect();
         assert!(named.len() > 5, "the metrics are found");
         assert_eq!(named.difference(&samples).collect::<Vec<_>>(), Vec::<&&str>::new());

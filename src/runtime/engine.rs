@@ -68,6 +68,8 @@ pub(crate) struct Step {
     pub(crate) assignments: Vec<coordinator::AssignmentTask>,
     /// Nothing is to be written for a while after that.
     pub(crate) pause: Option<Pause>,
+    /// A group has become stable with it.
+    pub(crate) stabilized: Option<coordinator::unstable::Stabilized>,
 }
 
 /// One answer.
@@ -219,11 +221,7 @@ impl Engine {
         let mut step = Step::default();
         let Some(input) = self.admit(input, asker, &mut step) else { return step };
         match input {
-            Input::Coordinator(input) => {
-                if let Some(decision) = decide(&mut self.coordinator, &mut self.env, input, asker, &mut step) {
-                    self.apply_coordinator(decision, Vec::new(), &mut step);
-                }
-            }
+            Input::Coordinator(input) => self.coordinate(input, asker, &mut step),
             Input::Access(input) => {
                 if let Some(decision) = decide(&mut self.access, &mut self.env, input, asker, &mut step) {
                     self.apply_access(decision, &mut step);
@@ -254,6 +252,7 @@ impl Engine {
                     self.finish(Vec::new(), rests_on, replies, Reply::Explained, &mut step);
                 }
             }
+            Input::Survey { to, survey } => self.survey(to, &survey, &mut step),
             Input::CatchUp { to } if self.has_due() => step.later.push(Input::CatchUp { to }),
             Input::CatchUp { to } => self.finish(Vec::new(), self.last_lsn, vec![(to, true)], Reply::Done, &mut step),
             Input::Hasten { to, timer } => {
@@ -271,6 +270,23 @@ impl Engine {
             Input::Pause(pause) => step.pause = Some(pause),
         }
         step
+    }
+
+    fn coordinate(&mut self, input: coordinator::Input, asker: Option<ReplyTo>, step: &mut Step) {
+        let group = Coordinator::scope(&input);
+        let decide = |core: &Coordinator, soft: &mut _, env: &mut _| core.decide(soft, env, input);
+        if let Some(decision) = guarded(&mut self.coordinator, &mut self.env, group.clone(), asker, step, decide) {
+            self.apply_coordinator(decision, Vec::new(), step);
+        }
+        let Seat { hard, soft } = &mut self.coordinator;
+        step.stabilized = group.and_then(|group| hard.note_state(soft, group, self.env.now));
+    }
+
+    fn survey(&mut self, to: ReplyTo, survey: &coordinator::survey::Survey, step: &mut Step) {
+        let ask = |core: &Coordinator, soft: &mut _, env: &mut _| core.survey(soft, env, survey);
+        if let Some((surveyed, rests_on)) = guarded(&mut self.coordinator, &mut self.env, None, Some(to), step, ask) {
+            self.finish(Vec::new(), rests_on, vec![(to, Box::new(surveyed))], Reply::Surveyed, step);
+        }
     }
 
     /// `items` are changes of other cores that belong to the same entry and are applied already.

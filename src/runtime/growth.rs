@@ -29,9 +29,12 @@ fn makes_grow(input: &Input) -> bool {
     match input {
         Input::TransactionalAppend(..) | Input::TxnOffsetCommit(_) => true,
         // To shut out or slow down whoever fills the disk is a way out.
-        Input::Access(_) | Input::Explain { .. } | Input::CatchUp { .. } | Input::Hasten { .. } | Input::Pause(_) => {
-            false
-        }
+        Input::Access(_)
+        | Input::Explain { .. }
+        | Input::Survey { .. }
+        | Input::CatchUp { .. }
+        | Input::Hasten { .. }
+        | Input::Pause(_) => false,
         Input::Heads(input) => match input {
             heads::Input::Append { .. } => true,
             heads::Input::WriteMarker { .. }

@@ -87,6 +87,8 @@ pub(crate) enum Input {
     TxnOffsetCommit(Asked<TxnOffsetCommitRequest>),
     /// Why a group is as it is.
     Explain { to: ReplyTo, group: GroupId },
+    /// Groups in numbers.
+    Survey { to: ReplyTo, survey: coordinator::survey::Survey },
     /// Answered when nothing is due any more.
     CatchUp { to: ReplyTo },
     /// Something is due now, though its time is not over.
@@ -104,6 +106,8 @@ pub(crate) enum Reply {
     Heads(heads::Reply),
     /// Facts about a group, for people.
     Explained(Box<coordinator::Explained>),
+    /// Groups in numbers.
+    Surveyed(Box<coordinator::survey::Surveyed>),
     /// What was asked for has happened; `false` if there was nothing to be done.
     Done(bool),
 }

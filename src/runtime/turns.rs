@@ -230,6 +230,9 @@ impl Turns {
         let mut queue = VecDeque::from([(input, asker)]);
         while let Some((input, asker)) = queue.pop_front() {
             let step = self.engine.step(input, asker);
+            if let Some(stabilized) = step.stabilized {
+                self.metrics.stabilized(stabilized.group_type.name(), stabilized.after_ms);
+            }
             queue.extend(self.note(step, turn).into_iter().map(|input| (input, None)));
         }
     }

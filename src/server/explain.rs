@@ -16,6 +16,7 @@ use crate::protocol::Response;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::runtime::{Handle, Input, Reply, Unavailable};
 use crate::types::{GroupId, Rights};
+pub(crate) use words::{count, span};
 
 /// Only so many groups are looked at for a name that somebody may have meant.
 const NEAREST_AMONG_MAX: usize = 10_000;
@@ -135,7 +136,7 @@ pub(super) async fn facts(handle: &Handle, group: &str) -> Result<Explained, Una
     let group = GroupId::from(group);
     match handle.reserve().await?.ask(|to| Input::Explain { to, group }).await? {
         Reply::Explained(explained) => Ok(*explained),
-        Reply::Response(_) | Reply::Heads(_) | Reply::Done(_) => Err(Unavailable::Panicked),
+        Reply::Response(_) | Reply::Heads(_) | Reply::Surveyed(_) | Reply::Done(_) => Err(Unavailable::Panicked),
     }
 }
 

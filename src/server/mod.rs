@@ -23,6 +23,7 @@ mod listener;
 mod login;
 mod memory;
 mod roster;
+mod sampler;
 mod sizes;
 mod stage;
 #[cfg(test)]
@@ -30,6 +31,7 @@ mod testing;
 mod throttle;
 mod waits;
 mod work;
+mod writers;
 
 use std::sync::Arc;
 

@@ -1,13 +1,18 @@
-//! Who is connected, so that a test can cut connections.
+//! Who is connected, so that a test can cut connections, and who writes where.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio_util::sync::CancellationToken;
 
+use super::writers::Writers;
+
 /// All connections.
 #[derive(Debug, Default)]
-pub(crate) struct Roster(Mutex<Entries>);
+pub(crate) struct Roster {
+    entries: Mutex<Entries>,
+    pub(super) writers: Writers,
+}
 
 #[derive(Debug, Default)]
 struct Entries {
@@ -41,7 +46,7 @@ impl Roster {
     }
 
     fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -73,7 +73,9 @@ impl Work {
 pub(super) fn answer_of(outcome: Result<Reply, Unavailable>) -> Answer {
     match outcome {
         Ok(Reply::Response(response)) => Answer::Response(response),
-        Ok(Reply::Heads(_) | Reply::Explained(_) | Reply::Done(_)) => Answer::Unavailable(Unavailable::Panicked),
+        Ok(Reply::Heads(_) | Reply::Explained(_) | Reply::Surveyed(_) | Reply::Done(_)) => {
+            Answer::Unavailable(Unavailable::Panicked)
+        }
         Err(unavailable) => Answer::Unavailable(unavailable),
     }
 }

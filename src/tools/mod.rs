@@ -33,6 +33,8 @@ mod transfer;
 mod usage;
 mod words;
 
+pub(crate) use signals::Signals;
+
 use std::process::ExitCode;
 
 use self::session::Command;

@@ -10,12 +10,15 @@ mod disks;
 mod ends;
 mod examples;
 mod explain;
+mod lag;
 mod metrics;
 mod offline;
+mod page;
 mod pipes;
 mod refusals;
 mod settings;
 mod snapshots;
+mod top;
 mod topics;
 mod waits;
 

@@ -1,6 +1,7 @@
 # `promtool test rules`: half an hour on two servers, one where everything goes wrong and one that is busy and well.
 rule_files:
   - ../../metrics/alerts/streamkeeper.yml
+  - ../../metrics/alerts/lag-exporter-names.yml
 
 evaluation_interval: 1m
 
@@ -28,6 +29,15 @@ tests:
       - {series: 'streamkeeper_malformed_requests_total{instance="bad"}', values: "0+1x30"}
       - {series: 'process_open_fds{job="streamkeeper", instance="bad"}', values: "900x30"}
       - {series: 'process_max_fds{job="streamkeeper", instance="bad"}', values: "1000x30"}
+      - {series: 'streamkeeper_group_unstable_seconds{job="streamkeeper", instance="bad", group="g", protocol="streams"}', values: "0+60x30"}
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="bad", group="g", protocol="streams"}', values: "0+1000x30"}
+      - {series: 'kafka_consumergroup_lag{job="streamkeeper", instance="bad", consumergroup="g", topic="t", partition="0"}', values: "500x30"}
+      - {series: 'kafka_consumergroup_current_offset{job="streamkeeper", instance="bad", consumergroup="g", topic="t", partition="0"}', values: "7x30"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="bad", consumergroup="g"}', values: "1x30"}
+      - {series: 'streamkeeper_streams_task_restore_lag{job="streamkeeper", instance="bad", group="g", role="active", task="0_0"}', values: "9000-10x30"}
+      - {series: 'streamkeeper_streams_group_stale_members{job="streamkeeper", instance="bad", group="g"}', values: "1x30"}
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sample_age_ms{job="streamkeeper", instance="bad"}', values: "0+60000x30"}
+      - {series: 'streamkeeper_metrics_omitted_series{job="streamkeeper", instance="bad"}', values: "5x30"}
 
       # One error, and the first of its kind.
       - {series: 'streamkeeper_request_errors_total{instance="once", api="Fetch", error="KAFKA_STORAGE_ERROR"}', values: "_x21 1x8"}
@@ -56,6 +66,20 @@ tests:
       - {series: 'streamkeeper_malformed_requests_total{instance="well"}', values: "1x30"}
       - {series: 'process_open_fds{job="streamkeeper", instance="well"}', values: "500x30"}
       - {series: 'process_max_fds{job="streamkeeper", instance="well"}', values: "1000x30"}
+      - {series: 'streamkeeper_group_unstable_seconds{job="streamkeeper", instance="well", group="g", protocol="streams"}', values: "5x30"}
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sum{job="streamkeeper", instance="well", group="g", protocol="streams"}', values: "900000-1000x30"}
+      - {series: 'kafka_consumergroup_lag{job="streamkeeper", instance="well", consumergroup="busy", topic="t", partition="0"}', values: "500x30"}
+      - {series: 'kafka_consumergroup_current_offset{job="streamkeeper", instance="well", consumergroup="busy", topic="t", partition="0"}', values: "0+9x30"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="well", consumergroup="busy"}', values: "1x30"}
+      - {series: 'kafka_consumergroup_lag{job="streamkeeper", instance="well", consumergroup="marker", topic="t", partition="0"}', values: "1x30"}
+      - {series: 'kafka_consumergroup_current_offset{job="streamkeeper", instance="well", consumergroup="marker", topic="t", partition="0"}', values: "7x30"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="well", consumergroup="marker"}', values: "1x30"}
+      - {series: 'kafka_consumergroup_lag{job="streamkeeper", instance="well", consumergroup="ended", topic="t", partition="0"}', values: "500x30"}
+      - {series: 'kafka_consumergroup_current_offset{job="streamkeeper", instance="well", consumergroup="ended", topic="t", partition="0"}', values: "7x30"}
+      - {series: 'kafka_consumergroup_members{job="streamkeeper", instance="well", consumergroup="ended"}', values: "0x30"}
+      - {series: 'streamkeeper_streams_task_restore_lag{job="streamkeeper", instance="well", group="g", role="standby", task="0_0"}', values: "20x30"}
+      - {series: 'kafka_server_group_coordinator_metrics_group_lag_sample_age_ms{job="streamkeeper", instance="well"}', values: "900x30"}
+      - {series: 'streamkeeper_metrics_omitted_series{job="streamkeeper", instance="well"}', values: "0x30"}
     promql_expr_test:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
         eval_time: 29m
@@ -76,3 +100,14 @@ tests:
           - {labels: '{alertname="StreamkeeperLogDamaged", instance="once"}', value: 1}
           - {labels: '{alertname="StreamkeeperMalformedRequests", instance="bad"}', value: 1}
           - {labels: '{alertname="StreamkeeperFilesRunOut", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperRebalanceStuck", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperLagGrows", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperPartitionStuck", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperRestoreSlow", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperTopologiesDiffer", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperLagNotSampled", instance="bad"}', value: 1}
+          - {labels: '{alertname="StreamkeeperSeriesOmitted", instance="bad"}', value: 1}
+      - expr: sum by (group) (kafka_consumergroup_group_lag{instance="bad"})
+        eval_time: 29m
+        exp_samples:
+          - {labels: '{group="g"}', value: 500}

@@ -13,12 +13,15 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::Value;
-use support::kafka::{Member, connect, create_topic};
+use support::kafka::{Member, commit_offsets, connect, create_topic, produce};
 use support::{Start, are_installed, http};
 
 const PROGRAMS: &[(&str, &str)] = &[("prometheus", "--version"), ("promtool", "--version")];
 const GROUPS: &str = "kafka_server_group_coordinator_metrics_streams_group_count";
+/// With all that the text format has to escape.
+const ODD_GROUP: &str = "a \"b\" \\ é\n} 1";
 
 /// A file under `metrics/`.
 fn ours(file: &str) -> String {
@@ -198,9 +201,52 @@ async fn promtool_finds_no_fault_in_files_alerts_and_metrics() {
 
     let dir = tempfile::tempdir().expect("a temporary folder");
     let server = Start::on(dir.path()).start();
-    // So that the metrics of requests and errors are there too.
-    connect(server.bootstrap()).await.newest_version(streamkeeper::protocol::ApiKey::Fetch).await.expect("an answer");
-    let (status, metrics) = http::get(server.http(), "/metrics").expect("metrics are served");
-    assert_eq!(status, 200);
-    assert_eq!(faults(&["check", "metrics"], &metrics), None);
+    fall_behind(server.bootstrap()).await;
+    let metrics = http::get_with(server.http(), "/metrics", "kafka_consumergroup_lag{").await;
+    // Kafka's name has a unit that Prometheus advises against.
+    assert_eq!(faults(&["check", "metrics"], &metrics.replace("sample_age_ms", "sample_age")), None);
+}
+
+#[test]
+fn each_alert_fires_in_the_story_and_says_what_to_do() {
+    let rules = fs::read_to_string(ours("alerts/streamkeeper.yml")).expect("the rules are there");
+    for rule in rules.split("- alert: ").skip(1) {
+        let name = rule.lines().next().expect("it has a name");
+        assert!(include_str!("alerts.yml").contains(&format!("alertname=\"{name}\"")), "{name}");
+        assert!(rule.contains("description:"), "{name}");
+    }
+}
+
+/// Leaves [`ODD_GROUP`] 7 records behind.
+async fn fall_behind(bootstrap: &str) {
+    let mut client = connect(bootstrap).await;
+    create_topic(&mut client, "orders", 1).await;
+    produce(&mut client, "orders", 0, 10).await;
+    commit_offsets(&mut client, ODD_GROUP, "orders", &[3]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn prometheus_gets_the_lag_and_answers_each_query_of_the_dashboards() {
+    if !are_installed(PROGRAMS) {
+        return;
+    }
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let server = Start::on(&dir.path().join("data")).start();
+    let prometheus = Prometheus::watch(server.http(), dir.path());
+    fall_behind(server.bootstrap()).await;
+    let lag = BTreeMap::from([(ODD_GROUP.to_owned(), "7".to_owned())]);
+    until(lag, || prometheus.values("kafka_consumergroup_lag", "consumergroup")).await;
+
+    for file in ["dashboards/streamkeeper.json", "dashboards/groups.json"] {
+        let text = fs::read_to_string(ours(file)).expect("it is there");
+        let text = text.replace("$instance", ".+").replace("$group", ".+").replace("$__rate_interval", "1m");
+        let dashboard: Value = serde_json::from_str(&text).expect("it is JSON");
+        let panels = dashboard["panels"].as_array().expect("it has panels");
+        let targets: Vec<&Value> = panels.iter().filter_map(|panel| panel["targets"].as_array()).flatten().collect();
+        assert!(targets.len() > 10, "the queries are found");
+        for query in targets.iter().map(|target| target["expr"].as_str().expect("a query")) {
+            let answer = prometheus.api(&format!("query?query={}", utf8_percent_encode(query, NON_ALPHANUMERIC)));
+            assert_eq!(answer["status"], "success", "{query}: {answer}");
+        }
+    }
 }

@@ -45,3 +45,16 @@ pub fn send(
     let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).unwrap_or(0);
     Ok((status, body.to_owned()))
 }
+
+/// Asks until the answer has `text`, as it will with one of the next samples. Returns that answer.
+pub async fn get_with(address: &str, path: &str, text: &str) -> String {
+    let mut body = String::new();
+    for _ in 0..600 {
+        (_, body) = get(address, path).expect("it answers");
+        if body.contains(text) {
+            return body;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(100)).await;
+    }
+    panic!("{path} does not come to have {text}: {body}");
+}

@@ -175,3 +175,19 @@ impl Member {
         assert_eq!(self.heartbeat().await.error_code, 0);
     }
 }
+
+/// Commits an offset for each of the first partitions of a topic, as a tool does.
+pub async fn commit_offsets(client: &mut Client, group: &str, topic: &str, offsets: &[i64]) {
+    use streamkeeper::protocol::messages::OffsetCommitRequest;
+    use streamkeeper::protocol::messages::offset_commit_request::{
+        OffsetCommitRequestPartition, OffsetCommitRequestTopic,
+    };
+
+    let partition = |(index, offset): (i32, &i64)| {
+        message!(OffsetCommitRequestPartition { partition_index: index, committed_offset: *offset })
+    };
+    let partitions = (0..).zip(offsets).map(partition).collect();
+    let topics = vec![message!(OffsetCommitRequestTopic { name: topic.into(), partitions: partitions })];
+    let answer = ask!(client, OffsetCommit 8, message!(OffsetCommitRequest { group_id: group.into(), topics: topics }));
+    assert!(answer.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.error_code == 0));
+}

@@ -10,6 +10,7 @@ use super::subscription::CONSUMER;
 use super::{ClassicGroup, ClassicGroupState};
 use crate::coordinator::members::history::History;
 use crate::coordinator::members::timers;
+use crate::coordinator::survey::Membership;
 use crate::coordinator::{Soft, TimerKey};
 use crate::machine::Env;
 use crate::protocol::consumer::{assigned_partitions, subscription};
@@ -58,6 +59,15 @@ pub(crate) enum ClassicWait {
     Sync { member: MemberId, until: TimestampMs },
     /// Nothing was heard of a member since `heard_at`.
     Silent { member: MemberId, heard_at: TimestampMs, until: TimestampMs },
+}
+
+/// The members of a group in numbers.
+pub(in crate::coordinator) fn membership(group_id: &GroupId, soft: &Soft, env: &Env) -> Membership {
+    let last = soft.classic.history(group_id).and_then(|history| history.decisions.iter().rfind(|one| one.is_assigned));
+    Membership {
+        member_count: soft.classic.get(group_id).map_or(0, |live| live.members().len()),
+        assigned_at: last.map(|decided| decided.at.plus_ms(env.wall_ahead_ms)),
+    }
 }
 
 /// Explains a group.

@@ -14,6 +14,7 @@ use crate::coordinator::members::history::History;
 use crate::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
 use crate::coordinator::members::schedule::is_interval_over;
 use crate::coordinator::members::timers;
+use crate::coordinator::survey::Membership;
 use crate::machine::Env;
 use crate::types::{GroupId, MemberId, TimestampMs, TopicId};
 
@@ -66,6 +67,11 @@ pub(crate) enum MemberWait {
     Away { fenced_at: TimestampMs },
     /// Nothing was heard of it since `heard_at`.
     Silent { heard_at: TimestampMs, fenced_at: TimestampMs },
+}
+
+/// The members of a group in numbers.
+pub(in crate::coordinator) fn membership(group: &ConsumerGroup) -> Membership {
+    Membership::new(group.members.len(), group.assignment_timestamp())
 }
 
 /// Explains a group.

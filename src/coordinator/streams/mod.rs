@@ -28,6 +28,7 @@ mod response;
 mod soft;
 mod state;
 pub(crate) mod status;
+pub(crate) mod survey;
 mod target;
 pub(crate) mod tasks;
 pub(super) mod timers;

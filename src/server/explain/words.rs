@@ -224,12 +224,13 @@ fn named(partitions: &PartitionSet<Arc<str>>, thing: &str, joint: char) -> Strin
     }
 }
 
-fn count(count: usize, thing: &str) -> String {
+/// `1 task`, `2 tasks`.
+pub(crate) fn count(count: usize, thing: &str) -> String {
     if count == 1 { format!("1 {thing}") } else { format!("{count} {thing}s") }
 }
 
 /// The time between two moments, as people say it.
-fn span(from: TimestampMs, to: TimestampMs) -> String {
+pub(crate) fn span(from: TimestampMs, to: TimestampMs) -> String {
     let ms = to.0.saturating_sub(from.0).max(0);
     match ms {
         0..1_000 => format!("{ms} ms"),

@@ -82,10 +82,19 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     if checked.is_empty() {
         return Work::Done(plan.answer(&[]));
     }
+    note_writer(context, &checked);
     let transactional_id = TransactionalId::from(request.transactional_id.as_deref().unwrap_or_default());
     let version = context.version;
     let pending = slot.ask_all(checked.into_iter().map(|checked| append(checked, &transactional_id, version)));
     Work::running(async move { plan.answer(&join_all(pending).await) })
+}
+
+fn note_writer(context: &Context, batches: &[Checked]) {
+    let Context { shared, client_id, client_host, .. } = context;
+    let by_topic = batches.chunk_by(|one, next| one.partition.topic_id == next.partition.topic_id);
+    for batch in by_topic.filter_map(<[Checked]>::first) {
+        shared.roster.writers.note(batch.partition.topic_id, client_id, client_host, shared.handle.wall());
+    }
 }
 
 fn append(checked: Checked, transactional_id: &TransactionalId, version: i16) -> impl FnOnce(ReplyTo) -> Input {

@@ -11,6 +11,20 @@ use serde::Serialize;
 
 use crate::server::ControlError;
 
+/// Every answer has these: only our own files run, they ask nobody else, no text becomes markup, no other page embeds
+/// anything of ours, and nothing is left in a cache.
+const FOR_BROWSERS: [(&str, &str); 5] = [
+    (
+        "content-security-policy",
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; \
+         form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+    ),
+    ("x-content-type-options", "nosniff"),
+    ("cross-origin-resource-policy", "same-origin"),
+    ("referrer-policy", "no-referrer"),
+    ("cache-control", "no-store"),
+];
+
 /// An answer whose body is there.
 pub(super) type Answer = Response<Full<Bytes>>;
 
@@ -31,6 +45,9 @@ pub(super) fn text(status: StatusCode, body: &str) -> Answer {
 pub(super) fn of_type(kind: &'static str, body: Bytes) -> Answer {
     let mut response = Response::new(Full::new(body));
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    for (name, value) in FOR_BROWSERS {
+        response.headers_mut().insert(name, HeaderValue::from_static(value));
+    }
     response
 }
 

@@ -5,6 +5,9 @@
 mod answers;
 pub(crate) mod control;
 mod gate;
+mod hosts;
+pub(crate) mod page;
+mod query;
 mod routes;
 mod waits;
 
@@ -23,6 +26,7 @@ use tokio_util::task::TaskTracker;
 use super::Stage;
 use control::Control;
 pub(crate) use gate::Gate;
+use page::Page;
 
 /// How many HTTP connections are served at once; further ones wait.
 const CONNECTIONS_MAX: usize = 64;
@@ -45,11 +49,22 @@ pub(crate) struct Site {
     stop: CancellationToken,
     /// Room for those who wait for a group or a topic.
     waits: Semaphore,
+    page: Page,
 }
 
 impl Site {
-    pub(crate) fn new(stage: watch::Receiver<Stage>, control: Option<Control>, stop: CancellationToken) -> Self {
-        Self { stage, control, gate: Arc::default(), stop, waits: Semaphore::new(waits::WAITS_MAX) }
+    pub(crate) fn new(
+        stage: watch::Receiver<Stage>,
+        control: Option<Control>,
+        stop: CancellationToken,
+        page: Page,
+    ) -> Self {
+        Self { stage, control, gate: Arc::default(), stop, waits: Semaphore::new(waits::WAITS_MAX), page }
+    }
+
+    /// Takes the samples that lag metrics and the page are read from, until told to stop.
+    pub(crate) async fn sample(&self) {
+        self.stop.run_until_cancelled(self.page.sampler.run(self.stage.clone())).await;
     }
 
     /// With TLS, a token or client certificates.
@@ -146,7 +161,8 @@ mod tests {
             data_dir: std::path::PathBuf::new(),
         };
         let (_stages, stage) = watch::channel(Stage::Running(running));
-        tokio::spawn(serve(listener, Arc::new(Site::new(stage, None, world.stop.clone()))));
+        let page = Page::new(page::Access::default(), Arc::default());
+        tokio::spawn(serve(listener, Arc::new(Site::new(stage, None, world.stop.clone(), page))));
 
         let mut client = TcpStream::connect(address).await.unwrap();
         client.write_all(b"GET /groups/orders/explain HTTP/1.1\r\nHost: here\r\n\r\n").await.unwrap();

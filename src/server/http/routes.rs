@@ -1,6 +1,6 @@
 //! What can be asked over HTTP, and how it is answered.
 //!
-//! `/metrics` is for Prometheus, `/healthz` and `/readyz` for whoever watches the process, `/groups/GROUP/explain` for whoever
+//! The [page](super::page) is for people, `/metrics` for Prometheus, `/healthz` and `/readyz` for whoever watches the process, `/groups/GROUP/explain` for whoever
 //! wonders about a group, [`waits`] are for tests and scripts; [`control`] has what is for tests alone. All but that is read with GET, without a body.
 
 use hyper::body::Incoming;
@@ -14,8 +14,7 @@ use crate::runtime::{Handle, Status};
 use crate::server::Stage;
 use crate::server::explain::{NoExplanation, explain};
 
-const THERE_ARE: &str =
-    "there are /metrics, /healthz, /readyz, /groups/GROUP/explain, /groups/GROUP/wait and /topics/TOPIC/wait\n";
+const THERE_ARE: &str = "there are the page at /, /metrics, /healthz, /readyz, /groups/GROUP/explain, /groups/GROUP/wait and /topics/TOPIC/wait\n";
 
 /// Answers a request.
 pub(super) async fn answer(request: Request<Incoming>, site: &Site) -> Answer {
@@ -40,10 +39,13 @@ pub(super) async fn answer(request: Request<Incoming>, site: &Site) -> Answer {
         _ => {}
     }
     match path {
-        "/metrics" => metrics(&stage, query),
+        "/metrics" => metrics(site, &stage, query),
         "/healthz" => health(&stage),
         "/readyz" => ready(&stage),
-        _ => text(StatusCode::NOT_FOUND, THERE_ARE),
+        _ => {
+            let of_page = site.page.answer(request.uri(), request.headers(), &stage).await;
+            of_page.unwrap_or_else(|| text(StatusCode::NOT_FOUND, THERE_ARE))
+        }
     }
 }
 
@@ -75,7 +77,7 @@ fn readiness(stage: &Stage) -> Answer {
 }
 
 /// `?states=kafka` has the names of states as Kafka's exporter has them, `?states=both` has both.
-fn metrics(stage: &Stage, query: Option<&str>) -> Answer {
+fn metrics(site: &Site, stage: &Stage, query: Option<&str>) -> Answer {
     let wanted = query.and_then(|query| query.split('&').find_map(|pair| pair.strip_prefix("states=")));
     let names = match wanted {
         None => StateNames::Own,
@@ -85,7 +87,7 @@ fn metrics(stage: &Stage, query: Option<&str>) -> Answer {
     };
     // While it is being loaded, a scrape would see no groups where there are some.
     let Some(running) = stage.running() else { return readiness(stage) };
-    match running.metrics.text_with(names) {
+    match running.metrics.text_with(names).map(|text| site.page.sampler.metrics_behind(text, running.handle.config())) {
         Ok(body) => of_type("text/plain; version=0.0.4; charset=utf-8", body.into()),
         Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("{error}\n")),
     }

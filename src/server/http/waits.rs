@@ -1,6 +1,5 @@
 //! `GET /groups/GROUP/wait` and `GET /topics/TOPIC/wait`.
 
-use std::str::FromStr;
 use std::time::Duration;
 
 use hyper::StatusCode;
@@ -8,6 +7,7 @@ use serde::Serialize;
 
 use super::Site;
 use super::answers::{Answer, Refused, decoded, json, up_to};
+use super::query::{number, read};
 use crate::server::waits::{self, GroupGoal, WaitError, Waiter, Wanted};
 
 /// How long is waited unless it is said, and how long at most.
@@ -63,20 +63,4 @@ async fn answer(wanted: Wanted, timeout_ms: Option<String>, site: &Site) -> Resu
             json(status, &Missing { reached: false, reason: error.to_string() })
         }
     })
-}
-
-/// The values of these parameters, each if it is there. There must be no others.
-fn read<const N: usize>(query: &str, names: [&str; N]) -> Result<[Option<String>; N], Refused> {
-    let mut values = [const { None }; N];
-    for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-        let place = names.iter().position(|known| *known == name).and_then(|place| values.get_mut(place));
-        let place = place.ok_or_else(|| Refused::bad(format!("there are {}, and no {name:?}", names.join(" and "))))?;
-        *place = Some(decoded(value)?);
-    }
-    Ok(values)
-}
-
-fn number<T: FromStr>(name: &str, text: &str) -> Result<T, Refused> {
-    text.parse().map_err(|_| Refused::bad(format!("{name} is {text:?}, which is no number from 0")))
 }

@@ -9,6 +9,7 @@ use hyper::StatusCode;
 use hyper::header::{HOST, HeaderMap, ORIGIN};
 
 use super::super::answers::Refused;
+use super::super::hosts::name_of;
 
 /// Refuses what a browser sends for a page. A server that `is_guarded` by a token or certificates may have any name.
 pub(super) fn check(headers: &HeaderMap, is_guarded: bool) -> Result<(), Refused> {
@@ -25,15 +26,8 @@ pub(super) fn check(headers: &HeaderMap, is_guarded: bool) -> Result<(), Refused
 
 /// Whether a `Host` header names this machine in a way that nobody else can.
 fn is_loopback(host: &str) -> bool {
-    let name = match host.rsplit_once(':') {
-        Some((name, port)) if !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) => name,
-        _ => host,
-    };
-    let address = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
-    match address.parse::<IpAddr>() {
-        Ok(address) => address.to_canonical().is_loopback(),
-        Err(_) => name.trim_end_matches('.').eq_ignore_ascii_case("localhost"),
-    }
+    let name = name_of(host);
+    name.parse::<IpAddr>().map_or(name == "localhost", |address| address.to_canonical().is_loopback())
 }
 
 #[cfg(test)]

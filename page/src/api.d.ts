@@ -1,0 +1,177 @@
+// What the server answers under /api/; the structs of src/server/http/page say what the fields mean.
+
+export interface Listing<T> {
+  total: number;
+  skip: number;
+  rows: T[];
+}
+export interface Worst {
+  group: string;
+  topic: string;
+  partition: number;
+  lag: number;
+}
+
+export interface GroupRow {
+  id: string;
+  type: string;
+  state: string;
+  why: string;
+  is_troubled: boolean;
+  members: number;
+  lag: number | null;
+  trend: number | null;
+  trail: number[];
+  worst: Worst | null;
+  rebalanced_ms_ago: number | null;
+  unstable_ms: number | null;
+}
+
+export interface Groups {
+  sample_age_ms: number;
+  by_type: Record<string, number>;
+  members: number;
+  troubled: number;
+  lag: number;
+  worst: Worst | null;
+  shortage: string | null;
+  groups: Listing<GroupRow>;
+}
+
+export interface Group {
+  summary: GroupRow;
+  explanation: {
+    why: string;
+    waits: string[];
+    members: { id: string; client_id: string; host: string; epoch: number }[];
+    partitions?: { topic: string; partitions: number[]; member: string }[];
+    refused_join?: string;
+    decisions: { at_ms: number; ago: string; epoch: number; text: string }[];
+  };
+  streams: Streams | null;
+  lag_by_topic: Record<string, number>;
+  partitions: Listing<{
+    topic: string;
+    partition: number;
+    offset: number | null;
+    end: number;
+    lag: number | null;
+    members: number[];
+    trail: number[];
+  }>;
+}
+
+export interface Streams {
+  topology_epoch: number | null;
+  subtopologies: Subtopology[];
+  description: {
+    subtopologies: { subtopologyId: string; nodes: Processor[] }[];
+    globalStores: { source: Processor; processor: Processor }[];
+  } | null;
+  takes_descriptions: boolean;
+  partition_counts: Record<string, number>;
+  members: {
+    id: string;
+    process_id: string;
+    instance_id: string | null;
+    endpoint: string | null;
+    topology_epoch: number;
+  }[];
+  task_offset_interval_ms: number;
+}
+
+export interface Subtopology {
+  id: string;
+  task_count: number | null;
+  sources: string[];
+  repartition_sources: string[];
+  repartition_sinks: string[];
+  changelogs: string[];
+  copies: TaskCopy[];
+}
+
+export interface TaskCopy {
+  partition: number;
+  member: number;
+  role: 'active' | 'standby' | 'warmup';
+  phase: 'assigned' | 'revoking' | 'pending';
+  restore?: { lag: number; end: number };
+}
+
+export interface Processor {
+  name: string;
+  nodeType: number;
+  sourceTopics: string[];
+  sinkTopic: string | null;
+  stores: string[];
+  successors: string[];
+}
+
+export interface TopicRow {
+  name: string;
+  partitions: number;
+  offsets: number;
+  bytes: number;
+  groups: number;
+  trail: number[];
+}
+
+export interface Topic {
+  summary: TopicRow;
+  id: string;
+  now_ms: number;
+  partitions: Listing<{ partition: number; start: number; end: number; last_stable: number; bytes: number }>;
+  configs: { name: string; value: string | null; is_own: boolean }[];
+  readers: Listing<{ id: string; state: string; lag: number }>;
+  writers: Listing<{ client_id: string; host: string; at_ms: number }>;
+  no_records: string | null;
+}
+
+export interface Field {
+  text: string;
+  is_hex: boolean;
+  is_cut: boolean;
+  bytes: number;
+}
+
+export interface Records {
+  records: {
+    offset: number;
+    timestamp_ms: number;
+    key: Field | null;
+    value: Field | null;
+    headers: [Field, Field | null][];
+    header_count: number;
+    withheld: string | null;
+  }[];
+  older: number | null;
+}
+
+export interface Durations {
+  count: number;
+  seconds: number;
+  p99_seconds: number | null;
+}
+
+export interface Server {
+  version: string;
+  cluster_id: string;
+  node_id: number;
+  shortage: string | null;
+  figures: {
+    values: Record<string, number>;
+    durations: Record<string, Durations>;
+    requests: Record<string, Durations>;
+    errors: { api: string; error: string; count: number }[];
+  };
+  rates: Record<string, number[]>;
+}
+
+export interface Answers {
+  groups: Groups;
+  group: Group;
+  topics: { topics: Listing<TopicRow> };
+  topic: Topic;
+  records: Records;
+  server: Server;
+}

@@ -1,0 +1,52 @@
+// Numbers and times for people.
+
+/** @param {number | null | undefined} value */
+export const number = (value) => (value == null ? '–' : value.toFixed(0).replace(/\B(?=(\d{3})+$)/g, ','));
+
+/** @type {(value: number, base: number, units: string[]) => string} */
+function scaled(value, base, units) {
+  let unit = 0;
+  for (; value >= 999.5 && unit < units.length - 1; unit++) value /= base;
+  return Number(value.toPrecision(value < 1 ? 2 : 3)) + units[unit];
+}
+
+/** @param {number} value */
+export const short = (value) => scaled(value, 1000, ['', 'k', 'M', 'G', 'T']);
+
+/** @param {number} value */
+export const bytes = (value) => scaled(value, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
+
+/** @param {number} seconds */
+export const latency = (seconds) => scaled(seconds * 1e6, 1000, [' µs', ' ms', ' s']);
+
+/** @param {number} ms */
+export function span(ms) {
+  const seconds = Math.max(0, Math.floor(ms / 1000));
+  if (seconds < 120) return `${seconds} s`;
+  if (seconds < 7200) return `${Math.floor(seconds / 60)} min`;
+  return seconds < 172800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86400)} days`;
+}
+
+/** @param {number | null} ms */
+export const ago = (ms) => (ms == null ? '–' : `${span(ms)} ago`);
+
+/** Local date and time; the number itself if it is none. @param {number} ms */
+export function time(ms) {
+  const local = new Date(ms - new Date(ms).getTimezoneOffset() * 60000);
+  return ms < 0 || isNaN(local.getTime()) ? String(ms) : local.toISOString().replace('T', ' ').slice(0, -1);
+}
+
+/** @type {(count: number, thing: string) => string} */
+export const count = (count, thing) => `${number(count)} ${thing}${count === 1 ? '' : 's'}`;
+
+/** Partitions as in `0–3, 7`. @param {number[]} partitions */
+export function ranges(partitions) {
+  /** @type {[number, number][]} */
+  const runs = [];
+  for (const partition of partitions.toSorted((one, other) => one - other)) {
+    const last = runs.at(-1);
+    if (last?.[1] === partition - 1) last[1] = partition;
+    else runs.push([partition, partition]);
+  }
+  return runs.map(([from, to]) => (from === to ? from : `${from}–${to}`)).join(', ');
+}

@@ -1,0 +1,68 @@
+// Records of a partition. They are read when somebody asks, and not again by themselves.
+
+import { html, useEffect, useRef, useState } from '../../vendor/preact.js';
+import { bytes, number, time } from '../format.js';
+import { useLive } from '../live.js';
+import { card, table } from '../parts.js';
+import { change } from '../route.js';
+/** @import * as api from '../api' */
+
+/** @typedef {{ topic: string, partition: string, before?: string }} Place */
+
+/** @param {Place} place */
+export function Records(place) {
+  const [reads, setReads] = useState(0);
+  const button = useRef(/** @type {HTMLButtonElement | null} */ (null));
+  useEffect(() => button.current?.focus(), []);
+  const newest = () => {
+    change({ before: null });
+    setReads(reads + 1);
+  };
+  const tools = html`<div class="choices">
+    <button ref=${button} onClick=${newest}>Newest</button>
+    <button onClick=${() => change({ partition: null, before: null })}>Close</button>
+  </div>`;
+  return card(`Records of partition ${place.partition}`, html`<${Rows} key=${reads} ...${place} />`, tools);
+}
+
+/** @param {Place} place */
+function Rows({ topic, partition, before }) {
+  const { data, notice } = useLive('records', { topic, partition, before }, { isOnce: true });
+  if (!data) return notice;
+  const rows = table(
+    data.records,
+    [
+      {
+        title: 'Offset',
+        kind: 'tight',
+        cell: (row) =>
+          html`${number(row.offset)} ${row.withheld && html`<span class="state warn">${row.withheld}</span>`}`,
+      },
+      { title: 'Time', kind: 'tight wide quiet', cell: (row) => time(row.timestamp_ms) },
+      { title: 'Key', cell: (row) => field(row.key) },
+      { title: 'Value', cell: (row) => field(row.value) },
+      { title: 'Headers', cell: headers },
+    ],
+    { label: 'Records', empty: 'No records here.', key: (row) => row.offset },
+  );
+  const older = html`<footer><span /><button onClick=${() => change({ before: data.older })}>Older</button></footer>`;
+  return [notice, rows, data.older != null && older];
+}
+
+/** @param {api.Records['records'][number]} record */
+function headers({ headers, header_count }) {
+  const more = header_count > headers.length && html`<small>and ${number(header_count - headers.length)} more</small>`;
+  return [headers.map(([name, value]) => html`<div>${field(name)}: ${field(value)}</div>`), more];
+}
+
+/** @param {api.Field | null} field */
+function field(field) {
+  if (!field?.bytes) return html`<i class="quiet">${field ? 'empty' : 'null'}</i>`;
+  const whole = html`${field.is_hex && html`<small>hex </small>`}<samp>${field.text}</samp>${field.is_cut && html`<small> … of ${bytes(field.bytes)}</small>`}`;
+  return field.text.length <= 200
+    ? whole
+    : html`<details>
+        <summary><samp>${field.text.slice(0, 80)}…</samp></summary>
+        ${whole}
+      </details>`;
+}

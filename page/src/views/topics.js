@@ -1,0 +1,140 @@
+// All topics, and one.
+
+import { html } from '../../vendor/preact.js';
+import { ago, bytes, number, short } from '../format.js';
+import { useLive } from '../live.js';
+import { card, groupLink, pager, search, spark, state, table, tile, topicLink } from '../parts.js';
+import { Plot } from '../plots.js';
+import { change } from '../route.js';
+import { Records } from './records.js';
+/** @import * as api from '../api' */
+/** @import { ViewProps } from '../parts.js' */
+
+/** Shown even if the topic has them as the server does. */
+const MAIN_CONFIGS = ['cleanup.policy', 'retention.ms', 'retention.bytes'];
+
+/** @param {ViewProps} props */
+export function Topics({ parameters: { q, skip, sort = 'name' } }) {
+  const { data, notice } = useLive('topics', { q, skip, sort });
+  if (!data) return notice;
+  const empty = q
+    ? 'No topic matches.'
+    : html`No topics yet. Try <code>echo hello | streamkeeper produce greetings</code>.`;
+  const rows = table(
+    data.topics.rows,
+    [
+      { title: 'Topic', sort: 'name', cell: (row) => topicLink(row.name) },
+      { title: 'Partitions', kind: 'number wide', cell: (row) => number(row.partitions) },
+      { title: 'Groups', kind: 'number wide', cell: (row) => number(row.groups) },
+      { title: 'Offsets', kind: 'number wide', cell: (row) => number(row.offsets) },
+      { title: 'Size', sort: 'size', kind: 'number', cell: (row) => bytes(row.bytes) },
+      {
+        title: 'Records/s',
+        sort: 'rate',
+        kind: 'number',
+        cell: ({ trail }) => (trail.length ? short(trail[trail.length - 1]) : '–'),
+      },
+      { title: 'Trend', kind: 'wide tight', cell: (row) => spark(row.trail) },
+    ],
+    { label: 'Topics', empty, sort, key: (row) => row.name },
+  );
+  return html`<div class="title"><h1>Topics</h1></div>
+    ${notice}
+    ${card(`${number(data.topics.total)} ${q ? 'found' : 'in all'}`, [rows, pager(data.topics)], search('Search topics'))}`;
+}
+
+/** @param {ViewProps} props */
+export function Topic({ parameters: { name = '', skip, partition, before, configs } }) {
+  const { data, notice } = useLive('topic', { name, skip });
+  const title = html`<div class="title">
+    <h1>${name}</h1>
+    <span class="quiet">topic ${data?.id}</span>
+  </div>`;
+  if (!data) return [title, notice];
+  const { summary } = data;
+  return html`
+    ${title} ${notice}
+    <div class="tiles">
+      ${tile('Partitions', number(summary.partitions))} ${tile('Size', bytes(summary.bytes))}
+      ${tile('Offsets', number(summary.offsets), 'from start to end')}
+      ${tile('Groups', number(summary.groups), 'have offsets in it')}
+    </div>
+    ${partition && html`<${Records} key=${partition} topic=${name} partition=${partition} before=${before} />`}
+    <div class="columns">
+      <div>${partitions(data)} ${readers(data)} ${writers(data)}</div>
+      <div><${Plot} label="Records per second" values=${summary.trail} /> ${settings(data, configs === 'all')}</div>
+    </div>
+  `;
+}
+
+/** @param {api.Topic} topic */
+function partitions({ partitions, no_records }) {
+  /** @param {{ partition: number }} row */
+  const show = ({ partition }) =>
+    html`<button disabled=${!!no_records} onClick=${() => change({ partition, before: null })}>Show newest</button>`;
+  const rows = table(
+    partitions.rows,
+    [
+      { title: 'Partition', cell: (row) => row.partition },
+      { title: 'Start', kind: 'number wide', cell: (row) => number(row.start) },
+      { title: 'Last stable', kind: 'number wide', cell: (row) => number(row.last_stable) },
+      { title: 'End', kind: 'number', cell: (row) => number(row.end) },
+      { title: 'Size', kind: 'number', cell: (row) => bytes(row.bytes) },
+      { title: 'Records', kind: 'number', cell: show },
+    ],
+    { label: 'Partitions', empty: 'None.' },
+  );
+  return card('Partitions', [
+    rows,
+    pager(partitions),
+    no_records && html`<footer><span>The ${no_records}.</span></footer>`,
+  ]);
+}
+
+/** @param {api.Listing<unknown>} listing */
+const rest = ({ total, rows }) =>
+  total > rows.length && html`<footer><span>and ${number(total - rows.length)} more</span></footer>`;
+
+/** @param {api.Topic} topic */
+function readers({ readers }) {
+  const rows = table(
+    readers.rows,
+    [
+      { title: 'Group', cell: (row) => groupLink(row.id) },
+      { title: 'State', cell: (row) => state(row.state) },
+      { title: 'Lag', kind: 'number', cell: (row) => number(row.lag) },
+    ],
+    { label: 'Readers', empty: 'No group has an offset in it.', key: (row) => row.id },
+  );
+  return card('Read by', [rows, rest(readers)]);
+}
+
+/** @param {api.Topic} topic */
+function writers({ writers, now_ms }) {
+  const rows = table(
+    writers.rows.toSorted((one, other) => one.client_id.localeCompare(other.client_id)),
+    [
+      { title: 'Client', cell: (row) => row.client_id },
+      { title: 'Host', cell: (row) => row.host },
+      { title: 'Last sent', kind: 'number', cell: (row) => ago(now_ms - row.at_ms) },
+    ],
+    { label: 'Writers', empty: 'Nobody since the server started.' },
+  );
+  return card('Written by', [rows, rest(writers)]);
+}
+
+/** @type {(topic: api.Topic, isAll: boolean) => unknown} */
+function settings({ configs }, isAll) {
+  const shown = configs.filter(({ name, is_own }) => isAll || is_own || MAIN_CONFIGS.includes(name));
+  const items = shown.map(
+    ({ name, value, is_own }) =>
+      html`<div>
+        <dt>${name}</dt>
+        <dd>${value} ${!is_own && html`<small>default</small>`}</dd>
+      </div>`,
+  );
+  const all = html`<button aria-pressed=${isAll} onClick=${() => change({ configs: isAll ? null : 'all' })}>
+    Show all
+  </button>`;
+  return card('Configs', html`<dl>${items}</dl>`, all);
+}

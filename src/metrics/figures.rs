@@ -1,0 +1,90 @@
+//! The registry in numbers, for the page.
+
+use std::collections::BTreeMap;
+
+use prometheus::proto::{Histogram, Metric, MetricType};
+use serde::Serialize;
+
+use super::Metrics;
+
+/// What has been counted since the start.
+#[derive(Debug, Default, Serialize)]
+pub(crate) struct Figures {
+    /// Counters and gauges without labels, by name.
+    pub(crate) values: BTreeMap<String, f64>,
+    /// Histograms without labels, by name.
+    durations: BTreeMap<String, Durations>,
+    /// By API.
+    requests: BTreeMap<String, Durations>,
+    errors: Vec<Errors>,
+}
+
+#[derive(Debug, Serialize)]
+struct Durations {
+    count: u64,
+    seconds: f64,
+    /// 99 in 100 took no longer; `None` beyond the last bucket.
+    p99_seconds: Option<f64>,
+}
+
+#[derive(Debug, Serialize)]
+struct Errors {
+    api: String,
+    error: String,
+    count: f64,
+}
+
+impl Metrics {
+    /// All that has no labels, and requests and their errors.
+    pub(crate) fn figures(&self) -> Figures {
+        self.process.refresh();
+        let mut figures = Figures::default();
+        for family in self.registry.gather() {
+            for metric in family.get_metric() {
+                figures.add(family.name(), family.get_field_type(), metric);
+            }
+        }
+        figures
+    }
+}
+
+impl Figures {
+    /// The totals whose rates are worth a plot.
+    #[allow(clippy::cast_precision_loss, reason = "for a plot")]
+    pub(crate) fn totals(&self) -> [(&'static str, f64); 6] {
+        let value = |name: &str| self.values.get(name).copied().unwrap_or_default();
+        [
+            ("requests", self.requests.values().map(|durations| durations.count).sum::<u64>() as f64),
+            ("errors", self.errors.iter().map(|errors| errors.count).sum()),
+            ("received_bytes", value("streamkeeper_received_bytes_total")),
+            ("sent_bytes", value("streamkeeper_sent_bytes_total")),
+            ("journal_bytes", value("streamkeeper_journal_written_bytes_total")),
+            ("cpu_seconds", value("process_cpu_seconds_total")),
+        ]
+    }
+
+    fn add(&mut self, name: &str, kind: MetricType, metric: &Metric) {
+        let count = metric.get_counter().get_value();
+        match (name, kind, metric.get_label()) {
+            (_, MetricType::COUNTER, []) => self.values.extend([(name.to_owned(), count)]),
+            (_, MetricType::GAUGE, []) => self.values.extend([(name.to_owned(), metric.get_gauge().get_value())]),
+            (_, MetricType::HISTOGRAM, []) => {
+                self.durations.insert(name.to_owned(), durations(metric.get_histogram()));
+            }
+            ("streamkeeper_request_duration_seconds", _, [api]) => {
+                self.requests.insert(api.value().to_owned(), durations(metric.get_histogram()));
+            }
+            ("streamkeeper_request_errors_total", _, [api, error]) if count > 0.0 => {
+                self.errors.push(Errors { api: api.value().to_owned(), error: error.value().to_owned(), count });
+            }
+            _ => {}
+        }
+    }
+}
+
+fn durations(histogram: &Histogram) -> Durations {
+    let count = histogram.get_sample_count();
+    let bucket = histogram.get_bucket().iter().find(|bucket| bucket.cumulative_count() >= count - count / 100);
+    let p99_seconds = bucket.map(prometheus::proto::Bucket::upper_bound);
+    Durations { count, seconds: histogram.get_sample_sum(), p99_seconds }
+}

@@ -1,0 +1,11 @@
+//! The `Host` header.
+
+/// The name or address in it: in lower case, without port, brackets and a last dot.
+pub(super) fn name_of(host: &str) -> String {
+    let name = match host.rsplit_once(':') {
+        Some((name, port)) if !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) => name,
+        _ => host,
+    };
+    let name = name.strip_prefix('[').and_then(|name| name.strip_suffix(']')).unwrap_or(name);
+    name.trim_end_matches('.').to_ascii_lowercase()
+}
