@@ -40,7 +40,21 @@ async fn in_a_pipe_it_prints_everything_once_as_plain_text() {
     assert!(lines.len() == 4 + 202 && !list.contains('\x1b'), "{list}");
 
     Member::join(server.bootstrap(), "audit", "m", "orders").await;
-    expect![[""]].assert_eq(&top(server.http(), &["audit"]).expect("it prints"));
+    expect![[r"
+        audit (streams) is Stable. Its one member has all tasks.
+        1 member; lag 36
+
+        TASK  STORES  ROLE    PHASE     RESTORED  CLIENT
+        0_0   -       active  assigned         -  streamkeeper@127.0.0.1
+        0_1   -       active  assigned         -  streamkeeper@127.0.0.1
+        0_2   -       active  assigned         -  streamkeeper@127.0.0.1
+
+        TOPIC   PARTITION  OFFSET  END  LAG  CLIENT
+        orders          1      20   50   30  streamkeeper@127.0.0.1
+        orders          0       4   10    6  streamkeeper@127.0.0.1
+        orders          2      99    0    0  streamkeeper@127.0.0.1
+    "]]
+    .assert_eq(&top(server.http(), &["audit"]).expect("it prints"));
     let json = top(server.http(), &["--json", "--search", "MAIL"]).expect("it prints");
     let json: serde_json::Value = serde_json::from_str(&json).expect("it is JSON");
     assert_eq!(json["groups"]["rows"][0]["id"], "mailer");
