@@ -11,7 +11,7 @@ import { Wire } from './wire.js';
 /** @import { Page } from 'playwright-core' */
 
 export const BINARY = process.env.STREAMKEEPER_BINARY ?? 'streamkeeper';
-const PATIENCE_MS = 120000;
+const PATIENCE_MS = Number(process.env.PATIENCE_MS ?? 120000);
 const WINDOWS = { narrow: { width: 390, height: 844 }, wide: { width: 1360, height: 900 } };
 
 /** @param {Record<string, string | number>} settings */
