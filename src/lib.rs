@@ -10,6 +10,7 @@ pub mod types;
 mod access;
 mod catalog;
 mod coordinator;
+mod deliveries;
 mod disk;
 mod embed;
 mod heads;

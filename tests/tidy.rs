@@ -19,6 +19,7 @@ const ROOMS: &[(&str, u8)] = &[
     ("coordinator", 2),
     ("txn", 2),
     ("heads", 2),
+    ("deliveries", 2),
     ("catalog", 2),
     ("access", 2),
     ("journal", 2),
@@ -38,7 +39,7 @@ const ROOMS: &[(&str, u8)] = &[
 /// `machine` hands the settings to the cores, `security` reads them; otherwise rooms of one level do not know each other.
 const SAME_LEVEL_ALLOWED: &[(&str, &str)] = &[("machine", "config"), ("security", "config")];
 
-const CORES: &[&str] = &["access", "coordinator", "txn", "heads", "catalog"];
+const CORES: &[&str] = &["access", "coordinator", "txn", "heads", "deliveries", "catalog"];
 
 /// What a core may not name: it has no I/O, no clock, no tasks, and no order that depends on a hash.
 const NOT_IN_CORES: &[&str] =

@@ -9,7 +9,7 @@ use clap::builder::PossibleValuesParser;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::print;
-use crate::torture::{ClientKind, Mode, Plan, Report, TortureError, run as play};
+use crate::torture::{Mode, Plan, Report, Role, TortureError, run_with};
 
 /// What `torture` takes.
 #[derive(Args, Debug)]
@@ -30,8 +30,8 @@ pub(super) struct TortureArguments {
     server: Option<String>,
     /// Which clients work, for a server that does not serve all.
     #[arg(long, value_name = "LIST", value_delimiter = ',',
-        default_values = ClientKind::ALL.map(ClientKind::name),
-        value_parser = PossibleValuesParser::new(ClientKind::ALL.map(ClientKind::name)))]
+        default_values = Role::all().map(Role::name),
+        value_parser = PossibleValuesParser::new(Role::all().map(Role::name)))]
     clients: Vec<String>,
     /// Where data directories are made [default: the system's folder for temporary files].
     #[arg(long, value_name = "DIR")]
@@ -60,13 +60,15 @@ pub(super) enum TortureFailed {
 /// Tortures a server and prints the report.
 pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
     let is_json = arguments.output == "json";
+    let roles: Vec<Role> =
+        Role::all().filter(|role| arguments.clients.iter().any(|name| name == role.name())).collect();
     let plan = plan(arguments);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let report = runtime.block_on(async {
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         // Dropped by a signal, it leaves nothing behind.
         tokio::select! {
-            report = play(&plan, progress(plan.rounds)) => Ok(report?),
+            report = run_with(&plan, &roles, progress(plan.rounds)) => Ok(report?),
             _ = interrupt.recv() => Err(TortureFailed::Stopped),
             _ = terminate.recv() => Err(TortureFailed::Stopped),
         }
@@ -81,12 +83,11 @@ pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
 
 fn plan(arguments: TortureArguments) -> Plan {
     let mode = Mode::ALL.into_iter().find(|mode| mode.name() == arguments.mode);
-    let is_wanted = |kind: &ClientKind| arguments.clients.iter().any(|name| name == kind.name());
     Plan {
         mode: mode.unwrap_or(Mode::Kill),
         rounds: arguments.rounds,
         seed: arguments.seed.unwrap_or_else(|| RandomState::new().hash_one(0)),
-        clients: ClientKind::ALL.into_iter().filter(is_wanted).collect(),
+        clients: Vec::new(),
         server: arguments.server,
         dir: arguments.dir.unwrap_or_else(std::env::temp_dir),
         keeps_going: arguments.keep_going,

@@ -301,6 +301,10 @@ config_table! {
         group_share_max_record_lock_duration_ms: i32 = "group.share.max.record.lock.duration.ms", "60000", Bounds::Between(30_000, 3_600_000), fixed;
         /// Stored and told; whether Kafka computes an assignment on another thread.
         group_share_assignor_offload_enable: bool = "group.share.assignor.offload.enable", "true", Bounds::Any, dynamic, internal;
+        /// Whether the dead-letter topic of a share group is created when it is first needed.
+        errors_deadletterqueue_auto_create_topics_enable: bool = "errors.deadletterqueue.auto.create.topics.enable", "false", Bounds::Any, dynamic;
+        /// What the names of dead-letter topics have to begin with.
+        errors_deadletterqueue_topic_name_prefix: String = "errors.deadletterqueue.topic.name.prefix", "dlq.", Bounds::Any, dynamic;
 
         // Streams groups (KIP-1071)
         /// A streams member that is silent for this many milliseconds is removed.

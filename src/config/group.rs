@@ -1,6 +1,6 @@
 //! The keys that can be set on one group (resource type GROUP), and what holds for a group in the end.
 //!
-//! Answers to Kafka's `GroupConfig`. A key of a group type that is not served yet is stored and described all the same.
+//! Answers to Kafka's `GroupConfig`.
 
 use std::collections::BTreeMap;
 

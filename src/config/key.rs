@@ -232,7 +232,7 @@ impl Key {
             Bounds::OneOfAnyCase(words) if !words.iter().any(|known| known.eq_ignore_ascii_case(word)) => {
                 format!("String must be one of (case insensitive): {}", words.join(", "))
             }
-            Bounds::OffsetReset if !is_offset_reset(word) => format!(
+            Bounds::OffsetReset if !OffsetReset::parse(word).is_some() => format!(
                 "Invalid value `{word}` for configuration {}. The value must be either 'earliest', 'latest' or of the \
                  format 'by_duration:<PnDTnHnMn.nS>'.",
                 self.name
@@ -263,44 +263,25 @@ fn is_throttled_replicas(elements: &[&str]) -> bool {
     elements == ["*"] || elements.iter().all(|element| is_replica(element))
 }
 
-fn is_offset_reset(word: &str) -> bool {
-    match word.strip_prefix("by_duration:") {
-        Some(duration) => is_duration(duration),
-        None => word == "earliest" || word == "latest",
-    }
+/// A value of `share.auto.offset.reset`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum OffsetReset {
+    Earliest,
+    Latest,
+    /// So many milliseconds ago.
+    Ago(i64),
 }
 
-/// Whether this is a duration as Java reads it: `P`, days, then `T`, hours, minutes and seconds with a fraction.
-fn is_duration(text: &str) -> bool {
-    let text = text.to_ascii_uppercase();
-    let Some(rest) = text.strip_prefix('P') else { return false };
-    let (days, time) = rest.split_once('T').map_or((rest, None), |(days, time)| (days, Some(time)));
-    let is_days = days.is_empty() || takes_units(days, "D");
-    match time {
-        Some(time) => is_days && !time.is_empty() && takes_units(time, "HMS"),
-        None => !days.is_empty() && is_days,
-    }
-}
-
-/// Whether `text` is numbers, each with one of `units` behind it, the units in their order and each at most once.
-/// Only seconds take a fraction.
-fn takes_units(text: &str, units: &str) -> bool {
-    let mut units = units.chars();
-    let mut number = String::new();
-    for char in text.chars() {
-        if char.is_ascii_digit() || char == '.' {
-            number.push(char);
-            continue;
+impl OffsetReset {
+    pub(crate) fn parse(word: &str) -> Option<Self> {
+        match word {
+            "earliest" => Some(Self::Earliest),
+            "latest" => Some(Self::Latest),
+            _ => crate::types::duration::parse_ms(word.strip_prefix("by_duration:")?)
+                .filter(|ms| *ms >= 0)
+                .map(Self::Ago),
         }
-        let digits = number.strip_suffix(|last: char| last == '.').is_none() && number.matches('.').count() <= 1;
-        let is_fraction_allowed = char == 'S' || !number.contains('.');
-        let is_number = !number.is_empty() && !number.starts_with('.') && number.len() <= 18 && digits;
-        if !units.any(|unit| unit == char) || !is_number || !is_fraction_allowed {
-            return false;
-        }
-        number.clear();
     }
-    number.is_empty()
 }
 
 #[cfg(test)]

@@ -74,8 +74,6 @@ known_keys! {
     fixed Password "delegation.token.secret.key" = unset, Any;
     fixed Int "delete.records.purgatory.purge.interval.requests" = "1", Any;
     fixed List "early.start.listeners" = unset, Any;
-    cluster Boolean "errors.deadletterqueue.auto.create.topics.enable" = "false", Any;
-    cluster String "errors.deadletterqueue.topic.name.prefix" = "dlq.", Any;
     fixed Int "fetch.purgatory.purge.interval.requests" = "1000", Any;
     cluster Boolean "follower.fetch.last.tiered.offset.enable" = "false", Any;
     fixed Int "group.coordinator.append.linger.ms" = "-1", AtLeast(-1);

@@ -37,7 +37,7 @@ pub use topic::{TOPIC_KEYS, TopicConfig};
 
 pub(crate) use authorizer::Authorizer;
 pub(crate) use environment::jaas_file;
-pub(crate) use key::list_elements;
+pub(crate) use key::{OffsetReset, list_elements};
 pub(crate) use known::{THROTTLES, of_listener};
 pub(crate) use listeners::Protocol;
 pub(crate) use security::{JAAS_FILE, security_key};

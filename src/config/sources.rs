@@ -72,8 +72,7 @@ impl Config {
     #[must_use]
     pub fn without_effect(&self) -> Vec<&str> {
         let has_none = |name: &&str| match Self::key(name) {
-            // Share groups are not served.
-            Some(key) => key.doc.trim_start().starts_with("Stored and told") || name.starts_with("group.share."),
+            Some(key) => key.doc.trim_start().starts_with("Stored and told"),
             None if is_security(name) => false,
             // Protection is a promise, of which a warning tells where there is none at all.
             None if known::is_protection(name) => self.uses_security(),
@@ -246,7 +245,7 @@ mod tests {
         let (stored, _) =
             read("log.preallocate=true\ngroup.share.max.size=9\nbroker.id=2\nssl.protocol=x\nnum.partitions=2")
                 .unwrap();
-        assert_eq!(stored.without_effect(), ["group.share.max.size", "log.preallocate"]);
+        assert_eq!(stored.without_effect(), ["log.preallocate"]);
         assert_eq!(config.node_id, 3);
         assert_eq!(config.listener().unwrap().port, 19_140);
         assert_eq!(config.explicit_text("num.network.threads"), Some("3"));

@@ -1,7 +1,7 @@
 //! Where groups of one type meet those of another: the one place that knows two of them.
 //!
 //! An id has one type at a time. An empty classic group gives way to a group of any other type, and an empty group of
-//! another type to a classic one; what is committed under the id stays.
+//! another type to a classic one; what is committed under the id stays. Share groups neither give way nor take a place.
 
 mod migration;
 #[cfg(test)]
@@ -27,6 +27,7 @@ pub(super) fn may_begin(coordinator: &Coordinator, soft: &Soft, group_id: &str, 
     let Some(group) = coordinator.groups.get(group_id) else { return true };
     match &group.kind {
         GroupKind::Simple => true,
+        GroupKind::Share(_) => false,
         GroupKind::Classic(_) => soft.is_empty(group_id, group),
         GroupKind::Consumer(_) | GroupKind::Streams(_) => {
             group_type == GroupType::Classic && soft.is_empty(group_id, group)
@@ -44,7 +45,7 @@ pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, re
         return;
     }
     let replaced = match &group.kind {
-        GroupKind::Simple => return,
+        GroupKind::Simple | GroupKind::Share(_) => return,
         GroupKind::Classic(_) => {
             classic::groups::forget(soft, &group_id);
             vec![Record::GroupMetadata { group: group_id, value: None }]
@@ -89,7 +90,7 @@ pub(super) fn join_group(
     }
     let is_classic = match coordinator.find(soft, &request.group_id).map(|group| &group.kind) {
         Some(GroupKind::Simple | GroupKind::Classic(_)) => true,
-        Some(GroupKind::Consumer(_) | GroupKind::Streams(_)) | None => false,
+        Some(GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_)) | None => false,
     };
     if !is_classic && !may_begin(coordinator, soft, &request.group_id, GroupType::Classic) {
         return classic::join::refuse_member(coordinator, asked, "", ErrorCode::InconsistentGroupProtocol);

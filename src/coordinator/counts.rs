@@ -25,6 +25,11 @@ impl Counts {
         self.by_label.get(&GroupLabel::Consumer(state)).copied().unwrap_or(0)
     }
 
+    /// How many share groups are in `state`.
+    pub(crate) fn shares(&self, state: super::ShareGroupState) -> usize {
+        self.by_label.get(&GroupLabel::Share(state)).copied().unwrap_or(0)
+    }
+
     /// How many groups there are of a type.
     pub(crate) fn of_type(&self, group_type: GroupType) -> usize {
         self.by_label.iter().filter(|(label, _)| label.group_type() == group_type).map(|(_, count)| count).sum()

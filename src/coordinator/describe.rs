@@ -1,16 +1,17 @@
 //! `DescribeGroups`, `ConsumerGroupDescribe`, `StreamsGroupDescribe` and `DescribeGroupsGeneric`: what each group looks like,
 //! one answer for each id asked for.
 
-use super::{Coordinator, GroupError, GroupKind, GroupType, Soft, classic, consumer, streams};
+use super::{Coordinator, GroupError, GroupKind, GroupType, Soft, classic, consumer, share, streams};
 use crate::machine::{Asked, Decision, Env};
 use crate::protocol::messages::consumer_group_describe_response::DescribedGroup as DescribedConsumerGroup;
 use crate::protocol::messages::describe_groups_generic::DescribedGroup as DescribedGenericGroup;
 use crate::protocol::messages::describe_groups_response::DescribedGroup;
+use crate::protocol::messages::share_group_describe_response::DescribedGroup as DescribedShareGroup;
 use crate::protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DescribeGroupsGenericRequest,
     DescribeGroupsGenericResponse, DescribeGroupsRequest, DescribeGroupsResponse, DescribedStreamsGroup,
-    DraftStreamsGroupDescribeRequest, DraftStreamsGroupDescribeResponse, StreamsGroupDescribeRequest,
-    StreamsGroupDescribeResponse,
+    DraftStreamsGroupDescribeRequest, DraftStreamsGroupDescribeResponse, ShareGroupDescribeRequest,
+    ShareGroupDescribeResponse, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
 };
 use crate::protocol::{StrBytes, message};
 use crate::types::ErrorCode;
@@ -34,7 +35,7 @@ pub(super) fn classic(
         let mut described = match coordinator.find(soft, group_id).map(|group| &group.kind) {
             Some(GroupKind::Simple) => message!(DescribedGroup { group_state: "Empty".into() }),
             Some(GroupKind::Classic(group)) => classic::describe::group(group, soft.classic.get(group_id)),
-            Some(GroupKind::Consumer(_) | GroupKind::Streams(_)) => {
+            Some(GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_)) => {
                 dead(asked.version, format!("Group {group_id} is not a classic group."))
             }
             None => dead(asked.version, format!("Group {group_id} not found.")),
@@ -129,11 +130,37 @@ fn consumer_group(
     check_describable(GroupType::Consumer, env, group_id)?;
     match coordinator.find(soft, group_id).map(|group| &group.kind) {
         Some(GroupKind::Consumer(group)) => Ok(consumer::describe::group(group, env)),
-        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Streams(_)) => {
+        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Streams(_) | GroupKind::Share(_)) => {
             Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} is not a consumer group.")))
         }
         None => Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} not found."))),
     }
+}
+
+/// Answers `ShareGroupDescribe`.
+pub(super) fn shares(
+    coordinator: &Coordinator,
+    soft: &Soft,
+    env: &Env,
+    asked: &Asked<ShareGroupDescribeRequest>,
+) -> Decision<Coordinator> {
+    let request = &asked.request;
+    let describe = |group_id: &StrBytes| {
+        let mut described = match share::existing(coordinator, soft, group_id) {
+            _ if group_id.is_empty() => message!(DescribedShareGroup { error_code: ErrorCode::InvalidGroupId.code() }),
+            Ok(group) => share::describe::group(group, &env.image),
+            Err(error) => message!(DescribedShareGroup {
+                error_code: error.code.code(),
+                error_message: error.message.map(Into::into),
+            }),
+        };
+        described.group_id = group_id.clone();
+        let is_error = described.error_code != ErrorCode::None.code();
+        described.authorized_operations = operations(request.include_authorized_operations, is_error);
+        described
+    };
+    let answer = message!(ShareGroupDescribeResponse { groups: request.group_ids.iter().map(describe).collect() });
+    Decision::answer(asked.to, answer.into(), coordinator.last_lsn.max(env.image.lsn))
 }
 
 /// Refuses ids that no group can have which is described by its type, and types that clients may not speak.
@@ -211,7 +238,7 @@ fn streams_group(
         Some(GroupKind::Streams(group)) => {
             Ok(streams::describe::group(group_id, group, soft.streams.get(group_id), env))
         }
-        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_)) => {
+        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_)) => {
             Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} is not a streams group.")))
         }
         None => Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} not found."))),

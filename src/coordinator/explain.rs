@@ -2,7 +2,7 @@
 
 use super::classic::{self, explain::ExplainedClassicGroup};
 use super::streams::explain::{self, ExplainedGroup};
-use super::{Coordinator, GroupKind, Soft, consumer};
+use super::{Coordinator, GroupKind, Soft, consumer, share};
 use crate::machine::Env;
 use crate::types::{GroupId, Lsn};
 
@@ -17,6 +17,8 @@ pub(crate) enum Explained {
     Consumer(Box<consumer::explain::ExplainedGroup>),
     /// A classic group with a record of its own.
     Classic(Box<ExplainedClassicGroup>),
+    /// KIP-932.
+    Share(Box<share::explain::ExplainedShareGroup>),
     /// KIP-1071.
     Streams(Box<ExplainedGroup>),
 }
@@ -33,6 +35,9 @@ impl Coordinator {
                 GroupKind::Simple => Explained::OffsetsOnly { offset_count: group.offsets.len() },
                 GroupKind::Consumer(group) => {
                     Explained::Consumer(Box::new(consumer::explain::group(group_id, group, soft, env)))
+                }
+                GroupKind::Share(group) => {
+                    Explained::Share(Box::new(share::explain::group(group_id, group, soft, env)))
                 }
                 GroupKind::Streams(group) => Explained::Streams(Box::new(explain::group(group_id, group, soft, env))),
             },

@@ -6,6 +6,7 @@ use super::GroupError;
 use super::classic::{ClassicGroup, ClassicGroupState};
 use super::consumer::{ConsumerGroup, ConsumerGroupState};
 use super::offsets::{GroupOffsets, PendingOffsets};
+use super::share::{ShareGroup, ShareGroupState};
 use super::streams::{StreamsGroup, StreamsGroupState};
 use crate::config::Config;
 use crate::types::{ErrorCode, Lsn};
@@ -33,6 +34,8 @@ pub(crate) enum GroupKind {
     Classic(Box<ClassicGroup>),
     /// KIP-848.
     Consumer(Box<ConsumerGroup>),
+    /// KIP-932.
+    Share(Box<ShareGroup>),
     /// KIP-1071.
     Streams(Box<StreamsGroup>),
 }
@@ -44,6 +47,8 @@ pub(crate) enum GroupType {
     Classic,
     /// KIP-848.
     Consumer,
+    /// KIP-932.
+    Share,
     /// KIP-1071.
     Streams,
 }
@@ -57,6 +62,8 @@ pub(crate) enum GroupLabel {
     Classic(ClassicGroupState),
     /// A consumer group in this state.
     Consumer(ConsumerGroupState),
+    /// A share group in this state.
+    Share(ShareGroupState),
     /// A streams group in this state.
     Streams(StreamsGroupState),
 }
@@ -68,6 +75,7 @@ impl Group {
             GroupKind::Simple => GroupLabel::Simple,
             GroupKind::Classic(group) => GroupLabel::Classic(group.state()),
             GroupKind::Consumer(group) => GroupLabel::Consumer(group.state()),
+            GroupKind::Share(group) => GroupLabel::Share(group.state()),
             GroupKind::Streams(group) => GroupLabel::Streams(group.state()),
         }
     }
@@ -78,6 +86,7 @@ impl Group {
             GroupKind::Simple => "",
             GroupKind::Classic(group) => group.protocol_type(),
             GroupKind::Consumer(_) => "consumer",
+            GroupKind::Share(_) => "share",
             GroupKind::Streams(_) => "streams",
         }
     }
@@ -85,7 +94,7 @@ impl Group {
     /// How many tasks its members are warming up.
     pub(crate) fn warmup_count(&self) -> usize {
         match &self.kind {
-            GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) => 0,
+            GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_) => 0,
             GroupKind::Streams(group) => group.warmup_count(),
         }
     }
@@ -102,6 +111,7 @@ impl GroupKind {
         match group_type {
             GroupType::Classic => Self::Classic(Box::default()),
             GroupType::Consumer => Self::Consumer(Box::default()),
+            GroupType::Share => Self::Share(Box::default()),
             GroupType::Streams => Self::Streams(Box::default()),
         }
     }
@@ -111,6 +121,7 @@ impl GroupKind {
         match self {
             Self::Simple | Self::Classic(_) => GroupType::Classic,
             Self::Consumer(_) => GroupType::Consumer,
+            Self::Share(_) => GroupType::Share,
             Self::Streams(_) => GroupType::Streams,
         }
     }
@@ -119,7 +130,7 @@ impl GroupKind {
     pub(crate) fn as_streams(&self) -> Option<&StreamsGroup> {
         match self {
             Self::Streams(group) => Some(group),
-            Self::Simple | Self::Classic(_) | Self::Consumer(_) => None,
+            Self::Simple | Self::Classic(_) | Self::Consumer(_) | Self::Share(_) => None,
         }
     }
 
@@ -129,6 +140,7 @@ impl GroupKind {
             Self::Simple => true,
             Self::Classic(group) => group.is_empty(),
             Self::Consumer(group) => group.is_empty(),
+            Self::Share(group) => group.is_empty(),
             Self::Streams(group) => group.is_empty(),
         }
     }
@@ -136,7 +148,7 @@ impl GroupKind {
 
 impl GroupType {
     /// All that are served.
-    pub(crate) const ALL: &[Self] = &[Self::Classic, Self::Consumer, Self::Streams];
+    pub(crate) const ALL: &[Self] = &[Self::Classic, Self::Consumer, Self::Share, Self::Streams];
 
     /// Refuses clients of a protocol that `group.coordinator.rebalance.protocols` leaves out.
     pub(crate) fn check_enabled(self, config: &Config) -> Result<(), GroupError> {
@@ -151,6 +163,7 @@ impl GroupType {
         match self {
             Self::Classic => "classic",
             Self::Consumer => "consumer",
+            Self::Share => "share",
             Self::Streams => "streams",
         }
     }
@@ -162,6 +175,7 @@ impl GroupLabel {
         match self {
             Self::Simple | Self::Classic(_) => GroupType::Classic,
             Self::Consumer(_) => GroupType::Consumer,
+            Self::Share(_) => GroupType::Share,
             Self::Streams(_) => GroupType::Streams,
         }
     }
@@ -172,6 +186,7 @@ impl GroupLabel {
             Self::Simple => "Empty",
             Self::Classic(state) => state.name(),
             Self::Consumer(state) => state.name(),
+            Self::Share(state) => state.name(),
             Self::Streams(state) => state.name(),
         }
     }
@@ -180,7 +195,9 @@ impl GroupLabel {
     pub(crate) fn is_meant_by(self, filter: &str) -> bool {
         match self {
             Self::Streams(state) => state.filters().contains(&filter),
-            Self::Simple | Self::Classic(_) | Self::Consumer(_) => self.state_name().eq_ignore_ascii_case(filter),
+            Self::Simple | Self::Classic(_) | Self::Consumer(_) | Self::Share(_) => {
+                self.state_name().eq_ignore_ascii_case(filter)
+            }
         }
     }
 }

@@ -273,6 +273,7 @@ pub(crate) fn assert_same(left: &Coordinator, right: &Coordinator) {
             (GroupKind::Streams(group), GroupKind::Streams(other)) => assert_eq!(group, other),
             (GroupKind::Consumer(group), GroupKind::Consumer(other)) => assert_eq!(group, other),
             (GroupKind::Classic(group), GroupKind::Classic(other)) => assert_eq!(group, other),
+            (GroupKind::Share(group), GroupKind::Share(other)) => assert_eq!(group, other),
             (GroupKind::Simple, GroupKind::Simple) => {}
             (group, other) => panic!("{group:?} became {other:?}"),
         }

@@ -34,6 +34,7 @@ impl Coordinator {
         match self.groups.get(group).map(|group| &group.kind) {
             Some(GroupKind::Streams(group)) => group.has_member(member),
             Some(GroupKind::Consumer(group)) => group.has_member(member),
+            Some(GroupKind::Share(group)) => group.has_member(member),
             Some(GroupKind::Simple | GroupKind::Classic(_)) | None => {
                 soft.classic.get(group).is_some_and(|group| group.has_member(member))
             }
@@ -46,6 +47,7 @@ impl Coordinator {
         let (epoch, assignment_epoch) = match &group.kind {
             GroupKind::Streams(group) => group.epochs(),
             GroupKind::Consumer(group) => group.epochs(),
+            GroupKind::Share(group) => group.epochs(),
             GroupKind::Classic(group) => (group.generation(), group.generation()),
             GroupKind::Simple => (0, 0),
         };

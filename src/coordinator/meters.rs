@@ -7,6 +7,8 @@ use super::{Input, Record, TimerKey};
 pub(crate) struct Meters {
     /// Rises of a consumer group's epoch that a heartbeat brought about; members that only left do not count.
     pub(crate) consumer_rebalances: u64,
+    /// The same of share groups.
+    pub(crate) share_rebalances: u64,
     /// Generations of classic groups that got their assignments.
     pub(crate) classic_rebalances: u64,
     /// Rises of a streams group's epoch that a heartbeat or a topology brought about; members that only left do not count.
@@ -30,6 +32,7 @@ pub(crate) struct Meters {
 pub(super) enum Meter {
     ClassicRebalances,
     ConsumerRebalances,
+    ShareRebalances,
     StreamsRebalances,
     OffsetCommits,
     OffsetExpirations,
@@ -43,6 +46,7 @@ impl Meter {
             Input::ConsumerGroupHeartbeat(asked) => {
                 (asked.request.member_epoch >= 0).then_some(Self::ConsumerRebalances)
             }
+            Input::ShareGroupHeartbeat(asked) => (asked.request.member_epoch >= 0).then_some(Self::ShareRebalances),
             Input::SyncGroup(_) => Some(Self::ClassicRebalances),
             Input::StreamsGroupHeartbeat(asked) => (asked.request.member_epoch >= 0).then_some(Self::StreamsRebalances),
             Input::DraftStreamsGroupHeartbeat(asked) => {
@@ -65,12 +69,14 @@ impl Meters {
             Meter::ClassicRebalances => matches!(record, Record::GroupMetadata { .. }),
             // A heartbeat writes these records only to raise the epoch.
             Meter::ConsumerRebalances => matches!(record, Record::ConsumerGroupMetadata { .. }),
+            Meter::ShareRebalances => matches!(record, Record::ShareGroupMetadata { .. }),
             Meter::StreamsRebalances => matches!(record, Record::StreamsGroupMetadata { .. }),
             _ => matches!(record, Record::OffsetCommit { .. }),
         };
         let total = match meter {
             Meter::ConsumerRebalances => &mut self.consumer_rebalances,
             Meter::ClassicRebalances => &mut self.classic_rebalances,
+            Meter::ShareRebalances => &mut self.share_rebalances,
             Meter::StreamsRebalances => &mut self.streams_rebalances,
             Meter::OffsetCommits => &mut self.offset_commits,
             Meter::OffsetExpirations => &mut self.offset_expirations,

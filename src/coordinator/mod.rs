@@ -19,6 +19,7 @@ mod meters;
 pub(crate) mod offsets;
 mod records;
 mod replay;
+pub(crate) mod share;
 pub(crate) mod streams;
 pub(crate) mod survey;
 pub(crate) mod unstable;
@@ -41,6 +42,7 @@ pub(crate) use explain::Explained;
 pub(crate) use group::{Group, GroupKind, GroupLabel, GroupType};
 pub(crate) use meters::Meters;
 pub(crate) use records::{OffsetCommitValue, Record, group_records, values};
+pub(crate) use share::ShareGroupState;
 pub(crate) use streams::StreamsGroupState;
 pub(crate) use streams::assignor::{Assignment, Assignors, GroupSpec};
 pub(crate) use streams::offload::AssignmentTask;
@@ -48,13 +50,15 @@ pub(crate) use streams::offload::AssignmentTask;
 use crate::machine::{Asked, Core, Decision, Env, ReplyTo, Timers};
 use crate::protocol::Response;
 use crate::protocol::messages::{
-    ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DescribeGroupsGenericRequest,
-    DescribeGroupsRequest, DraftStreamsGroupDescribeRequest, DraftStreamsGroupHeartbeatRequest, HeartbeatRequest,
-    JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest,
-    OffsetFetchRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest,
-    StreamsGroupTopologyDescriptionUpdateRequest, SyncGroupRequest, TxnOffsetCommitRequest,
+    AlterShareGroupOffsetsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest,
+    DeleteShareGroupOffsetsRequest, DescribeGroupsGenericRequest, DescribeGroupsRequest,
+    DraftStreamsGroupDescribeRequest, DraftStreamsGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest,
+    LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
+    ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
+    StreamsGroupInitializeRequest, StreamsGroupTopologyDescriptionUpdateRequest, SyncGroupRequest,
+    TxnOffsetCommitRequest,
 };
-use crate::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName};
+use crate::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
 
 /// Hard state: what the store holds of groups and offsets.
 #[derive(Debug, Default)]
@@ -102,7 +106,7 @@ impl Coordinator {
     fn classic_group(&self, group_id: &str) -> Option<&classic::ClassicGroup> {
         match &self.groups.get(group_id)?.kind {
             GroupKind::Classic(group) => Some(group),
-            GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Streams(_) => None,
+            GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_) => None,
         }
     }
 
@@ -123,6 +127,7 @@ pub(crate) struct Soft {
     classic: classic::LiveGroups,
     streams: BTreeMap<GroupId, streams::SoftGroup>,
     consumers: BTreeMap<GroupId, consumer::SoftGroup>,
+    shares: BTreeMap<GroupId, share::SoftGroup>,
     expiry_cursor: Option<offsets::expiry::Cursor>,
     bare_groups: offsets::BareGroups,
     meters: Meters,
@@ -213,6 +218,14 @@ pub(crate) enum Input {
     Heartbeat(Asked<HeartbeatRequest>),
     /// Leaves a classic group.
     LeaveGroup(Asked<LeaveGroupRequest>),
+    /// See KIP-932.
+    ShareGroupHeartbeat(Asked<ShareGroupHeartbeatRequest>),
+    /// See KIP-932.
+    ShareGroupDescribe(Asked<ShareGroupDescribeRequest>),
+    /// See KIP-932.
+    AlterShareGroupOffsets(Asked<AlterShareGroupOffsetsRequest>),
+    /// See KIP-932.
+    DeleteShareGroupOffsets(Asked<DeleteShareGroupOffsetsRequest>),
     /// See KIP-1071.
     StreamsGroupHeartbeat(Asked<StreamsGroupHeartbeatRequest>),
     /// See KIP-1071.
@@ -280,6 +293,10 @@ pub(crate) enum Effect {
     },
     /// Compute an assignment of a streams group; comes back as [`Input::AssignmentComputed`].
     ComputeAssignment(Box<AssignmentTask>),
+    /// The deliveries of a share group begin anew at these offsets, in the entry of this decision.
+    StartShares { group: GroupId, starts: Vec<(TopicPartition, i64)> },
+    /// The deliveries of a share group forget a topic, in the entry of this decision.
+    ForgetShares { group: GroupId, topic: TopicId },
     /// Go on with [`Input::TopicsDeleted`] at the next turn.
     ContinueTopicsDeleted {
         /// The topics.
@@ -329,6 +346,7 @@ impl Core for Coordinator {
             if let Record::GroupDeleted { group } = record {
                 streams::timers::forget_group(soft, group);
                 soft.consumers.remove(group);
+                soft.shares.remove(group);
                 classic::groups::forget(soft, group);
             }
         }
@@ -373,6 +391,7 @@ impl Core for Coordinator {
     fn scope(input: &Input) -> Option<GroupId> {
         match input {
             Input::ConsumerGroupHeartbeat(asked) => Some(GroupId::from(&*asked.request.group_id)),
+            Input::ShareGroupHeartbeat(asked) => Some(GroupId::from(&*asked.request.group_id)),
             Input::JoinGroup(asked) => Some(GroupId::from(&*asked.request.group_id)),
             Input::SyncGroup(asked) => Some(GroupId::from(&*asked.request.group_id)),
             Input::Heartbeat(asked) => Some(GroupId::from(&*asked.request.group_id)),
@@ -387,6 +406,9 @@ impl Core for Coordinator {
             Input::Expired(key) => key.group().cloned(),
             Input::InternalTopicsCreated { group, .. } | Input::AssignmentComputed { group, .. } => Some(group.clone()),
             Input::ConsumerGroupDescribe(_)
+            | Input::ShareGroupDescribe(_)
+            | Input::AlterShareGroupOffsets(_)
+            | Input::DeleteShareGroupOffsets(_)
             | Input::StreamsGroupDescribe(_)
             | Input::DraftStreamsGroupDescribe(_)
             | Input::DescribeGroups(_)
@@ -403,6 +425,7 @@ impl Core for Coordinator {
         soft.timers.cancel_all(|key| key.group() == Some(&group_id));
         soft.streams.remove(&group_id);
         soft.consumers.remove(&group_id);
+        soft.shares.remove(&group_id);
         let parked = classic::groups::forget(soft, &group_id);
         if let Some(group) = self.groups.get(&group_id) {
             self.begin_again(soft, env, &group_id, &group.kind);
@@ -420,6 +443,10 @@ impl Coordinator {
             Input::SyncGroup(asked) => convert::sync_group(self, soft, env, &asked),
             Input::Heartbeat(asked) => convert::heartbeat(self, soft, env, &asked),
             Input::LeaveGroup(asked) => convert::leave_group(self, soft, env, &asked),
+            Input::ShareGroupHeartbeat(asked) => share::heartbeat::decide(self, soft, env, &asked),
+            Input::ShareGroupDescribe(asked) => describe::shares(self, soft, env, &asked),
+            Input::AlterShareGroupOffsets(asked) => share::offsets::alter(self, soft, env, &asked),
+            Input::DeleteShareGroupOffsets(asked) => share::offsets::delete(self, soft, env, &asked),
             Input::StreamsGroupHeartbeat(asked) => streams::heartbeat::decide(self, soft, env, &asked),
             Input::StreamsGroupDescribe(asked) => describe::streams(self, soft, env, &asked),
             Input::StreamsGroupTopologyDescriptionUpdate(asked) => {
@@ -455,12 +482,13 @@ impl Coordinator {
                 Some(GroupKind::Consumer(group)) => consumer::timers::expired(soft, env, group, key),
                 Some(GroupKind::Streams(_)) => streams::timers::session_expired(self, soft, group, member),
                 Some(GroupKind::Classic(_)) => classic::timers::session_expired(self, soft, env, group, member),
+                Some(GroupKind::Share(found)) => share::leave::session_expired(found, soft, env, (group, member)),
                 Some(GroupKind::Simple) | None => Decision::nothing(),
             },
             TimerKey::Rebalance(group, member) => match kind {
                 Some(GroupKind::Consumer(group)) => consumer::timers::expired(soft, env, group, key),
                 Some(GroupKind::Streams(_)) => streams::timers::rebalance_expired(self, soft, group, member),
-                Some(GroupKind::Simple | GroupKind::Classic(_)) | None => Decision::nothing(),
+                Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Share(_)) | None => Decision::nothing(),
             },
             TimerKey::StreamsInitialRebalance(group) => streams::timers::initial_delay_expired(self, soft, env, group),
             TimerKey::ClassicJoin(group) => classic::timers::join_expired(self, soft, env, group),
@@ -475,6 +503,7 @@ impl Coordinator {
             GroupKind::Simple => {}
             GroupKind::Classic(_) => classic::groups::load(self, soft, env, group_id),
             GroupKind::Consumer(group) => consumer::timers::arm_all(soft, env, group_id, group),
+            GroupKind::Share(group) => share::leave::arm_all(soft, env, group_id, group),
             GroupKind::Streams(group) => streams::timers::arm_all(soft, env, group_id, group),
         }
     }

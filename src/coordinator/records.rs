@@ -18,6 +18,11 @@ use super::consumer::records::{
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use super::group::GroupType;
+use super::share::records::{
+    ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue,
+    ShareGroupStatePartitionMetadataValue, ShareGroupTargetAssignmentMemberValue,
+    ShareGroupTargetAssignmentMetadataValue,
+};
 use super::streams::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue,
     StreamsGroupTargetAssignmentMemberValue, StreamsGroupTargetAssignmentMetadataValue,
@@ -37,6 +42,12 @@ macro_rules! group_records {
             Consumer ConsumerGroupTargetAssignmentMember = 7, { member: MemberId }, ConsumerGroupTargetAssignmentMemberValue;
             Consumer ConsumerGroupCurrentMemberAssignment = 8, { member: MemberId }, ConsumerGroupCurrentMemberAssignmentValue;
             Consumer ConsumerGroupRegularExpression = 16, { pattern: Arc<str> }, ConsumerGroupRegularExpressionValue;
+            Share ShareGroupMemberMetadata = 10, { member: MemberId }, ShareGroupMemberMetadataValue;
+            Share ShareGroupMetadata = 11, {}, ShareGroupMetadataValue;
+            Share ShareGroupTargetAssignmentMetadata = 12, {}, ShareGroupTargetAssignmentMetadataValue;
+            Share ShareGroupTargetAssignmentMember = 13, { member: MemberId }, ShareGroupTargetAssignmentMemberValue;
+            Share ShareGroupCurrentMemberAssignment = 14, { member: MemberId }, ShareGroupCurrentMemberAssignmentValue;
+            Share ShareGroupStatePartitionMetadata = 15, {}, ShareGroupStatePartitionMetadataValue;
             Streams StreamsGroupMetadata = 17, {}, StreamsGroupMetadataValue;
             Streams StreamsGroupMemberMetadata = 19, { member: MemberId }, StreamsGroupMemberMetadataValue;
             Streams StreamsGroupTargetAssignmentMetadata = 20, {}, StreamsGroupTargetAssignmentMetadataValue;

@@ -36,6 +36,10 @@ pub(super) fn apply(groups: &mut BTreeMap<GroupId, Group>, lsn: Lsn, record: &Re
             group.apply(record);
             group.is_gone()
         }
+        GroupKind::Share(group) => {
+            group.apply(record);
+            false
+        }
         GroupKind::Streams(group) => {
             group.apply(record);
             group.is_gone()

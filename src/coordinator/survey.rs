@@ -118,7 +118,7 @@ impl Coordinator {
 
 fn facts(id: &GroupId, group: &Group, soft: &Soft, env: &Env) -> GroupFacts {
     let membership = match &group.kind {
-        GroupKind::Simple => Membership::default(),
+        GroupKind::Simple | GroupKind::Share(_) => Membership::default(),
         GroupKind::Classic(_) => classic::explain::membership(id, soft, env),
         GroupKind::Consumer(group) => consumer::explain::membership(group),
         GroupKind::Streams(group) => streams::survey::membership(group),

@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 
 use super::producer::{ProducerState, Verdict};
-use super::{HeadStartValue, Heads, Record, Reply, STORED_EPOCH, exists, refuse};
+use super::{HeadStartValue, Heads, Record, Reply, STORED_EPOCH, refuse};
 use crate::machine::{Decision, Env, ReplyTo};
 use crate::protocol::batch::{BatchMeta, set_base_offset, set_leader_epoch};
 use crate::types::{ErrorCode, Lsn, Offset, ProducerId, TopicPartition};
@@ -21,7 +21,7 @@ impl Heads {
         mut batch: BytesMut,
         has_epoch_per_transaction: bool,
     ) -> Decision<Self> {
-        if !exists(&env.image, partition) {
+        if !env.image.has_partition(partition) {
             return refuse(env, to, ErrorCode::UnknownTopicOrPartition, NO_OFFSET, Lsn(0));
         }
 
@@ -95,7 +95,7 @@ impl Heads {
     ) -> Decision<Self> {
         const LOG_END: Offset = Offset(-1);
 
-        if !exists(&env.image, partition) {
+        if !env.image.has_partition(partition) {
             return refuse(env, to, ErrorCode::UnknownTopicOrPartition, NO_OFFSET, Lsn(0));
         }
         let head = self.head(partition);

@@ -32,7 +32,7 @@ pub(crate) use transactions::Marker;
 
 use crate::machine::{Core, Decision, Env, ReplyTo};
 pub(crate) use crate::protocol::batch::BatchMeta;
-use crate::types::{ErrorCode, Image, Lsn, Offset, ProducerId, TimestampMs, TopicId, TopicPartition};
+use crate::types::{ErrorCode, Lsn, Offset, ProducerId, TimestampMs, TopicId, TopicPartition};
 
 /// Hard state.
 #[derive(Debug, Default)]
@@ -73,15 +73,7 @@ pub(crate) struct Soft {
 #[derive(Debug)]
 pub(crate) enum Input {
     /// Append one checked batch.
-    Append {
-        to: ReplyTo,
-        partition: TopicPartition,
-        meta: BatchMeta,
-        /// The batch; its base offset is filled in here.
-        batch: BytesMut,
-        /// Whether the producer gets a new epoch with each transaction (KIP-890), so that each begins at sequence 0.
-        has_epoch_per_transaction: bool,
-    },
+    Append(Append),
     /// End a producer's transaction in one partition, as an administrator wants it.
     WriteMarker { to: ReplyTo, partition: TopicPartition, marker: Marker },
     /// Tell which producers are known.
@@ -94,6 +86,18 @@ pub(crate) enum Input {
     ExpireProducers,
     /// Forget all producers without an open transaction, a bounded number at a time.
     ForgetProducers,
+}
+
+/// A checked batch on its way into a log.
+#[derive(Debug)]
+pub(crate) struct Append {
+    pub(crate) to: ReplyTo,
+    pub(crate) partition: TopicPartition,
+    pub(crate) meta: BatchMeta,
+    /// The batch; its base offset is filled in here.
+    pub(crate) batch: BytesMut,
+    /// Whether the producer gets a new epoch with each transaction (KIP-890), so that each begins at sequence 0.
+    pub(crate) has_epoch_per_transaction: bool,
 }
 
 /// What an asker of the heads gets.
@@ -119,7 +123,7 @@ impl Core for Heads {
 
     fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         match input {
-            Input::Append { to, partition, meta, batch, has_epoch_per_transaction } => {
+            Input::Append(Append { to, partition, meta, batch, has_epoch_per_transaction }) => {
                 self.append(env, to, partition, &meta, batch, has_epoch_per_transaction)
             }
             Input::WriteMarker { to, partition, marker } => self.write_marker(env, to, partition, &marker),
@@ -179,7 +183,7 @@ impl Core for Heads {
 
     fn scope(input: &Input) -> Option<TopicPartition> {
         match input {
-            Input::Append { partition, .. }
+            Input::Append(Append { partition, .. })
             | Input::RaiseLogStart { partition, .. }
             | Input::WriteMarker { partition, .. }
             | Input::DescribeProducers { partition, .. }
@@ -276,12 +280,6 @@ impl Heads {
 
 /// Batches are stored with this leader epoch. Readers are told the right one.
 const STORED_EPOCH: i32 = 0;
-
-/// Whether the catalogue has this partition.
-fn exists(image: &Image, partition: TopicPartition) -> bool {
-    let topic = image.topic_by_id(partition.topic_id);
-    topic.is_some_and(|topic| (0..topic.partition_count).contains(&partition.partition))
-}
 
 /// Refuses. Every refusal rests on the catalogue too: that the partition exists, or that it does not.
 fn refuse(env: &Env, to: ReplyTo, error: ErrorCode, log_start: Offset, rests_on: Lsn) -> Decision<Heads> {

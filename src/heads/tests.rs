@@ -10,7 +10,7 @@ use crate::config::Config;
 use crate::heads::records::ProducerBatch;
 use crate::machine::Rng;
 use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, add_to_sequence};
-use crate::types::{ProducerEpoch, TopicImage, TopicName};
+use crate::types::{Image, ProducerEpoch, TopicImage, TopicName};
 
 const WORDS: TopicId = TopicId::from_bytes([1; 16]);
 const COUNTS: TopicId = TopicId::from_bytes([2; 16]);
@@ -91,7 +91,7 @@ impl World {
 }
 
 pub(super) fn append(partition: TopicPartition, meta: BatchMeta) -> Input {
-    Input::Append { to: ReplyTo(1), partition, meta, batch: batch(&meta), has_epoch_per_transaction: true }
+    Input::Append(Append { to: ReplyTo(1), partition, meta, batch: batch(&meta), has_epoch_per_transaction: true })
 }
 
 /// Bytes that go with `meta`.

@@ -4,7 +4,7 @@
 //! an offset like any other (Kafka's `ProducerAppendInfo.appendEndTxnMarker`). Everything below the first open one is
 //! stable. What of it was aborted is kept by itself, for readers of committed records.
 
-use super::{AbortedTransactionValue, Heads, Record, Reply, STORED_EPOCH, exists, refuse};
+use super::{AbortedTransactionValue, Heads, Record, Reply, STORED_EPOCH, refuse};
 use crate::machine::{Decision, Env, ReplyTo};
 use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, NewRecord};
 use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
@@ -63,7 +63,7 @@ impl Heads {
 
     /// What the end of a transaction changes in one partition; nothing if the partition is gone.
     pub(crate) fn end_transaction(&self, env: &Env, partition: TopicPartition, marker: &Marker) -> Vec<Record> {
-        if !exists(&env.image, partition) {
+        if !env.image.has_partition(partition) {
             return Vec::new();
         }
         let base_offset = self.head(partition).next_offset;
@@ -90,7 +90,7 @@ impl Heads {
         marker: &Marker,
     ) -> Decision<Self> {
         const NO_OFFSET: Offset = Offset(-1);
-        if !exists(&env.image, partition) {
+        if !env.image.has_partition(partition) {
             return refuse(env, to, ErrorCode::UnknownTopicOrPartition, NO_OFFSET, Lsn(0));
         }
         let producer = self.producers.get(&(partition, marker.producer_id));

@@ -2,6 +2,7 @@
 //!
 //! The list is in memory and belongs to the readers' side. What it rests on is kept by the partition heads.
 
+use crate::protocol::batch::BatchHeader;
 use crate::types::{Offset, ProducerId};
 
 /// A transaction that was aborted. Its records lie between the two offsets, among those of others.
@@ -15,6 +16,15 @@ pub(crate) struct AbortedTxn {
     pub(crate) last_offset: Offset,
     /// The last stable offset right after it: no transaction that ends later begins before it.
     pub(crate) last_stable_offset: Offset,
+}
+
+impl AbortedTxn {
+    /// Whether a batch has records of it. Its marker is none.
+    pub(crate) fn has(&self, batch: &BatchHeader) -> bool {
+        batch.attributes.is_transactional()
+            && batch.producer_id == self.producer_id
+            && (self.first_offset..self.last_offset).contains(&batch.base_offset)
+    }
 }
 
 /// The aborted transactions of one partition, by the offset of their markers.

@@ -31,6 +31,7 @@ mod recovery;
 mod retention;
 mod segment;
 mod serve;
+mod share;
 mod tail;
 mod timestamps;
 mod writer;
@@ -52,6 +53,7 @@ pub(crate) use partition::{Bounds, PartitionLog};
 pub(crate) use read::{ReadBatches, ReadLimit};
 pub(crate) use recovery::{FolderFate, RecoveredHead};
 pub(crate) use retention::Retention;
+pub(crate) use share::{ShareBatch, ShareRead};
 pub(crate) use writer::{LogWriter, SegmentSettings};
 
 use crate::disk::{Disk, DiskFile};

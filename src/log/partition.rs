@@ -15,7 +15,7 @@ use super::read::ReadBatches;
 use super::segment::{Place, Segment};
 use super::tail::Tail;
 use super::{Shared, lock, read, write};
-use crate::types::{Offset, TopicPartition};
+use crate::types::{ErrorCode, Offset, TopicPartition};
 
 /// What of a log can be read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,6 +26,13 @@ pub(crate) struct Bounds {
     pub(crate) high_watermark: Offset,
     /// The offset of the first record that an open transaction has written; the high watermark if there is none.
     pub(crate) last_stable_offset: Offset,
+}
+
+impl Bounds {
+    /// Up to where a client may read who wants only committed records, or all.
+    pub(crate) const fn readable_end(self, is_committed: bool) -> Offset {
+        if is_committed { self.last_stable_offset } else { self.high_watermark }
+    }
 }
 
 /// A partition's log. The writer changes it, compaction makes it smaller, everybody reads it.
@@ -99,6 +106,14 @@ impl PartitionLog {
         if self.shared.is_news(error) {
             tracing::error!(%error, "a partition log could not be read");
         }
+    }
+
+    /// What a client is told of a read that failed. Faults of the log are reported.
+    pub(crate) fn failure(&self, error: &ReadError) -> ErrorCode {
+        if let ReadError::Log(cause) = error {
+            self.report(cause);
+        }
+        error.code()
     }
 
     /// Wakes whenever the bounds move, and once when the topic is deleted (a read says so then).

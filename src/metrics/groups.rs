@@ -2,6 +2,7 @@
 
 use prometheus::{IntCounter, IntGauge, IntGaugeVec, Opts, Registry};
 
+use super::shares::{ShareCounts, ShareMetrics};
 use super::{counter, gauge};
 
 /// The states of a streams group as metric labels; `initializing` and `dead` are listed though Kafka 4.4 never counts any.
@@ -25,6 +26,7 @@ pub(crate) struct GroupCounts {
     pub(crate) classic_rebalances: i64,
     pub(crate) streams_by_state: [i64; STREAMS_STATES.len()],
     pub(crate) consumers_by_state: [i64; CONSUMER_STATES.len()],
+    pub(crate) shares: ShareCounts,
     pub(crate) by_protocol: [i64; PROTOCOLS.len()],
     pub(crate) committed_offsets: i64,
     pub(crate) consumer_rebalances: i64,
@@ -44,6 +46,7 @@ pub(super) struct GroupMetrics {
     classic_rebalances: IntGauge,
     streams_by_state: [IntGauge; STREAMS_STATES.len()],
     consumers_by_state: [IntGauge; CONSUMER_STATES.len()],
+    shares: ShareMetrics,
     by_protocol: [IntGauge; PROTOCOLS.len()],
     committed_offsets: IntGauge,
     consumer_rebalances: IntGauge,
@@ -86,6 +89,7 @@ impl GroupMetrics {
                 "state",
                 CONSUMER_STATES,
             )?,
+            shares: ShareMetrics::register(registry)?,
             by_protocol: labelled(registry, ("group_count", "Groups by protocol"), "protocol", PROTOCOLS)?,
             committed_offsets: plain("offset_count", "Committed offsets of all groups")?,
             consumer_rebalances: plain(
@@ -132,6 +136,7 @@ impl GroupMetrics {
         for (gauge, count) in shown.chain(self.by_protocol.iter().zip(counts.by_protocol)) {
             gauge.set(count);
         }
+        self.shares.show(&counts.shares);
         self.committed_offsets.set(counts.committed_offsets);
         self.consumer_rebalances.set(counts.consumer_rebalances);
         self.streams_rebalances.set(counts.streams_rebalances);
@@ -145,12 +150,12 @@ impl GroupMetrics {
     }
 }
 
-fn kafka_name(name: &str) -> String {
+pub(super) fn kafka_name(name: &str) -> String {
     format!("kafka_server_group_coordinator_metrics_{name}")
 }
 
 /// A gauge for each value of a label: all are there from the first scrape.
-fn labelled<const N: usize>(
+pub(super) fn labelled<const N: usize>(
     registry: &Registry,
     (name, help): (&str, &str),
     label: &str,

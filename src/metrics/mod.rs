@@ -12,6 +12,7 @@ mod logins;
 mod process;
 mod requests;
 pub(crate) mod sampled;
+mod shares;
 mod states;
 #[cfg(test)]
 mod tests;
@@ -26,6 +27,7 @@ use groups::GroupMetrics;
 pub(crate) use groups::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES};
 use process::ProcessMetrics;
 pub(crate) use requests::{RequestMetrics, RequestTimer};
+pub(crate) use shares::ShareCounts;
 pub(crate) use states::StateNames;
 
 /// Seconds, from 50 microseconds to 5 seconds.

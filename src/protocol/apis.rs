@@ -282,8 +282,15 @@ apis! {
     ConsumerGroupDescribe = 69, 0..=1, advertised from 0, ConsumerGroupDescribeRequest -> ConsumerGroupDescribeResponse;
     ListConfigResources = 74, 0..=1, advertised from 0, ListConfigResourcesRequest -> ListConfigResourcesResponse;
     DescribeTopicPartitions = 75, 0..=0, advertised from 0, DescribeTopicPartitionsRequest -> DescribeTopicPartitionsResponse;
+    ShareGroupHeartbeat = 76, 1..=1, advertised from 1, ShareGroupHeartbeatRequest -> ShareGroupHeartbeatResponse;
+    ShareGroupDescribe = 77, 1..=1, advertised from 1, ShareGroupDescribeRequest -> ShareGroupDescribeResponse;
+    ShareFetch = 78, 1..=2, advertised from 1, ShareFetchRequest -> ShareFetchResponse;
+    ShareAcknowledge = 79, 1..=2, advertised from 1, ShareAcknowledgeRequest -> ShareAcknowledgeResponse;
     StreamsGroupHeartbeat = 88, 0..=1, advertised from 0, StreamsGroupHeartbeatRequest -> StreamsGroupHeartbeatResponse;
     StreamsGroupDescribe = 89, 0..=1, advertised from 0, StreamsGroupDescribeRequest -> StreamsGroupDescribeResponse;
+    DescribeShareGroupOffsets = 90, 0..=1, advertised from 0, DescribeShareGroupOffsetsRequest -> DescribeShareGroupOffsetsResponse;
+    AlterShareGroupOffsets = 91, 0..=0, advertised from 0, AlterShareGroupOffsetsRequest -> AlterShareGroupOffsetsResponse;
+    DeleteShareGroupOffsets = 92, 0..=0, advertised from 0, DeleteShareGroupOffsetsRequest -> DeleteShareGroupOffsetsResponse;
     StreamsGroupTopologyDescriptionUpdate = 93, 0..=0, advertised from 0, StreamsGroupTopologyDescriptionUpdateRequest -> StreamsGroupTopologyDescriptionUpdateResponse;
     DraftStreamsGroupHeartbeat = 20088, 0..=0, advertised from 0, DraftStreamsGroupHeartbeatRequest -> DraftStreamsGroupHeartbeatResponse;
     DraftStreamsGroupDescribe = 20089, 0..=0, advertised from 0, DraftStreamsGroupDescribeRequest -> DraftStreamsGroupDescribeResponse;

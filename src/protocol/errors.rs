@@ -13,12 +13,13 @@ mod transactions;
 pub use parts::part_errors;
 
 use super::messages::{
-    AddOffsetsToTxnResponse, ApiVersionsResponse, ConsumerGroupHeartbeatResponse, DescribeAclsResponse,
-    DescribeClientQuotasResponse, DescribeClusterResponse, DescribeDelegationTokenResponse, DescribeQuorumResponse,
-    DescribeUserScramCredentialsResponse, DraftStreamsGroupHeartbeatResponse, EndTxnResponse, HeartbeatResponse,
-    InitProducerIdResponse, LeaveGroupResponse, ListConfigResourcesResponse, ListGroupsResponse,
-    ListPartitionReassignmentsResponse, ListTransactionsResponse, OffsetDeleteResponse, SaslAuthenticateResponse,
-    SaslHandshakeResponse, StreamsGroupHeartbeatResponse, StreamsGroupInitializeResponse,
+    AddOffsetsToTxnResponse, AlterShareGroupOffsetsResponse, ApiVersionsResponse, ConsumerGroupHeartbeatResponse,
+    DeleteShareGroupOffsetsResponse, DescribeAclsResponse, DescribeClientQuotasResponse, DescribeClusterResponse,
+    DescribeDelegationTokenResponse, DescribeQuorumResponse, DescribeUserScramCredentialsResponse,
+    DraftStreamsGroupHeartbeatResponse, EndTxnResponse, HeartbeatResponse, InitProducerIdResponse, LeaveGroupResponse,
+    ListConfigResourcesResponse, ListGroupsResponse, ListPartitionReassignmentsResponse, ListTransactionsResponse,
+    OffsetDeleteResponse, SaslAuthenticateResponse, SaslHandshakeResponse, ShareAcknowledgeResponse,
+    ShareFetchResponse, ShareGroupHeartbeatResponse, StreamsGroupHeartbeatResponse, StreamsGroupInitializeResponse,
     StreamsGroupTopologyDescriptionUpdateResponse, SyncGroupResponse, UpdateFeaturesResponse,
 };
 use super::{Request, Response, message};
@@ -83,6 +84,13 @@ pub fn error_response(request: &Request, version: i16, error: ErrorCode) -> Resp
         Request::ListGroups(_) => message!(ListGroupsResponse { error_code: code }).into(),
         Request::OffsetDelete(_) => message!(OffsetDeleteResponse { error_code: code }).into(),
         Request::ConsumerGroupHeartbeat(_) => message!(ConsumerGroupHeartbeatResponse { error_code: code }).into(),
+        Request::ShareGroupHeartbeat(_) => message!(ShareGroupHeartbeatResponse { error_code: code }).into(),
+        Request::ShareFetch(_) => message!(ShareFetchResponse { error_code: code }).into(),
+        Request::ShareAcknowledge(_) => message!(ShareAcknowledgeResponse { error_code: code }).into(),
+        Request::AlterShareGroupOffsets(_) => message!(AlterShareGroupOffsetsResponse { error_code: code }).into(),
+        Request::DeleteShareGroupOffsets(_) => message!(DeleteShareGroupOffsetsResponse { error_code: code }).into(),
+        Request::ShareGroupDescribe(request) => groups::share_group_describe(request, code).into(),
+        Request::DescribeShareGroupOffsets(request) => groups::describe_share_group_offsets(request, code).into(),
         Request::StreamsGroupHeartbeat(_) => message!(StreamsGroupHeartbeatResponse { error_code: code }).into(),
         Request::DraftStreamsGroupHeartbeat(_) => {
             message!(DraftStreamsGroupHeartbeatResponse { error_code: code }).into()
@@ -153,6 +161,11 @@ pub fn top_level_error(response: &Response) -> i16 {
         Response::DescribeQuorum(response) => response.error_code,
         Response::UpdateFeatures(response) => response.error_code,
         Response::ConsumerGroupHeartbeat(response) => response.error_code,
+        Response::ShareGroupHeartbeat(response) => response.error_code,
+        Response::ShareFetch(response) => response.error_code,
+        Response::ShareAcknowledge(response) => response.error_code,
+        Response::AlterShareGroupOffsets(response) => response.error_code,
+        Response::DeleteShareGroupOffsets(response) => response.error_code,
         Response::StreamsGroupHeartbeat(response) => response.error_code,
         Response::StreamsGroupTopologyDescriptionUpdate(response) => response.error_code,
         Response::DraftStreamsGroupHeartbeat(response) => response.error_code,
@@ -168,6 +181,8 @@ pub fn top_level_error(response: &Response) -> i16 {
         | Response::DescribeTransactions(_)
         | Response::DescribeGroups(_)
         | Response::ConsumerGroupDescribe(_)
+        | Response::ShareGroupDescribe(_)
+        | Response::DescribeShareGroupOffsets(_)
         | Response::DeleteGroups(_)
         | Response::StreamsGroupDescribe(_)
         | Response::DraftStreamsGroupDescribe(_)

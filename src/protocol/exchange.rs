@@ -4,7 +4,7 @@
 //! them, so they have no place in that table.
 
 use bytes::{Bytes, BytesMut};
-use kafka_wire::{KafkaMessage, RequestHeader, ResponseHeader};
+use kafka_wire::{RequestHeader, ResponseHeader};
 use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
 use super::apis::{append_frame, decoder};
@@ -74,14 +74,6 @@ macro_rules! exchanges {
     )+};
 }
 pub(super) use exchanges;
-
-// What the server does not serve.
-exchanges! {
-    ShareGroupDescribe = 77, 1..=1, ShareGroupDescribeRequest -> ShareGroupDescribeResponse;
-    DescribeShareGroupOffsets = 90, 0..=1, DescribeShareGroupOffsetsRequest -> DescribeShareGroupOffsetsResponse;
-    AlterShareGroupOffsets = 91, 0..=0, AlterShareGroupOffsetsRequest -> AlterShareGroupOffsetsResponse;
-    DeleteShareGroupOffsets = 92, 0..=0, DeleteShareGroupOffsetsRequest -> DeleteShareGroupOffsetsResponse;
-}
 
 #[cfg(test)]
 mod tests {

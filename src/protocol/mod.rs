@@ -52,3 +52,9 @@ pub fn wire_uuid(id: TopicId) -> kafka_wire_core::Uuid {
 pub fn topic_id(uuid: kafka_wire_core::Uuid) -> TopicId {
     TopicId::from_bytes(uuid.to_bytes())
 }
+
+/// Whether a member of a share group may have this id: one no longer than a UUID.
+pub(crate) fn is_share_member_id(id: &str) -> bool {
+    const UUID_CHARS: usize = 36;
+    !id.is_empty() && id.chars().nth(UUID_CHARS).is_none()
+}

@@ -1,5 +1,9 @@
 //! One request of every API and version, with something in every list: for tests.
 
+// The tests over TCP have this file under another name.
+#[path = "samples/shares.rs"]
+mod shares;
+
 use bytes::Bytes;
 use kafka_wire_core::Uuid;
 
@@ -113,6 +117,13 @@ pub(crate) fn request(api: ApiKey, version: i16) -> Request {
         ApiKey::ConsumerGroupDescribe => {
             message!(ConsumerGroupDescribeRequest { group_ids: vec!["g1".into(), "g2".into()] }).into()
         }
+        ApiKey::ShareGroupHeartbeat => shares::heartbeat().into(),
+        ApiKey::ShareFetch => shares::fetch().into(),
+        ApiKey::ShareAcknowledge => shares::acknowledge().into(),
+        ApiKey::AlterShareGroupOffsets => shares::alter_offsets().into(),
+        ApiKey::DeleteShareGroupOffsets => shares::delete_offsets().into(),
+        ApiKey::ShareGroupDescribe => shares::describe().into(),
+        ApiKey::DescribeShareGroupOffsets => shares::describe_offsets().into(),
         ApiKey::StreamsGroupHeartbeat => streams_group_heartbeat().into(),
         ApiKey::StreamsGroupTopologyDescriptionUpdate => streams_group_topology_description_update().into(),
         ApiKey::StreamsGroupDescribe => {

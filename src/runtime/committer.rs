@@ -196,7 +196,9 @@ impl Committer {
     }
 
     fn commit(&mut self, entries: &[Entry]) -> Result<(), Failure> {
-        let Some(last) = entries.last() else { return Ok(()) };
+        if entries.is_empty() {
+            return Ok(());
+        }
         let writing = self.log.start(entries)?;
         let journal_bytes = self.journal.live_bytes();
         self.journal.write(entries).map_err(|error| Failure::journal(&error))?;
@@ -208,7 +210,6 @@ impl Committer {
         self.metrics.journal_round(entries.len(), bytes);
         self.metrics.journal_holds(self.journal.live_bytes());
         self.progress.journal_bytes.fetch_add(bytes, Ordering::AcqRel);
-        self.progress.durable_lsn.store(last.lsn.0, Ordering::Release);
         // The journal takes whole blocks, which are much more than small entries.
         self.space.wrote(bytes.saturating_add(self.journal.live_bytes().saturating_sub(journal_bytes)));
         Ok(())
@@ -242,6 +243,10 @@ impl Committer {
         }
         if let Some(image) = round.image {
             self.image.send_replace(image);
+        }
+        // Only now: whoever is answered without waiting for this round finds what it has changed.
+        if let Some(last) = round.entries.last() {
+            self.progress.durable_lsn.store(last.lsn.0, Ordering::Release);
         }
         for (sender, outcome) in round.answers {
             // A connection that has gone is nobody to tell.

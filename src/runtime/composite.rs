@@ -20,11 +20,11 @@ impl Engine {
     pub(super) fn transactional_append(
         &mut self,
         claim: &Claim,
-        append: heads::Input,
+        append: heads::Append,
         asker: Option<ReplyTo>,
         step: &mut Step,
     ) {
-        let heads::Input::Append { to, partition, .. } = append else { return };
+        let heads::Append { to, partition, .. } = append;
         let claimed = guarded(&mut self.txn, &mut self.env, (), asker, step, |txn, soft, env| {
             txn.claim(soft, env, claim, partition)
         });
@@ -37,7 +37,7 @@ impl Engine {
                 return self.finish(Vec::new(), rests_on, vec![(to, refused)], Reply::Heads, step);
             }
         };
-        let decision = decide(&mut self.heads, &mut self.env, append, asker, step);
+        let decision = decide(&mut self.heads, &mut self.env, heads::Input::Append(append), asker, step);
         let mut items = Vec::new();
         self.replay_txn(&joined, &mut items);
         self.apply_heads(decision.unwrap_or_else(Decision::nothing), items, step);

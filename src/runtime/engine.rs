@@ -17,13 +17,14 @@ use crate::access::Access;
 use crate::catalog::{self, Catalog};
 use crate::config::Config;
 use crate::coordinator::{self, Coordinator};
+use crate::deliveries::{Deliveries, Reset};
 use crate::heads::{self, Heads};
 use crate::journal::{Entry, Item};
 use crate::log::AbortedTxn;
 use crate::machine::{Core, Decision, Env, ReplyTo};
 use crate::store::Key;
 use crate::txn::{self, Txn};
-use crate::types::{AccessImage, Image, Lsn, Offset, TimestampMs, TopicId, TopicPartition};
+use crate::types::{AccessImage, GroupId, Image, Lsn, Offset, TimestampMs, TopicId, TopicPartition};
 
 /// A core's hard and soft state.
 #[derive(Debug, Default)]
@@ -39,6 +40,7 @@ pub(crate) struct Engine {
     catalog: Seat<Catalog>,
     pub(super) heads: Seat<Heads>,
     pub(super) txn: Seat<Txn>,
+    pub(super) deliveries: Seat<Deliveries>,
     pub(super) env: Env,
     /// Set while the disk is nearly full.
     pub(super) shortage: Option<Shortage>,
@@ -107,6 +109,7 @@ impl Engine {
             catalog: Seat::default(),
             heads: Seat::default(),
             txn: Seat::default(),
+            deliveries: Seat::default(),
             shortage: None,
             is_follower: false,
             last_lsn: Lsn(0),
@@ -124,6 +127,7 @@ impl Engine {
             persist::Record::Access(record) => self.access.hard.replay(lsn, record),
             persist::Record::Catalog(record) => self.catalog.hard.replay(lsn, record),
             persist::Record::Heads(record) => self.heads.hard.replay(lsn, record),
+            persist::Record::Deliveries(record) => self.deliveries.hard.replay(lsn, record),
             persist::Record::Txn(record) => self.txn.hard.replay(lsn, record),
         }
     }
@@ -197,6 +201,7 @@ impl Engine {
             Catalog::next_deadline(&self.catalog.soft),
             Heads::next_deadline(&self.heads.soft),
             Txn::next_deadline(&self.txn.soft),
+            Deliveries::next_deadline(&self.deliveries.soft),
         ];
         deadlines.into_iter().flatten().min()
     }
@@ -213,6 +218,7 @@ impl Engine {
             .map(Input::Coordinator)
             .or_else(|| Heads::pop_due(&mut self.heads.soft, now).map(Input::Heads))
             .or_else(|| Txn::pop_due(&mut self.txn.soft, now).map(Input::Txn))
+            .or_else(|| Deliveries::pop_due(&mut self.deliveries.soft, now).map(Input::Deliveries))
             .or_else(|| Catalog::pop_due(&mut self.catalog.soft, now).map(Input::Catalog))
     }
 
@@ -242,17 +248,17 @@ impl Engine {
                     self.apply_txn(decision, asker, &mut step);
                 }
             }
-            Input::TransactionalAppend(claim, input) => self.transactional_append(&claim, input, asker, &mut step),
-            Input::TxnOffsetCommit(commit) => self.txn_offset_commit(commit, asker, &mut step),
-            Input::Explain { to, group } => {
-                let explain = |core: &Coordinator, soft: &mut _, env: &mut _| core.explain(soft, env, &group);
-                let explained = guarded(&mut self.coordinator, &mut self.env, None, asker, &mut step, explain);
-                if let Some((explained, rests_on)) = explained {
-                    let replies = vec![(to, Box::new(explained))];
-                    self.finish(Vec::new(), rests_on, replies, Reply::Explained, &mut step);
+            Input::Deliveries(input) => {
+                if let Some(decision) = decide(&mut self.deliveries, &mut self.env, input, asker, &mut step) {
+                    self.apply_deliveries(decision, Vec::new(), &mut step);
                 }
             }
             Input::Survey { to, survey } => self.survey(to, &survey, &mut step),
+            Input::DescribeShareGroupOffsets(asked) => self.describe_share_offsets(&asked, &mut step),
+            Input::EndDeadLetters { to, letters, append } => self.end_dead_letters(to, &letters, append, &mut step),
+            Input::TransactionalAppend(claim, input) => self.transactional_append(&claim, input, asker, &mut step),
+            Input::TxnOffsetCommit(commit) => self.txn_offset_commit(commit, asker, &mut step),
+            Input::Explain { to, group } => self.explain(to, &group, &mut step),
             Input::CatchUp { to } if self.has_due() => step.later.push(Input::CatchUp { to }),
             Input::CatchUp { to } => self.finish(Vec::new(), self.last_lsn, vec![(to, true)], Reply::Done, &mut step),
             Input::Hasten { to, timer } => {
@@ -289,6 +295,16 @@ impl Engine {
         }
     }
 
+    fn explain(&mut self, to: ReplyTo, group: &GroupId, step: &mut Step) {
+        let explain = |core: &Coordinator, soft: &mut _, env: &mut _| core.explain(soft, env, group);
+        let explained = guarded(&mut self.coordinator, &mut self.env, None, Some(to), step, explain);
+        let Some((mut explained, mut rests_on)) = explained else { return };
+        if let coordinator::Explained::Share(explained) = &mut explained {
+            (explained.progress, rests_on) = (self.share_progress(group), self.last_lsn);
+        }
+        self.finish(Vec::new(), rests_on, vec![(to, Box::new(explained))], Reply::Explained, step);
+    }
+
     /// `items` are changes of other cores that belong to the same entry and are applied already.
     pub(super) fn apply_coordinator(
         &mut self,
@@ -300,6 +316,7 @@ impl Engine {
             decision.replies.iter_mut().for_each(|(_, answer)| soften(answer));
         }
         self.replay_coordinator(&decision.records, &mut items);
+        self.follow_groups(&decision, &mut items);
         self.finish(items, decision.rests_on, decision.replies, Reply::Response, step);
         for effect in decision.effects {
             match effect {
@@ -309,6 +326,8 @@ impl Engine {
                         topics: topics.into_iter().map(wanted_topic).collect(),
                     }));
                 }
+                // They are in the entry already.
+                coordinator::Effect::StartShares { .. } | coordinator::Effect::ForgetShares { .. } => {}
                 coordinator::Effect::ComputeAssignment(task) => step.assignments.push(*task),
                 coordinator::Effect::ContinueTopicsDeleted { topics, after } => {
                     step.later.push(Input::Coordinator(coordinator::Input::TopicsDeleted { topics, after }));
@@ -337,6 +356,7 @@ impl Engine {
             items.push(persist::catalog_item(lsn, record));
             if let catalog::Record::Topic { topic_id, value: None } = record {
                 self.heads.hard.forget_topic(*topic_id);
+                self.reset_deliveries(&Reset::Forget(None, Some(*topic_id)), &mut items);
                 items.push(Item::DeletePrefix { prefix: Key::topic_prefix(*topic_id) });
                 step.visible.push(Visible::TopicDeleted(*topic_id));
             }

@@ -31,6 +31,7 @@ impl Engine {
 pub(super) fn soften(answer: &mut Response) {
     let error = match answer {
         Response::ConsumerGroupHeartbeat(answer) => &mut answer.error_code,
+        Response::ShareGroupHeartbeat(answer) => &mut answer.error_code,
         Response::StreamsGroupHeartbeat(answer) => &mut answer.error_code,
         _ => return,
     };

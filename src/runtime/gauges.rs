@@ -1,8 +1,8 @@
 //! What the coordinator counts, as the metrics show it. Taken after each turn, so that scraping never asks the machine.
 
 use super::engine::Engine;
-use crate::coordinator::{ClassicGroupState, ConsumerGroupState, GroupType, StreamsGroupState};
-use crate::metrics::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES};
+use crate::coordinator::{ClassicGroupState, ConsumerGroupState, GroupType, ShareGroupState, StreamsGroupState};
+use crate::metrics::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES, ShareCounts};
 
 /// The counts of groups and offsets as they are now.
 pub(super) fn group_counts(engine: &Engine) -> GroupCounts {
@@ -29,6 +29,7 @@ pub(super) fn group_counts(engine: &Engine) -> GroupCounts {
         classic_rebalances: gauge(meters.classic_rebalances),
         streams_by_state: STREAMS_STATES.map(in_state),
         consumers_by_state: CONSUMER_STATES.map(consumers_in_state),
+        shares: share_counts(engine),
         by_protocol: PROTOCOLS.map(of_protocol),
         committed_offsets: gauge(engine.coordinator().offset_count()),
         consumer_rebalances: gauge(meters.consumer_rebalances),
@@ -40,6 +41,27 @@ pub(super) fn group_counts(engine: &Engine) -> GroupCounts {
         offset_commits: gauge(meters.offset_commits),
         offset_expirations: gauge(meters.offset_expirations),
         offset_deletions: gauge(meters.offset_deletions),
+    }
+}
+
+fn share_counts(engine: &Engine) -> ShareCounts {
+    let (groups, records) = (engine.coordinator().counts(), engine.deliveries.soft.meters());
+    ShareCounts {
+        empty: gauge(groups.shares(ShareGroupState::Empty)),
+        stable: gauge(groups.shares(ShareGroupState::Stable)),
+        rebalances: gauge(engine.coordinator_meters().share_rebalances),
+        sessions: gauge(engine.deliveries.soft.session_count()),
+        in_flight: records.in_flight,
+        events: [
+            records.delivered,
+            records.redelivered,
+            records.accepted,
+            records.released,
+            records.expired,
+            records.archived,
+            records.dead_lettered,
+            records.dead_letter_failed,
+        ],
     }
 }
 

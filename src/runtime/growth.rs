@@ -35,8 +35,11 @@ fn makes_grow(input: &Input) -> bool {
         | Input::CatchUp { .. }
         | Input::Hasten { .. }
         | Input::Pause(_) => false,
+        Input::EndDeadLetters { append, .. } => append.is_some(),
+        // Bounded by the records that may be in flight; and a queue that is worked off can be cut.
+        Input::Deliveries(_) | Input::DescribeShareGroupOffsets(_) => false,
         Input::Heads(input) => match input {
-            heads::Input::Append { .. } => true,
+            heads::Input::Append(_) => true,
             heads::Input::WriteMarker { .. }
             | heads::Input::DescribeProducers { .. }
             | heads::Input::RaiseLogStart { .. }
@@ -66,7 +69,12 @@ fn makes_grow(input: &Input) -> bool {
             | catalog::Input::BeginLeaderEpoch { .. } => false,
         },
         Input::Coordinator(input) => {
-            matches!(input, coordinator::Input::OffsetCommit(_) | coordinator::Input::TxnOffsetCommit(..))
+            matches!(
+                input,
+                coordinator::Input::OffsetCommit(_)
+                    | coordinator::Input::TxnOffsetCommit(..)
+                    | coordinator::Input::AlterShareGroupOffsets(_)
+            )
         }
     }
 }

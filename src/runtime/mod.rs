@@ -11,6 +11,7 @@ mod clock;
 mod committer;
 mod compaction;
 mod composite;
+mod dead_letters;
 #[cfg(test)]
 pub(crate) mod detached;
 mod dirty;
@@ -28,6 +29,7 @@ mod pause;
 mod persist;
 mod rewrite;
 mod sequencer;
+mod shares;
 mod space;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -62,10 +64,10 @@ use crate::log::LogError;
 use crate::machine::{Asked, ReplyTo};
 use crate::metrics::Metrics;
 use crate::protocol::Response;
-use crate::protocol::messages::TxnOffsetCommitRequest;
+use crate::protocol::messages::{DescribeShareGroupOffsetsRequest, TxnOffsetCommitRequest};
 use crate::store::{DataDir, StoreError};
 use crate::types::{GroupId, Lsn, MemberId, TopicName, TransactionalId};
-use crate::{access, catalog, coordinator, heads, txn};
+use crate::{access, catalog, coordinator, deliveries, heads, txn};
 
 /// What can be asked of the machine.
 #[derive(Debug)]
@@ -81,8 +83,14 @@ pub(crate) enum Input {
     Heads(heads::Input),
     /// Producer ids and transactions.
     Txn(txn::Input),
+    /// Deliveries of share groups.
+    Deliveries(deliveries::Input),
+    /// How far share groups have come.
+    DescribeShareGroupOffsets(Asked<DescribeShareGroupOffsetsRequest>),
+    /// Records of a share group go to its dead-letter topic, or cannot.
+    EndDeadLetters { to: ReplyTo, letters: deliveries::DeadLetters, append: Option<heads::Append> },
     /// An append in a transaction.
-    TransactionalAppend(txn::Claim, heads::Input),
+    TransactionalAppend(txn::Claim, heads::Append),
     /// Offsets in a transaction.
     TxnOffsetCommit(Asked<TxnOffsetCommitRequest>),
     /// Why a group is as it is.
@@ -104,6 +112,8 @@ pub(crate) enum Reply {
     Response(Response),
     /// One partition's part of an answer.
     Heads(heads::Reply),
+    /// One step of a request of a share group.
+    Deliveries(deliveries::Reply),
     /// Facts about a group, for people.
     Explained(Box<coordinator::Explained>),
     /// Groups in numbers.

@@ -18,7 +18,7 @@ use crate::store::envelope::{self, Envelope, EnvelopeError};
 use crate::store::keys::{KeyError, Kind};
 use crate::store::{Key, StoreError};
 use crate::types::{GroupId, Lsn, Offset};
-use crate::{access, catalog, coordinator, heads, txn};
+use crate::{access, catalog, coordinator, deliveries, heads, txn};
 
 /// A record of any core.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -31,6 +31,8 @@ pub(crate) enum Record {
     Catalog(catalog::Record),
     /// Partition heads.
     Heads(heads::Record),
+    /// Deliveries of share groups.
+    Deliveries(deliveries::Record),
     /// Producer ids.
     Txn(txn::Record),
 }
@@ -85,6 +87,17 @@ pub(crate) fn txn_item(lsn: Lsn, record: &txn::Record) -> Item {
             item(lsn, &Key::TransactionPartition(*producer_id, *partition), Some(&()))
         }
         R::NoPartitions { producer_id } => Item::DeletePrefix { prefix: Key::transaction_prefix(*producer_id) },
+    }
+}
+
+/// The journal item of a record of deliveries.
+pub(crate) fn deliveries_item(lsn: Lsn, record: &deliveries::Record) -> Item {
+    use deliveries::Record as R;
+    match record {
+        R::SharePartition { group, partition, value } => {
+            item(lsn, &Key::SharePartition(group.clone(), *partition), Some(value))
+        }
+        R::TopicForgotten { group, topic } => Item::DeletePrefix { prefix: Key::share_prefix(group, *topic) },
     }
 }
 
@@ -167,6 +180,10 @@ fn record(key: Key, envelope: Option<&Envelope<'_>>) -> Result<Record, PersistEr
         Key::TransactionPartition(producer_id, partition) => {
             stored.payload::<()>()?.ok_or_else(|| unexpected(&Key::TransactionPartition(producer_id, partition)))?;
             Record::Txn(txn::Record::Partition { producer_id, partition })
+        }
+        Key::SharePartition(ref group, partition) => {
+            let value = stored.payload()?.ok_or_else(|| unexpected(&key))?;
+            Record::Deliveries(deliveries::Record::SharePartition { group: group.clone(), partition, value })
         }
         Key::ProducerIds => {
             let value = stored.payload()?.ok_or_else(|| unexpected(&Key::ProducerIds))?;

@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::compaction::{Job, keep_compact};
 use super::space::{Space, keep_looking};
-use super::{Handle, Input, Unavailable};
+use super::{Handle, Input, Unavailable, dead_letters};
 use crate::config::TopicConfig;
 use crate::heads;
 use crate::log::Retention;
@@ -58,7 +58,8 @@ pub(super) async fn run(
         tokio::join!(
             keep_within_limits(&handle, retention_due),
             keep_compact(&handle, compaction_due, cleaner),
-            keep_looking(&handle, space)
+            keep_looking(&handle, space),
+            dead_letters::keep_writing(&handle)
         )
     };
     stop.run_until_cancelled(all).await;

@@ -14,7 +14,12 @@ pub(super) fn unavailable(api: ApiKey, version: i16, body: &Bytes, why: Unavaila
     if matches!(&request, Request::Produce(request) if request.acks == 0) {
         return Ok(Answer::Close("a batch with acks 0 cannot be appended now"));
     }
-    let mut response = error_response(&request, version, why.error_code(is_data(api)));
+    let code = match api {
+        // Sessions end with the machine. Told so, a client takes its acknowledgements as failed and opens a new one.
+        ApiKey::ShareFetch | ApiKey::ShareAcknowledge => ErrorCode::ShareSessionNotFound,
+        _ => why.error_code(is_data(api)),
+    };
+    let mut response = error_response(&request, version, code);
     tell(&mut response, why);
     Ok(Answer::Response(response))
 }

@@ -71,7 +71,7 @@ const fn feature(api_key: i16) -> Option<&'static str> {
     match api_key {
         38..=40 => Some("delegation tokens"),
         71 | 72 => Some("metrics of clients"),
-        76..=79 => Some("share groups"),
+        83..=87 => Some("a share coordinator for other brokers"),
         _ => None,
     }
 }
@@ -99,7 +99,7 @@ mod tests {
         for (end, expected) in [
             (End::Frame(FrameError::Tls), "security.protocol=PLAINTEXT"),
             (End::Frame(FrameError::Http), "--http"),
-            (End::Wire(WireError::UnknownApi(78)), "share groups"),
+            (End::Wire(WireError::UnknownApi(84)), "share coordinator"),
             (End::Wire(WireError::UnknownApi(999)), "request 999"),
             (
                 End::Wire(WireError::UnsupportedVersion { api: ApiKey::Fetch, version: 2 }),

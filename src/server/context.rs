@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::handlers::share::Link;
 use super::{Endpoint, Shared};
 use crate::config::Authorizer;
 use crate::machine::{Asked, ReplyTo};
@@ -26,6 +27,8 @@ pub(super) struct Context {
     pub(super) client_host: Arc<str>,
     /// Who the client has shown to be.
     pub(super) principal: Principal,
+    /// Ends the share sessions of the connection with it.
+    pub(super) share_link: Arc<Link>,
     /// Long polls end when this is cancelled.
     pub(super) stop: CancellationToken,
 }
@@ -38,7 +41,16 @@ impl Context {
         client_host: Arc<str>,
         stop: CancellationToken,
     ) -> Self {
-        Self { shared, endpoint, version: 0, client_id: "".into(), client_host, principal: Principal::default(), stop }
+        Self {
+            shared,
+            endpoint,
+            version: 0,
+            client_id: "".into(),
+            client_host,
+            principal: Principal::default(),
+            share_link: Arc::default(),
+            stop,
+        }
     }
 
     /// Says in the log why this client is not served.
@@ -57,6 +69,12 @@ impl Context {
         let Some(authorizer) = self.shared.authorizer.as_ref().filter(limits) else { return Rights::default() };
         let address = self.client_host.trim_start_matches('/').parse().ok();
         Rights::limited(self.handle().access(), self.principal.clone(), address, authorizer.allows_without_acls)
+    }
+
+    /// Until when a fetch may wait. In Kafka a client that waits for longer is cut off as idle.
+    pub(super) fn deadline_of_fetch(&self, max_wait_ms: i32) -> crate::types::TimestampMs {
+        let idle_ms = Some(self.handle().config().connections_max_idle_ms).filter(|ms| *ms >= 0);
+        self.handle().now().plus_ms(i64::from(max_wait_ms).clamp(0, idle_ms.unwrap_or(i64::MAX)))
     }
 
     /// A request for a core.

@@ -5,7 +5,7 @@ use super::context::Context;
 use super::frames::Declared;
 use super::handlers::{
     api_versions, catalog, delete_records, fetch, find_coordinator, first_tasks, list_offsets, log_dirs, metadata,
-    offset_for_leader_epoch, produce, sasl, security, transactions, update_features,
+    offset_for_leader_epoch, produce, sasl, security, share, transactions, update_features,
 };
 use super::work::{Answer, Work, answer_of};
 use crate::access::{self, Input as Access};
@@ -31,7 +31,7 @@ pub(super) fn decoded_bytes(frame: &Declared) -> usize {
 /// A Fetch may wait for long and its answer may be large. Made while it is not its turn, the answer would lie in memory
 /// for as long as the requests before it take.
 pub(super) const fn is_alone(api_key: i16) -> bool {
-    api_key == ApiKey::Fetch.code()
+    api_key == ApiKey::Fetch.code() || api_key == ApiKey::ShareFetch.code()
 }
 
 /// The one list of who serves what. An API that is not in it does not compile.
@@ -94,7 +94,8 @@ routes! {
     machine {
         Coordinator: OffsetCommit, OffsetFetch, OffsetDelete, DescribeGroups, DescribeGroupsGeneric, ListGroups, DeleteGroups,
             Heartbeat, LeaveGroup, ConsumerGroupHeartbeat, ConsumerGroupDescribe, StreamsGroupDescribe,
-            StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat, DraftStreamsGroupDescribe, StreamsGroupInitialize;
+            StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat, DraftStreamsGroupDescribe, StreamsGroupInitialize,
+            ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets, DeleteShareGroupOffsets;
         Access: CreateAcls, DeleteAcls, AlterUserScramCredentials, AlterClientQuotas;
         Catalog: CreateTopics, DeleteTopics, CreatePartitions, IncrementalAlterConfigs, AlterConfigs;
         Txn: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions, ListTransactions;
@@ -111,6 +112,11 @@ routes! {
         DeleteRecords => delete_records::submit;
         TxnOffsetCommit => |context: &Context, request, slot: Slot| {
             Work::Asked(slot.ask(|to| Input::TxnOffsetCommit(context.asked(to, request))))
+        };
+        ShareFetch => |context, request, slot| share::fetch(context, &request, slot);
+        ShareAcknowledge => |context, request, slot| share::acknowledge(context, &request, slot);
+        DescribeShareGroupOffsets => |context: &Context, request, slot: Slot| {
+            Work::Asked(slot.ask(|to| Input::DescribeShareGroupOffsets(context.asked(to, request))))
         };
         WriteTxnMarkers => transactions::write_markers;
         DescribeProducers => transactions::describe_producers;

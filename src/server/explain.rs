@@ -28,7 +28,7 @@ const NEAREST_BYTES_MAX: usize = 128;
 pub(crate) struct Explanation {
     /// Its id.
     pub(crate) group: String,
-    /// `consumer`, `streams`, or `classic` for offsets alone.
+    /// `classic`, `consumer`, `share` or `streams`.
     #[serde(rename = "type")]
     pub(crate) group_type: String,
     /// Its state, as lists of groups show it.
@@ -44,6 +44,9 @@ pub(crate) struct Explanation {
     /// Who may read which partitions.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub(crate) partitions: Vec<HeldPartitions>,
+    /// How far a share group has come in its partitions.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub(crate) deliveries: Vec<Deliveries>,
     /// Who was not let in last, and why.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub(crate) refused_join: Option<String>,
@@ -107,6 +110,23 @@ pub(crate) struct HeldPartitions {
     pub(crate) since_epoch: Option<i32>,
 }
 
+/// How far a share group has come in one partition.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Deliveries {
+    pub(crate) topic: String,
+    pub(crate) partition: i32,
+    /// All records before it are done.
+    pub(crate) start_offset: i64,
+    /// Of the log.
+    pub(crate) end_offset: i64,
+    /// Records that are not done.
+    pub(crate) lag: i64,
+    /// Those of them that members have.
+    pub(crate) in_flight: i64,
+    /// Those of them that have come back at least once.
+    pub(crate) returned: i64,
+}
+
 /// A decision about the whole group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Decision {
@@ -136,7 +156,9 @@ pub(super) async fn facts(handle: &Handle, group: &str) -> Result<Explained, Una
     let group = GroupId::from(group);
     match handle.reserve().await?.ask(|to| Input::Explain { to, group }).await? {
         Reply::Explained(explained) => Ok(*explained),
-        Reply::Response(_) | Reply::Heads(_) | Reply::Surveyed(_) | Reply::Done(_) => Err(Unavailable::Panicked),
+        Reply::Response(_) | Reply::Heads(_) | Reply::Deliveries(_) | Reply::Surveyed(_) | Reply::Done(_) => {
+            Err(Unavailable::Panicked)
+        }
     }
 }
 
@@ -182,11 +204,12 @@ impl fmt::Display for Explanation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "{} ({}) is {}. {}", self.group, self.group_type, self.state, self.why)?;
         let epoch = if self.group_type == GroupType::Classic.name() { "generation" } else { "epoch" };
-        let sections: [(&str, Vec<String>); 6] = [
+        let sections: [(&str, Vec<String>); 7] = [
             ("Waits for", self.waits.clone()),
             ("Members", self.members.iter().map(|member| member.line(epoch)).collect()),
             ("Tasks", self.tasks.iter().map(ToString::to_string).collect()),
             ("Partitions", self.partitions.iter().map(ToString::to_string).collect()),
+            ("Deliveries", self.deliveries.iter().map(ToString::to_string).collect()),
             ("Refused", self.refused_join.clone().into_iter().collect()),
             ("Last decisions", self.decisions.iter().map(|decision| decision.line(epoch)).collect()),
         ];
@@ -215,6 +238,14 @@ impl fmt::Display for HeldPartitions {
             self.partitions.iter().map(|partition| format!("{}-{partition}", self.topic)).collect();
         write!(out, "{}: {}", partitions.join(" "), self.member)?;
         self.since_epoch.map_or(Ok(()), |epoch| write!(out, " since epoch {epoch}"))
+    }
+}
+
+impl fmt::Display for Deliveries {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { topic, partition, start_offset, end_offset, lag, in_flight, returned } = self;
+        write!(out, "{topic}-{partition}: start offset {start_offset}, log end {end_offset}, ")?;
+        write!(out, "backlog {lag}, in flight {in_flight}, came back {returned}")
     }
 }
 

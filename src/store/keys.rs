@@ -27,6 +27,9 @@ pub(crate) const TRANSACTIONS: u8 = 0x03;
 pub(crate) const HEADS: u8 = 0x04;
 /// `space | group id, escaped | rank | suffix`
 pub(crate) const GROUPS: u8 = 0x05;
+/// `space | group id, escaped | topic id | partition | rank`. Apart from the groups, since no prefix that is deleted may
+/// begin with another one.
+pub(crate) const DELIVERIES: u8 = 0x06;
 /// Never the first byte of a key: the store keeps values here that are too large for their place.
 pub(crate) const STORE: u8 = 0xff;
 
@@ -110,6 +113,7 @@ const ABORTED_TRANSACTION: Kind = kind(HEADS, 0x10, 142, "AbortedTransaction");
 const PRODUCER: Kind = kind(HEADS, 0x20, 136, "Producer");
 const OFFSET_COMMIT: Kind = kind(GROUPS, 0x80, 1, "OffsetCommit");
 const PENDING_OFFSET: Kind = kind(GROUPS, 0x81, 143, "PendingOffset");
+const SHARE_PARTITION: Kind = kind(DELIVERIES, 0x01, 150, "SharePartition");
 
 /// What is stored.
 pub(crate) const KINDS: &[Kind] = &[
@@ -136,6 +140,12 @@ pub(crate) const KINDS: &[Kind] = &[
     of_group(0x41, 6, "ConsumerGroupTargetAssignmentMetadata"),
     of_member(0x51, 7, "ConsumerGroupTargetAssignmentMember"),
     of_member(0x61, 8, "ConsumerGroupCurrentMemberAssignment"),
+    of_group(0x12, 11, "ShareGroupMetadata"),
+    of_member(0x32, 10, "ShareGroupMemberMetadata"),
+    of_group(0x42, 12, "ShareGroupTargetAssignmentMetadata"),
+    of_member(0x52, 13, "ShareGroupTargetAssignmentMember"),
+    of_member(0x62, 14, "ShareGroupCurrentMemberAssignment"),
+    of_group(0x72, 15, "ShareGroupStatePartitionMetadata"),
     of_group(0x13, 17, "StreamsGroupMetadata"),
     of_group(0x23, 23, "StreamsGroupTopology"),
     of_member(0x33, 19, "StreamsGroupMemberMetadata"),
@@ -145,19 +155,12 @@ pub(crate) const KINDS: &[Kind] = &[
     of_group(0x73, 145, "StreamsGroupTopologyDescription"),
     OFFSET_COMMIT,
     PENDING_OFFSET,
+    SHARE_PARTITION,
 ];
 
 /// Places and numbers that are spoken for. Kafka's types 0 (an older offset key), 4, 9 and 18 have no record of ours.
 #[cfg(test)]
-pub(crate) const RESERVED: &[Kind] = &[
-    kind(HEADS, 0x03, 141, "Segments"),
-    kind(GROUPS, 0x12, 11, "ShareGroupMetadata"),
-    kind(GROUPS, 0x32, 10, "ShareGroupMemberMetadata"),
-    kind(GROUPS, 0x42, 12, "ShareGroupTargetAssignmentMetadata"),
-    kind(GROUPS, 0x52, 13, "ShareGroupTargetAssignmentMember"),
-    kind(GROUPS, 0x62, 14, "ShareGroupCurrentMemberAssignment"),
-    kind(GROUPS, 0x72, 15, "ShareGroupStatePartitionMetadata"),
-];
+pub(crate) const RESERVED: &[Kind] = &[kind(HEADS, 0x03, 141, "Segments")];
 
 /// A key, taken apart.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -193,6 +196,7 @@ pub(crate) enum Key {
     Group(Kind, GroupId, Arc<str>),
     OffsetCommit(GroupId, TopicName, i32),
     PendingOffset(GroupId, TopicName, i32, ProducerId),
+    SharePartition(GroupId, TopicPartition),
 }
 
 /// Why bytes are not a key.
@@ -229,6 +233,7 @@ impl Key {
             Self::Group(kind, ..) => *kind,
             Self::OffsetCommit(..) => OFFSET_COMMIT,
             Self::PendingOffset(..) => PENDING_OFFSET,
+            Self::SharePartition(..) => SHARE_PARTITION,
         }
     }
 
@@ -249,6 +254,10 @@ impl Key {
             | Self::Producer(partition, _) => put_partition(&mut out, *partition),
             Self::Group(_, group, _) | Self::OffsetCommit(group, ..) | Self::PendingOffset(group, ..) => {
                 put_escaped(&mut out, group);
+            }
+            Self::SharePartition(group, partition) => {
+                put_escaped(&mut out, group);
+                put_partition(&mut out, *partition);
             }
             _ => {}
         }
@@ -292,6 +301,10 @@ impl Key {
                 let kind = reader.kind(space)?;
                 reader.group_key(group, kind)?
             }
+            DELIVERIES => {
+                let key = Self::SharePartition(GroupId::from(reader.escaped()?), reader.partition()?);
+                reader.kind(space).map(|_| key)?
+            }
             HEADS => {
                 let partition = reader.partition()?;
                 let kind = reader.kind(space)?;
@@ -315,6 +328,14 @@ impl Key {
     /// All heads and producers of a topic start with this, and no others do. The topic itself is elsewhere.
     pub(crate) fn topic_prefix(topic: TopicId) -> Bytes {
         let mut out = BytesMut::from(&[HEADS][..]);
+        out.extend_from_slice(&topic.to_bytes());
+        out.freeze()
+    }
+
+    /// All deliveries of a group from a topic start with this, and no other keys do.
+    pub(crate) fn share_prefix(group: &GroupId, topic: TopicId) -> Bytes {
+        let mut out = BytesMut::from(&[DELIVERIES][..]);
+        put_escaped(&mut out, group);
         out.extend_from_slice(&topic.to_bytes());
         out.freeze()
     }
@@ -363,6 +384,9 @@ impl fmt::Display for Key {
             }
             Self::Producer(partition, producer_id) => {
                 write!(out, "({}-{}, producer {producer_id})", partition.topic_id, partition.partition)
+            }
+            Self::SharePartition(group, partition) => {
+                write!(out, "(group {group:?}, {}-{})", partition.topic_id, partition.partition)
             }
             Self::GroupConfig(group) => write!(out, "(group {group:?})"),
             Self::Group(kind, group, part) => match kind.part {

@@ -4,20 +4,13 @@ use std::sync::LazyLock;
 
 use regex::{Captures, Regex};
 
+use crate::types::duration;
+
 /// `2026-01-31T12:00:00.000`, then nothing (which is UTC), `Z`, `+02`, `+0200` or `+02:00`.
 static DATETIME: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
         r"(?x)^ (\d{4})-(\d\d?)-(\d\d?) T (\d\d?):(\d\d?):(\d\d?) (?:\.(\d{3}))?
           (?: Z | ([-+])(\d\d):?(\d\d)? )? $",
-    )
-    .expect("the pattern is right, as the tests show")
-});
-
-/// `P1DT2H3M4.5S`, as Java's `Duration` reads it: every part may have a sign, and so may the whole.
-static DURATION: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(
-        r"(?xi)^ ([-+])? P (?:([-+]?\d+)D)?
-          (?: T (?:([-+]?\d+)H)? (?:([-+]?\d+)M)? (?:([-+]?\d+)(?:[.,](\d{0,9}))?S)? )? $",
     )
     .expect("the pattern is right, as the tests show")
 });
@@ -81,24 +74,7 @@ fn days_since_1970(year: i64, month: i64, day: i64) -> i64 {
 
 /// Reads a duration; milliseconds. The error is Kafka's text.
 pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
-    let parts = DURATION.captures(text).filter(|parts| parts.iter().skip(2).flatten().next().is_some());
-    // `P1DT` has a T without anything behind it.
-    let parts = parts.filter(|_| !text.ends_with(['T', 't']));
-    parts.and_then(|parts| duration_ms(&parts)).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
-}
-
-fn duration_ms(parts: &Captures<'_>) -> Option<i64> {
-    let mut sum = 0_i64;
-    for (index, unit_ms) in [(2, DAY_MS), (3, HOUR_MS), (4, MINUTE_MS), (5, SECOND_MS)] {
-        let number = parts.get(index).map_or(Some(0), |part| part.as_str().parse::<i64>().ok())?;
-        sum = sum.checked_add(number.checked_mul(unit_ms)?)?;
-    }
-    let digits = parts.get(6).map_or("", |digits| digits.as_str());
-    let fraction_ms: i64 = format!("{digits:0<3}").get(..3)?.parse().ok()?;
-    let is_back = parts.get(5).is_some_and(|seconds| seconds.as_str().starts_with('-'));
-    sum = sum.checked_add(if is_back { -fraction_ms } else { fraction_ms })?;
-    let is_negative = parts.get(1).is_some_and(|sign| sign.as_str() == "-");
-    if is_negative { sum.checked_neg() } else { Some(sum) }
+    duration::parse_ms(text).ok_or_else(|| "Text cannot be parsed to a Duration".to_owned())
 }
 
 #[cfg(test)]

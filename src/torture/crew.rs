@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::clients::{self, ClientKind, Halt, Worker};
+use super::clients::{self, ClientKind, Halt, Role, Worker};
 use super::dice::Dice;
 use super::fault::{Fault, FaultKind};
 use crate::client::Client;
@@ -24,7 +24,7 @@ pub struct Crew {
 }
 
 struct Member {
-    kind: ClientKind,
+    kind: Role,
     worker: Box<dyn Worker>,
     /// How often it was answered.
     answered: u64,
@@ -126,6 +126,16 @@ impl Crew {
     /// New clients of these kinds.
     #[must_use]
     pub fn new(kinds: &[ClientKind], dice: &mut Dice) -> Self {
+        Self::of(&Role::of(kinds), dice)
+    }
+
+    /// New clients of every kind, members of consumer, classic and share groups among them.
+    #[must_use]
+    pub fn of_all(dice: &mut Dice) -> Self {
+        Self::of(&Role::all().collect::<Vec<_>>(), dice)
+    }
+
+    pub(super) fn of(kinds: &[Role], dice: &mut Dice) -> Self {
         let (began, mut members) = (Clock::system().now(), Vec::new());
         for kind in kinds {
             let workers = kind.workers(began, dice).into_iter();

@@ -72,13 +72,19 @@ impl Ending {
 
 impl Life {
     /// A new data directory in a folder of its own.
-    pub(super) fn begin(plan: &Plan, dir: &Path, seed: u64, library: Option<&Library>) -> Result<Self, TortureError> {
+    pub(super) fn begin(
+        plan: &Plan,
+        roles: &[super::Role],
+        dir: &Path,
+        seed: u64,
+        library: Option<&Library>,
+    ) -> Result<Self, TortureError> {
         let data = dir.join("data");
         std::fs::create_dir_all(&data).map_err(TortureError::io("create", &data))?;
         let machine = library.map(|library| Machine::new(library, &dir.join("machine"), &data)).transpose()?;
         let mut dice = Dice::new(seed);
         Ok(Self {
-            crew: Crew::new(&plan.clients, &mut dice),
+            crew: Crew::of(roles, &mut dice),
             dice,
             mode: plan.mode,
             ready_after: Duration::ZERO,

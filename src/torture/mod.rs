@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use tokio::time::Instant;
 
 pub use self::clients::ClientKind;
+pub(crate) use self::clients::Role;
 pub use self::crew::{Crew, Shift};
 pub use self::dice::Dice;
 pub use self::fault::{Fault, FaultKind};
@@ -152,6 +153,11 @@ impl From<TortureError> for Failure {
 /// # Errors
 /// [`TortureError`] if the rounds cannot be played. What the server does wrong is in the report.
 pub async fn run(plan: &Plan, progress: impl Fn(&Report)) -> Result<Report, TortureError> {
+    run_with(plan, &Role::of(&plan.clients), progress).await
+}
+
+/// As [`run`], with these clients instead of the plan's.
+pub(crate) async fn run_with(plan: &Plan, roles: &[Role], progress: impl Fn(&Report)) -> Result<Report, TortureError> {
     let began = Instant::now();
     let mut report = Report { mode: plan.mode.name(), seed: plan.seed, ..Report::default() };
     let root = tempfile::Builder::new().prefix("streamkeeper-torture-").tempdir_in(&plan.dir);
@@ -163,7 +169,7 @@ pub async fn run(plan: &Plan, progress: impl Fn(&Report)) -> Result<Report, Tort
     let mut seed = plan.seed;
     while report.rounds < plan.rounds && (report.is_good() || plan.keeps_going) {
         let dir = root.path().join(seed.to_string());
-        let mut life = Life::begin(plan, &dir, seed, library.as_ref())?;
+        let mut life = Life::begin(plan, roles, &dir, seed, library.as_ref())?;
         let rounds = (plan.rounds - report.rounds).min(ROUNDS_PER_DIRECTORY);
         let outcome = life.play(rounds, &mut report, &progress).await;
         life.tell(&mut report);

@@ -49,6 +49,12 @@ pub struct Image {
 }
 
 impl Image {
+    /// Whether there is such a partition.
+    pub(crate) fn has_partition(&self, partition: super::TopicPartition) -> bool {
+        let topic = self.topic_by_id(partition.topic_id);
+        topic.is_some_and(|topic| (0..topic.partition_count).contains(&partition.partition))
+    }
+
     /// The topic of this name.
     #[must_use]
     pub fn topic(&self, name: &str) -> Option<&Arc<TopicImage>> {

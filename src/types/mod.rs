@@ -4,17 +4,20 @@
 
 pub(crate) mod access;
 pub(crate) mod base64;
+pub(crate) mod duration;
 mod error_code;
 mod ids;
 mod image;
 mod numbers;
 pub(crate) mod opaque;
+mod share;
 
 pub(crate) use access::{AccessImage, Principal, Rights, ScramCredential, ScramMechanism};
 pub use error_code::ErrorCode;
 pub use ids::{ClusterId, GroupId, InstanceId, MemberId, ProcessId, TopicId, TopicName, TransactionalId};
 pub use image::{Image, TopicImage};
 pub use numbers::{Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs};
+pub(crate) use share::ShareProgress;
 
 /// One partition of one topic. The id, not the name, so that a topic made again under an old name is another one.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, serde::Serialize, serde::Deserialize)]

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
-use streamkeeper::torture::{ClientKind, Crew, Dice};
+use streamkeeper::torture::{Crew, Dice};
 
 use crate::support::Start;
 
@@ -80,7 +80,7 @@ fn refusal(start: &Start, why: &str) -> String {
 /// A directory with a checkpoint, a journal whose first files are gone, and files behind the checkpoint. Gives the crew
 /// and those of these files that are known to be whole.
 async fn used_directory(start: impl Fn(&str) -> Start, dir: &Path, dice: &mut Dice) -> (Crew, Vec<PathBuf>) {
-    let mut crew = Crew::new(&ClientKind::ALL, dice);
+    let mut crew = Crew::of_all(dice);
     let mut round = async |checkpoint_interval_ms| {
         let server = start(checkpoint_interval_ms).start();
         let address = server.bootstrap().to_owned();

@@ -16,7 +16,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
-use streamkeeper::torture::{ClientKind, Crew, Dice, Shift};
+use streamkeeper::torture::{Crew, Dice, Shift};
 use streamkeeper::{Config, Server};
 use support::{Start, are_installed};
 use tempfile::TempDir;
@@ -66,8 +66,8 @@ fn check_survives(mode: &str, rounds: u64) {
         panic!("{said}{report:#}\nsee {}", kept.display());
     }
     assert_eq!((&report["mode"], &report["rounds"]), (&mode.into(), &rounds.into()));
-    for kind in ClientKind::ALL {
-        assert!(report["answered"][kind.name()].as_u64() > Some(0), "{}: {report:#}", kind.name());
+    for kind in Crew::of_all(&mut Dice::new(0)).answered().keys() {
+        assert!(report["answered"][kind].as_u64() > Some(0), "{kind}: {report:#}");
     }
     assert_eq!(count_files(dir.path()), 0, "it leaves nothing behind");
 }
@@ -173,7 +173,7 @@ async fn an_ephemeral_server_has_all_it_has_acknowledged_after_a_crash() {
     let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned()));
     let (config, _) = Config::from_sources(&[], &settings).expect("settings are good");
     let mut server = Server::builder().ephemeral().config(config).start().await.expect("it starts");
-    let mut crew = Crew::new(&ClientKind::ALL, &mut Dice::new(new_seed()));
+    let mut crew = Crew::of_all(&mut Dice::new(new_seed()));
     for _ in 0..3 {
         let address = server.bootstrap().to_owned();
         server = Box::pin(crash(&mut crew, &address, server.crash_and_restart())).await.expect("it comes back");

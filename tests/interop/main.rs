@@ -15,4 +15,5 @@ mod groups;
 mod handover;
 mod installed;
 mod members;
+mod queue;
 mod streams;

@@ -39,6 +39,9 @@ fn request(api: ApiKey, version: i16) -> Request {
         Request::DescribeGroups(request) => request.groups.truncate(1),
         Request::DeleteGroups(request) => request.groups_names.truncate(1),
         Request::ConsumerGroupDescribe(request) => request.group_ids.truncate(1),
+        Request::ShareGroupDescribe(request) => request.group_ids.truncate(1),
+        // A join would make the group that later requests miss.
+        Request::ShareGroupHeartbeat(request) => request.member_epoch = -1,
         Request::StreamsGroupDescribe(request) => request.group_ids.truncate(1),
         Request::DeleteTopics(request) => {
             request.topic_names.truncate(1);

@@ -22,6 +22,7 @@ mod connections;
 mod consumers;
 mod logs;
 mod offsets;
+mod shares;
 mod streams;
 mod topics;
 

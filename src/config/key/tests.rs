@@ -100,6 +100,7 @@ fn what_kafka_accepts_is_accepted() {
 
 #[test]
 fn a_duration_is_read_as_java_reads_it() {
+    let is_duration = |text| OffsetReset::parse(&format!("by_duration:{text}")).is_some();
     for good in ["P1D", "PT1H", "PT90M", "PT0.5S", "P1DT1S", "pt1h"] {
         assert!(is_duration(good), "{good}");
     }

@@ -54,14 +54,13 @@ fn member(
     })
 }
 
-/// Topics that are gone have no name to show, and are left out.
 fn assignment(partitions: Option<&Partitions>, image: &Image) -> Assignment {
-    let topics = partitions.into_iter().flat_map(Partitions::by_key).filter_map(|(topic, partitions)| {
-        Some(message!(TopicPartitions {
-            topic_id: wire_uuid(*topic),
-            topic_name: image.topic_names.get(topic)?.as_str().into(),
-            partitions: partitions.iter().copied().collect(),
-        }))
+    let topics = partitions.into_iter().flat_map(|partitions| partitions.named(image)).map(|(topic, partitions)| {
+        message!(TopicPartitions {
+            topic_id: wire_uuid(topic.id),
+            topic_name: topic.name.as_str().into(),
+            partitions: partitions
+        })
     });
     message!(Assignment { topic_partitions: topics.collect() })
 }

@@ -1,4 +1,4 @@
-//! What groups of KIP-848 and KIP-1071 have in common, as data structures and functions on plain values.
+//! What groups of KIP-848, KIP-932 and KIP-1071 have in common, as data structures and functions on plain values.
 //!
 //! Nothing here knows a type of group or takes one. What would need a flag to fit both stays with each.
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::TopicId;
+use crate::types::{Image, TopicId, TopicImage};
 
 /// What partitions belong to.
 pub trait PartitionKey: Ord + Clone + Borrow<Self::Borrowed> {
@@ -54,6 +54,12 @@ impl<K: PartitionKey> PartitionSet<K> {
     /// The partitions of each key.
     pub(crate) fn by_key(&self) -> impl Iterator<Item = (&K, &BTreeSet<i32>)> {
         self.0.iter()
+    }
+
+    /// The partitions of one key.
+    pub(crate) fn of_key(&self, key: &K::Borrowed) -> &BTreeSet<i32> {
+        static NONE: BTreeSet<i32> = BTreeSet::new();
+        self.0.get(key).unwrap_or(&NONE)
     }
 
     /// Whether it has no partition.
@@ -146,6 +152,15 @@ impl<K: PartitionKey> PartitionSet<K> {
     /// Whether no partition of it is in `other`.
     pub fn is_disjoint(&self, other: &Self) -> bool {
         !self.iter().any(|(key, partition)| other.contains(key.borrow(), partition))
+    }
+}
+
+impl PartitionSet<TopicId> {
+    /// The partitions of each topic. Topics that are gone have no name to show, and are left out.
+    pub(crate) fn named<'a>(&self, image: &'a Image) -> impl Iterator<Item = (&'a TopicImage, Vec<i32>)> {
+        self.0
+            .iter()
+            .filter_map(|(id, partitions)| Some((&**image.topic_by_id(*id)?, partitions.iter().copied().collect())))
     }
 }
 

@@ -36,6 +36,7 @@ pub(super) fn validate_commit<'a>(
     };
     match &group.kind {
         GroupKind::Simple | GroupKind::Classic(_) => validate_classic_commit(live, committer),
+        GroupKind::Share(_) => Err(GroupError::new(ErrorCode::GroupIdNotFound, "a share group commits no offsets")),
         GroupKind::Consumer(consumers) => consumers.validate_offset_commit(
             committer.member_id,
             committer.epoch,
@@ -73,8 +74,8 @@ fn validate_classic_commit(live: Option<&LiveGroup>, committer: &Committer<'_>) 
 /// Whether the reader may read offsets of this group as the member it says it is.
 pub(super) fn validate_fetch(group: &Group, member_id: Option<&str>, member_epoch: i32) -> Result<(), GroupError> {
     match &group.kind {
-        // Classic groups never look at the member.
-        GroupKind::Simple | GroupKind::Classic(_) => Ok(()),
+        // Classic groups never look at the member, and share groups have no offsets.
+        GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Share(_) => Ok(()),
         GroupKind::Consumer(consumers) => consumers.validate_offset_fetch(member_id, member_epoch),
         GroupKind::Streams(streams) => streams.validate_offset_fetch(member_id, member_epoch),
     }
@@ -84,6 +85,7 @@ pub(super) fn validate_fetch(group: &Group, member_id: Option<&str>, member_epoc
 pub(super) fn validate_delete(group: &Group, live: Option<&LiveGroup>) -> Result<(), ErrorCode> {
     match &group.kind {
         GroupKind::Classic(_) => offset_rules::validate_delete(live),
+        GroupKind::Share(_) => Err(ErrorCode::GroupIdNotFound),
         GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Streams(_) => Ok(()),
     }
 }
@@ -92,7 +94,7 @@ pub(super) fn validate_delete(group: &Group, live: Option<&LiveGroup>) -> Result
 pub(super) fn is_subscribed_to(group: &Group, live: Option<&LiveGroup>, topic: &str) -> bool {
     match &group.kind {
         GroupKind::Classic(_) => offset_rules::is_subscribed_to(live, topic),
-        GroupKind::Simple => false,
+        GroupKind::Simple | GroupKind::Share(_) => false,
         GroupKind::Consumer(consumers) => consumers.is_subscribed_to(topic),
         GroupKind::Streams(streams) => streams.is_subscribed_to(topic),
     }
@@ -103,6 +105,7 @@ pub(super) fn is_subscribed_to(group: &Group, live: Option<&LiveGroup>, topic: &
 pub(super) fn unused_since(group: &Group, live: Option<&LiveGroup>) -> Option<TimestampMs> {
     match &group.kind {
         GroupKind::Classic(stored) => offset_rules::unused_since(stored, live),
+        GroupKind::Share(_) => None,
         GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Streams(_) => Some(TimestampMs(0)),
     }
 }
@@ -110,7 +113,7 @@ pub(super) fn unused_since(group: &Group, live: Option<&LiveGroup>) -> Option<Ti
 /// Whether the group is to be removed once it has no offsets. A simple group is nothing but its offsets.
 pub(super) fn is_removable(group: &Group, live: Option<&LiveGroup>) -> bool {
     match &group.kind {
-        GroupKind::Simple => false,
+        GroupKind::Simple | GroupKind::Share(_) => false,
         // One that lives has members, or ids that somebody is about to join with.
         GroupKind::Classic(_) => live.is_none(),
         GroupKind::Consumer(_) | GroupKind::Streams(_) => group.kind.is_empty(),

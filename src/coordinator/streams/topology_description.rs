@@ -134,7 +134,7 @@ fn checked<'a>(
     }
     let group = match coordinator.groups.get(group_id).map(|group| &group.kind) {
         Some(GroupKind::Streams(group)) => group,
-        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_)) => {
+        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_)) => {
             return Err(not_found(format!("Group {group_id} is not a streams group.")));
         }
         None => return Err(not_found(format!("Group {group_id} not found."))),

@@ -109,8 +109,10 @@ fn with_an_epoch_per_transaction_each_one_begins_at_sequence_zero() {
 fn with_the_older_protocol_sequences_go_on_and_an_unknown_producer_may_begin_anywhere() {
     let mut world = World::new();
     let old = |meta| {
-        let Input::Append { to, partition, meta, batch, .. } = append(P0, meta) else { unreachable!() };
-        Input::Append { to, partition, meta, batch, has_epoch_per_transaction: false }
+        let Input::Append(crate::heads::Append { to, partition, meta, batch, .. }) = append(P0, meta) else {
+            unreachable!()
+        };
+        Input::Append(crate::heads::Append { to, partition, meta, batch, has_epoch_per_transaction: false })
     };
     let offset_of = |decision: &Decision<Heads>| match the_reply(decision) {
         Reply::Appended { base_offset, .. } => base_offset.0,

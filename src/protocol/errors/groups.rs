@@ -5,11 +5,13 @@ use crate::protocol::messages::draft::DescribedGroup as DraftDescribedGroup;
 use crate::protocol::messages::{
     ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse, DeleteGroupsRequest, DeleteGroupsResponse,
     DescribeGroupsGenericRequest, DescribeGroupsGenericResponse, DescribeGroupsRequest, DescribeGroupsResponse,
-    DescribedStreamsGroup, DraftStreamsGroupDescribeRequest, DraftStreamsGroupDescribeResponse, FindCoordinatorRequest,
+    DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse, DescribedStreamsGroup,
+    DraftStreamsGroupDescribeRequest, DraftStreamsGroupDescribeResponse, FindCoordinatorRequest,
     FindCoordinatorResponse, JoinGroupRequest, JoinGroupResponse, OffsetCommitRequest, OffsetCommitResponse,
-    OffsetFetchRequest, OffsetFetchResponse, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
-    consumer_group_describe_response, delete_groups_response, describe_groups_response, find_coordinator_response,
-    offset_commit_response, offset_fetch_response,
+    OffsetFetchRequest, OffsetFetchResponse, ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, consumer_group_describe_response,
+    delete_groups_response, describe_groups_response, describe_share_group_offsets_response, find_coordinator_response,
+    offset_commit_response, offset_fetch_response, share_group_describe_response,
 };
 use crate::protocol::{StrBytes, message};
 use crate::types::ErrorCode;
@@ -125,6 +127,23 @@ pub(super) fn consumer_group_describe(
     let groups = request.group_ids.iter();
     let groups = groups.map(|group| message!(DescribedGroup { group_id: group.clone(), error_code: code }));
     message!(ConsumerGroupDescribeResponse { groups: groups.collect() })
+}
+
+pub(super) fn share_group_describe(request: &ShareGroupDescribeRequest, code: i16) -> ShareGroupDescribeResponse {
+    use share_group_describe_response::DescribedGroup;
+    let groups = request.group_ids.iter();
+    let groups = groups.map(|group| message!(DescribedGroup { group_id: group.clone(), error_code: code }));
+    message!(ShareGroupDescribeResponse { groups: groups.collect() })
+}
+
+pub(super) fn describe_share_group_offsets(
+    request: &DescribeShareGroupOffsetsRequest,
+    code: i16,
+) -> DescribeShareGroupOffsetsResponse {
+    use describe_share_group_offsets_response::DescribeShareGroupOffsetsResponseGroup as Group;
+    let groups =
+        request.groups.iter().map(|group| message!(Group { group_id: group.group_id.clone(), error_code: code }));
+    message!(DescribeShareGroupOffsetsResponse { groups: groups.collect() })
 }
 
 pub(super) fn streams_group_describe(request: &StreamsGroupDescribeRequest, code: i16) -> StreamsGroupDescribeResponse {

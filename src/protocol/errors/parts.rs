@@ -17,6 +17,11 @@ pub fn part_errors(response: &Response) -> BTreeSet<i16> {
     match response {
         Response::Produce(response) => collect!(response.responses, partition_responses),
         Response::Fetch(response) => collect!(response.responses, partitions),
+        Response::ShareAcknowledge(response) => collect!(response.responses, partitions),
+        Response::ShareFetch(response) => {
+            let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+            codes.extend(partitions.flat_map(|partition| [partition.error_code, partition.acknowledge_error_code]));
+        }
         Response::ListOffsets(response) => collect!(response.topics, partitions),
         Response::DeleteRecords(response) => collect!(response.topics, partitions),
         Response::OffsetForLeaderEpoch(response) => collect!(response.topics, partitions),

@@ -33,6 +33,7 @@ fn count_expected(api: ApiKey, version: i16) -> usize {
         | ApiKey::DescribeGroups
         | ApiKey::DeleteGroups
         | ApiKey::ConsumerGroupDescribe
+        | ApiKey::ShareGroupDescribe
         | ApiKey::StreamsGroupDescribe
         | ApiKey::DraftStreamsGroupDescribe
         | ApiKey::DescribeGroupsGeneric

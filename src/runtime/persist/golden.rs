@@ -2,6 +2,7 @@
 //! fields gets a new version, a new struct and a new line.
 
 mod consumers;
+mod shares;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -12,6 +12,7 @@ use super::PersistError;
 use crate::access::ClientQuotaValue;
 use crate::catalog::{ClusterValue, ConfigValue, TopicValue};
 use crate::coordinator::{OffsetCommitValue, group_records, values};
+use crate::deliveries::SharePartitionValue;
 use crate::heads::{AbortedTransactionValue, HeadEndValue, HeadStartValue, LeaderEpochValue, ProducerStateValue};
 use crate::store::Key;
 use crate::store::envelope::{self, Envelope};
@@ -104,6 +105,7 @@ impl Codec {
             Key::LeaderEpoch(..) => Self::of::<LeaderEpochValue>(),
             Key::AbortedTransaction(..) => Self::of::<AbortedTransactionValue>(),
             Key::Producer(..) => Self::of::<ProducerStateValue>(),
+            Key::SharePartition(..) => Self::of::<SharePartitionValue>(),
             Key::Checkpoint => return None,
         })
     }
@@ -181,6 +183,7 @@ impl Place {
             Key::TransactionPartition(producer_id, partition) | Key::Producer(partition, producer_id) => {
                 Self { producer_id: Some(*producer_id), ..at(partition) }
             }
+            Key::SharePartition(id, partition) => Self { group: Some(id.clone()), ..at(partition) },
             Key::GroupConfig(id) => group(id),
             Key::Group(kind, id, part) => match kind.part {
                 Part::Whole => group(id),
@@ -219,6 +222,7 @@ impl Place {
             "LeaderEpoch" => Key::LeaderEpoch(at?, self.epoch?),
             "AbortedTransaction" => Key::AbortedTransaction(at?, self.offset?),
             "Producer" => Key::Producer(at?, self.producer_id?),
+            "SharePartition" => Key::SharePartition(self.group?, at?),
             "OffsetCommit" => Key::OffsetCommit(self.group?, self.topic?, self.partition?),
             "PendingOffset" => Key::PendingOffset(self.group?, self.topic?, self.partition?, self.producer_id?),
             _ => {

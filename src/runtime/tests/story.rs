@@ -180,7 +180,7 @@ pub(super) fn append(to: ReplyTo, number: u64, partition: TopicPartition, count:
     }
     let batch: BytesMut = builder.build().unwrap();
     let meta = BatchMeta::from(&BatchHeader::parse(&batch).unwrap());
-    Input::Heads(heads::Input::Append { to, partition, meta, batch, has_epoch_per_transaction: false })
+    Input::Heads(heads::Input::Append(heads::Append { to, partition, meta, batch, has_epoch_per_transaction: false }))
 }
 
 /// Asks for the offsets.

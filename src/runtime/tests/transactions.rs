@@ -105,10 +105,10 @@ impl Model {
         let batch = batch.build().unwrap();
         let meta = BatchMeta::from(&BatchHeader::parse(&batch).unwrap());
         let reply = ask(handle, |to| {
-            let append = heads::Input::Append { to, partition, meta, batch, has_epoch_per_transaction: true };
+            let append = heads::Append { to, partition, meta, batch, has_epoch_per_transaction: true };
             match claim {
                 Some(claim) => Input::TransactionalAppend(claim, append),
-                None => Input::Heads(append),
+                None => Input::Heads(heads::Input::Append(append)),
             }
         });
         let Reply::Heads(heads::Reply::Appended { base_offset, .. }) = reply.await else {

@@ -101,6 +101,13 @@ impl Gate {
             }
 
             Request::FindCoordinator(request) => self.find_coordinator(request),
+            Request::ShareGroupHeartbeat(_)
+            | Request::ShareGroupDescribe(_)
+            | Request::ShareFetch(_)
+            | Request::ShareAcknowledge(_)
+            | Request::DescribeShareGroupOffsets(_)
+            | Request::AlterShareGroupOffsets(_)
+            | Request::DeleteShareGroupOffsets(_) => whole(self.cluster(Alter)),
             Request::JoinGroup(request) => whole(self.group(Read, &request.group_id)),
             Request::SyncGroup(request) => whole(self.group(Read, &request.group_id)),
             Request::Heartbeat(request) => whole(self.group(Read, &request.group_id)),

@@ -2,6 +2,7 @@
 
 mod classic;
 mod consumers;
+mod shares;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -35,11 +36,13 @@ pub(super) fn explanation(
             members: Vec::new(),
             tasks: Vec::new(),
             partitions: Vec::new(),
+            deliveries: Vec::new(),
             refused_join: None,
             decisions: Vec::new(),
         }),
         Explained::Consumer(explained) => Some(consumers::explanation(group, explained, now, wall)),
         Explained::Classic(explained) => Some(classic::explanation(group, explained, now, wall)),
+        Explained::Share(explained) => Some(shares::explanation(group, explained, now, wall)),
         Explained::Streams(explained) => Some(streams(group, explained, now, wall)),
     }
 }
@@ -63,6 +66,7 @@ fn streams(group: &str, explained: &ExplainedGroup, now: TimestampMs, wall: Time
         members: members.collect(),
         tasks: explained.members.iter().flat_map(held).collect(),
         partitions: Vec::new(),
+        deliveries: Vec::new(),
         refused_join: refused(&explained.history, now),
         decisions: decisions.map(|decided| decision(decided, "tasks", now, wall)).collect(),
     }

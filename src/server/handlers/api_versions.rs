@@ -33,7 +33,7 @@ pub(super) const FEATURES: &[Feature] = &[
     Feature { name: "group.version", min: 0, max: 1, finalized: 1 },
     Feature { name: "kraft.version", min: 0, max: 1, finalized: 0 },
     Feature { name: "metadata.version", min: 7, max: 33, finalized: 33 },
-    Feature { name: "share.version", min: 0, max: 2, finalized: 0 },
+    Feature { name: "share.version", min: 0, max: 2, finalized: 2 },
     Feature { name: "streams.version", min: 0, max: 1, finalized: 1 },
     Feature { name: "transaction.version", min: 0, max: 2, finalized: 2 },
     Feature { name: "eligible.leader.replicas.version", min: 0, max: 1, finalized: 0 },

@@ -93,16 +93,13 @@ impl Asked {
             if version >= REPLICA_STATE_SINCE { request.replica_state.replica_id } else { request.replica_id };
         let bytes = |number: i32| usize::try_from(number).unwrap_or(0);
         let max_bytes = bytes(request.max_bytes.min(config.fetch_max_bytes)).min(throttle::fetch_bytes_max(context));
-        // In Kafka a client that waits for longer is cut off as idle.
-        let wait_max_ms = u64::try_from(config.connections_max_idle_ms).unwrap_or(u64::MAX);
-        let wait_ms = u64::try_from(request.max_wait_ms).unwrap_or(0).min(wait_max_ms);
         Self {
             version,
             is_replica: replica_id >= 0,
             is_committed: request.isolation_level == READ_COMMITTED,
             max_bytes,
             min_bytes: bytes(request.min_bytes).min(max_bytes),
-            deadline: context.handle().now().plus_ms(i64::try_from(wait_ms).unwrap_or(i64::MAX)),
+            deadline: context.deadline_of_fetch(request.max_wait_ms),
         }
     }
 

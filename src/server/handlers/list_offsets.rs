@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::topics::{self, Named};
-use crate::log::{PartitionLog, ReadError};
+use crate::log::PartitionLog;
 use crate::protocol::messages::list_offsets_request::ListOffsetsPartition;
 use crate::protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use crate::protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
@@ -98,7 +98,7 @@ fn lookup(
     topics::check_leader_epoch(current, asked.current_leader_epoch)?;
     let log = context.handle().logs().get(partition);
     let bounds = log.as_ref().map(|log| log.bounds()).unwrap_or_default();
-    let end = if is_committed { bounds.last_stable_offset } else { bounds.high_watermark };
+    let end = bounds.readable_end(is_committed);
     let found =
         |offset: Offset, leader_epoch| Ok(Lookup::Known(Some(Found { timestamp: -1, offset: offset.0, leader_epoch })));
     let known = |offset| found(offset, log.as_ref().map_or(current, |log| log.leader_epoch_at(offset, current)));
@@ -157,12 +157,7 @@ fn find(lookup: Lookup) -> Result<Option<Found>, ErrorCode> {
             offset: found.offset.0,
             leader_epoch: log.leader_epoch_at(found.offset, current),
         })),
-        Err(error) => {
-            if let ReadError::Log(error) = &error {
-                log.report(error);
-            }
-            Err(error.code())
-        }
+        Err(error) => Err(log.failure(&error)),
     }
 }
 

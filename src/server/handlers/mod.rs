@@ -15,6 +15,7 @@ pub(super) mod produce;
 mod repeated;
 pub(super) mod sasl;
 pub(super) mod security;
+pub(super) mod share;
 mod topics;
 pub(super) mod transactions;
 pub(super) mod update_features;

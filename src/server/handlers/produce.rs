@@ -111,10 +111,10 @@ fn append(checked: Checked, transactional_id: &TransactionalId, version: i16) ->
     });
     let has_epoch_per_transaction = version >= PARTITIONS_JOIN_SINCE;
     move |to| {
-        let append = heads::Input::Append { to, partition, meta, batch, has_epoch_per_transaction };
+        let append = heads::Append { to, partition, meta, batch, has_epoch_per_transaction };
         match claim {
             Some(claim) => Input::TransactionalAppend(claim, append),
-            None => Input::Heads(append),
+            None => Input::Heads(heads::Input::Append(append)),
         }
     }
 }

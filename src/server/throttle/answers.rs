@@ -9,6 +9,14 @@ pub(super) fn fetched_bytes(response: &Response) -> Option<usize> {
             let partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
             Some(partitions.filter_map(|partition| partition.records.as_ref()).map(bytes::Bytes::len).sum())
         }
+        Response::ShareFetch(response) => Some(
+            response
+                .responses
+                .iter()
+                .flat_map(|topic| &topic.partitions)
+                .map(|partition| partition.records.len())
+                .sum(),
+        ),
         _ => None,
     }
 }
@@ -33,7 +41,8 @@ pub(super) fn tell_pause(response: &mut Response, pause_ms: i32) {
         DescribeCluster DescribeProducers DescribeTransactions ListTransactions ConsumerGroupHeartbeat
         ConsumerGroupDescribe ListConfigResources DescribeTopicPartitions StreamsGroupHeartbeat StreamsGroupDescribe
         StreamsGroupTopologyDescriptionUpdate DraftStreamsGroupHeartbeat DraftStreamsGroupDescribe
-        StreamsGroupInitialize DescribeGroupsGeneric;
+        StreamsGroupInitialize DescribeGroupsGeneric ShareGroupHeartbeat ShareGroupDescribe ShareFetch ShareAcknowledge
+        DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets;
         not SaslHandshake SaslAuthenticate WriteTxnMarkers DescribeQuorum
     }
 }

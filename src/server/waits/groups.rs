@@ -12,7 +12,7 @@ use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Input, Reply, Unavailable};
 use crate::server::Running;
 use crate::server::explain::{Explanation, facts, in_words};
-use crate::types::{ErrorCode, Image, Offset, Rights, TopicPartition};
+use crate::types::{ErrorCode, Image, Offset, Rights, ShareProgress, TopicPartition};
 
 /// The version whose words the question for offsets has: by name of topic, several groups.
 const FETCH_VERSION: i16 = 9;
@@ -63,7 +63,11 @@ pub(super) async fn look(running: &Running, group: &str, goal: GroupGoal) -> Res
 
 fn is_stable(explained: &Explained, explanation: &Explanation) -> bool {
     let is_late = |wait: &ClassicWait| matches!(wait, ClassicWait::Sync { .. });
-    let is_waiting = matches!(explained, Explained::Classic(group) if group.waits.iter().any(is_late));
+    let is_waiting = match explained {
+        Explained::Classic(group) => group.waits.iter().any(is_late),
+        Explained::Share(group) => !group.is_ready(),
+        _ => false,
+    };
     explanation.state == ClassicGroupState::Stable.name() && !explanation.members.is_empty() && !is_waiting
 }
 
@@ -75,7 +79,14 @@ fn tell(explanation: &Explanation) -> String {
 
 /// What a group still has to read, in words.
 async fn lag(handle: &Handle, group: &str, explained: &Explained) -> Result<Option<String>, Unavailable> {
-    let committed = committed(handle, group).await?;
+    let committed = match explained {
+        Explained::Share(shares) => {
+            let start =
+                |of: &ShareProgress| ((of.topic.to_string(), of.partition.partition), of.start_offset.map(Offset));
+            shares.progress.iter().map(start).collect()
+        }
+        _ => committed(handle, group).await?,
+    };
     if committed.is_empty() {
         return Ok(Some(format!("{group} has committed no offset")));
     }
@@ -120,7 +131,7 @@ async fn committed(handle: &Handle, group: &str) -> Result<BTreeMap<Place, Optio
 /// What the members of a group read.
 fn owned(explained: &Explained, image: &Image) -> BTreeSet<Place> {
     match explained {
-        Explained::Unknown | Explained::OffsetsOnly { .. } => BTreeSet::new(),
+        Explained::Unknown | Explained::OffsetsOnly { .. } | Explained::Share(_) => BTreeSet::new(),
         Explained::Consumer(group) => {
             let partitions = group.members.iter().flat_map(|member| member.partitions.iter());
             partitions.map(|(topic, partition, _)| (topic.to_string(), partition)).collect()

@@ -81,17 +81,9 @@ async fn count(log: &PartitionLog, from: Offset, to: Offset, enough: u64) -> Res
             break;
         }
         let aborted = log.aborted_txns(next, read.next_offset);
-        let is_aborted = |header: &BatchHeader| {
-            let offset = header.base_offset;
-            header.attributes.is_transactional()
-                && aborted.iter().any(|aborted| {
-                    aborted.producer_id == header.producer_id
-                        && (aborted.first_offset..=aborted.last_offset).contains(&offset)
-                })
-        };
         let mut batches = &read.bytes[..];
         while let Ok(header) = BatchHeader::parse(batches) {
-            if !header.attributes.is_control() && !is_aborted(&header) {
+            if !header.attributes.is_control() && !aborted.iter().any(|aborted| aborted.has(&header)) {
                 records = records.saturating_add(u64::try_from(header.record_count).unwrap_or(0));
             }
             batches = batches.get(header.total_len()..).unwrap_or_default();

@@ -56,6 +56,7 @@ fn key() -> impl Strategy<Value = Key> {
         (partition(), any::<i32>()).prop_map(|(partition, epoch)| Key::LeaderEpoch(partition, epoch)),
         (partition(), any::<i64>()).prop_map(|(partition, end)| Key::AbortedTransaction(partition, Offset(end))),
         partition().prop_map(Key::HeadEnd),
+        (group(), partition()).prop_map(|(group, partition)| Key::SharePartition(group, partition)),
         (partition(), any::<i64>()).prop_map(|(partition, id)| Key::Producer(partition, ProducerId(id))),
         (group_kind(), group(), text()).prop_map(|(kind, group, part)| of_group(kind, &group, &part)),
         (group(), text(), any::<i32>()).prop_map(|(group, topic, partition)| Key::OffsetCommit(
@@ -96,6 +97,7 @@ fn order(key: &Key) -> Order {
         }
         Key::HeadStart(at) | Key::HeadEnd(at) => (topic_id, partition) = (Some(at.topic_id), at.partition),
         Key::Producer(at, id) => (topic_id, partition, number) = (Some(at.topic_id), at.partition, id.0),
+        Key::SharePartition(of, at) => (group, topic_id, partition) = (of.to_string(), Some(at.topic_id), at.partition),
         Key::Group(_, of, part) => (group, name) = (of.to_string(), part.to_string()),
         Key::OffsetCommit(of, topic, at) => (group, name, number) = (of.to_string(), topic.to_string(), i64::from(*at)),
         Key::PendingOffset(of, topic, at, id) => {
@@ -127,13 +129,19 @@ proptest! {
     }
 
     #[test]
+    fn a_prefix_of_deliveries_holds_those_of_one_group_and_topic(key in key(), id in group(), topic in topic_id()) {
+        let belongs = matches!(&key, Key::SharePartition(of, at) if *of == id && at.topic_id == topic);
+        prop_assert_eq!(key.encode().starts_with(&Key::share_prefix(&id, topic)), belongs);
+    }
+
+    #[test]
     fn no_group_prefix_is_in_another(one in group(), two in group()) {
         prop_assert_eq!(Key::group_prefix(&one).starts_with(&Key::group_prefix(&two)), one == two);
     }
 
     #[test]
     fn a_topics_prefix_holds_its_heads_and_no_others(key in key(), id in topic_id()) {
-        prop_assert_eq!(key.encode().starts_with(&Key::topic_prefix(id)), order(&key).2 == Some(id));
+        prop_assert_eq!(key.encode().starts_with(&Key::topic_prefix(id)), key.kind().space == HEADS && order(&key).2 == Some(id));
     }
 
     #[test]
@@ -188,12 +196,12 @@ fn a_group_loads_parents_before_children() {
 }
 
 #[test]
-fn a_reserved_place_says_that_something_newer_wrote_it() {
-    let share = [Key::group_prefix(&GroupId::from("g")), Bytes::from_static(&[0x12, 1, 2])].concat();
-    let error = Key::decode(&share).unwrap_err();
-    assert_eq!(error, KeyError::UnknownKind { space: GROUPS, rank: 0x12 });
+fn an_unknown_place_says_that_something_newer_wrote_it() {
+    let newer = [Key::group_prefix(&GroupId::from("g")), Bytes::from_static(&[0x14, 1, 2])].concat();
+    let error = Key::decode(&newer).unwrap_err();
+    assert_eq!(error, KeyError::UnknownKind { space: GROUPS, rank: 0x14 });
     assert!(error.to_string().contains("later version"), "{error}");
-    assert_eq!(Key::describe(&share), "0x05670000120102");
+    assert_eq!(Key::describe(&newer), "0x05670000140102");
     assert_eq!(Key::describe(&[0xee; 65]), format!("0x{}…", "ee".repeat(64)), "a long one is cut, and that is seen");
 }
 
@@ -224,6 +232,7 @@ fn golden_keys() {
         Key::Producer(partition, ProducerId(1000)),
         Key::OffsetCommit(group.clone(), topic.clone(), 7),
         Key::PendingOffset(group.clone(), topic, 7, ProducerId(1000)),
+        Key::SharePartition(group.clone(), partition),
     ];
     let lines =
         others.iter().chain(&of_groups).map(|key| format!("{:3} {key} {}\n", key.record_type(), hex(&key.encode())));
@@ -246,6 +255,7 @@ fn golden_keys() {
         136 Producer(qqqqqqqqqqqqqqqqqqqqqg-3, producer 1000) 04aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa800000032080000000000003e8
           1 OffsetCommit(group "g\0x", "t"-7) 056700ff7800008074000080000007
         143 PendingOffset(group "g\0x", "t"-7, producer 1000) 056700ff780000817400008000000780000000000003e8
+        150 SharePartition(group "g\0x", qqqqqqqqqqqqqqqqqqqqqg-3) 066700ff780000aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa8000000301
           2 GroupMetadata(group "g\0x") 056700ff78000010
           3 ConsumerGroupMetadata(group "g\0x") 056700ff78000011
          16 ConsumerGroupRegularExpression(group "g\0x", pattern "m") 056700ff780000216d
@@ -253,6 +263,12 @@ fn golden_keys() {
           6 ConsumerGroupTargetAssignmentMetadata(group "g\0x") 056700ff78000041
           7 ConsumerGroupTargetAssignmentMember(group "g\0x", member "m") 056700ff780000516d
           8 ConsumerGroupCurrentMemberAssignment(group "g\0x", member "m") 056700ff780000616d
+         11 ShareGroupMetadata(group "g\0x") 056700ff78000012
+         10 ShareGroupMemberMetadata(group "g\0x", member "m") 056700ff780000326d
+         12 ShareGroupTargetAssignmentMetadata(group "g\0x") 056700ff78000042
+         13 ShareGroupTargetAssignmentMember(group "g\0x", member "m") 056700ff780000526d
+         14 ShareGroupCurrentMemberAssignment(group "g\0x", member "m") 056700ff780000626d
+         15 ShareGroupStatePartitionMetadata(group "g\0x") 056700ff78000072
          17 StreamsGroupMetadata(group "g\0x") 056700ff78000013
          23 StreamsGroupTopology(group "g\0x") 056700ff78000023
          19 StreamsGroupMemberMetadata(group "g\0x", member "m") 056700ff780000336d

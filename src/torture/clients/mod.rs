@@ -7,6 +7,7 @@ mod consumer;
 mod members;
 mod offsets;
 mod producer;
+mod queue;
 mod reader;
 mod streams;
 mod table;
@@ -56,7 +57,7 @@ pub(super) trait Worker: Send {
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), Halt>>;
 }
 
-/// The kinds of clients.
+/// The kinds of clients that a program can choose from. [`Crew::of_all`](super::Crew::of_all) has further ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientKind {
     /// A tool that commits offsets.
@@ -71,24 +72,12 @@ pub enum ClientKind {
     Topics,
     /// The members of a streams group.
     Streams,
-    /// The members of a consumer group (KIP-848).
-    Consumers,
-    /// The members of a classic group.
-    Classic,
 }
 
 impl ClientKind {
     /// All of them.
-    pub const ALL: [Self; 8] = [
-        Self::Offsets,
-        Self::Producer,
-        Self::Table,
-        Self::Transactions,
-        Self::Topics,
-        Self::Streams,
-        Self::Consumers,
-        Self::Classic,
-    ];
+    pub const ALL: [Self; 6] =
+        [Self::Offsets, Self::Producer, Self::Table, Self::Transactions, Self::Topics, Self::Streams];
 
     /// Its name in options and reports.
     #[must_use]
@@ -100,14 +89,12 @@ impl ClientKind {
             Self::Transactions => "transactions",
             Self::Topics => "topics",
             Self::Streams => "streams",
-            Self::Consumers => "consumers",
-            Self::Classic => "classic",
         }
     }
 
     /// The clients themselves, new ones. The timestamps of their records begin at `began` and grow with the offsets: so
     /// segments end early, at places that a seed brings back.
-    pub(super) fn workers(self, began: TimestampMs, dice: &mut Dice) -> Vec<Box<dyn Worker>> {
+    fn workers(self, began: TimestampMs, dice: &mut Dice) -> Vec<Box<dyn Worker>> {
         match self {
             Self::Offsets => vec![Box::new(offsets::Offsets::new("tool", "orders", 0..ORDERS, dice.split()))],
             Self::Producer => vec![
@@ -118,6 +105,44 @@ impl ClientKind {
             Self::Transactions => vec![Box::new(transactions::Transactions::new("transfers", 4, began, dice.split()))],
             Self::Topics => vec![Box::new(topics::Topics::new(dice.split()))],
             Self::Streams => vec![group("counts", streams::Streams { source_topic: "orders" }, dice)],
+        }
+    }
+}
+
+/// Every kind of client. Programs match on [`ClientKind`], so further kinds come here.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Role {
+    Kind(ClientKind),
+    /// The members of a consumer group (KIP-848).
+    Consumers,
+    /// The members of a classic group.
+    Classic,
+    /// A member of a share group.
+    Queue,
+}
+
+impl Role {
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
+        ClientKind::ALL.map(Self::Kind).into_iter().chain([Self::Consumers, Self::Classic, Self::Queue])
+    }
+
+    pub(super) fn of(kinds: &[ClientKind]) -> Vec<Self> {
+        kinds.iter().copied().map(Self::Kind).collect()
+    }
+
+    /// As [`ClientKind::name`].
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Kind(kind) => kind.name(),
+            Self::Consumers => "consumers",
+            Self::Classic => "classic",
+            Self::Queue => "queue",
+        }
+    }
+
+    pub(super) fn workers(self, began: TimestampMs, dice: &mut Dice) -> Vec<Box<dyn Worker>> {
+        match self {
+            Self::Kind(kind) => kind.workers(began, dice),
             Self::Consumers => vec![group("readers", consumer::Consumers::of("orders"), dice)],
             Self::Classic => {
                 let halves = [0..ORDERS / 2, ORDERS / 2..ORDERS];
@@ -125,6 +150,7 @@ impl ClientKind {
                 let members = classic::members("veterans", offsets.into_iter(), dice).into_iter();
                 members.map(|member| -> Box<dyn Worker> { Box::new(member) }).collect()
             }
+            Self::Queue => vec![Box::new(queue::Queue::new(began, dice.split()))],
         }
     }
 }
@@ -162,11 +188,7 @@ const TOPICS: [(&str, i32, Configs); 5] = [
 /// Creates the topics that clients need and has the coordinators of groups and transactions ready.
 pub(super) async fn prepare(broker: &mut Client) -> Result<(), Halt> {
     for (name, partition_count, configs) in TOPICS {
-        match topics::create(broker, name, partition_count, configs).await {
-            // There since a try that was refused half-way.
-            Ok(_) | Err(Halt::Refused(ErrorCode::TopicAlreadyExists)) => {}
-            Err(halt) => return Err(halt),
-        }
+        topics::ensure(broker, name, partition_count, configs).await?;
     }
     topics::find_coordinators(broker).await
 }

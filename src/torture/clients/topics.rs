@@ -142,3 +142,16 @@ impl Worker for Topics {
         self.compare(broker).boxed()
     }
 }
+
+/// Creates a topic, unless it is there since a try that was refused half-way.
+pub(super) async fn ensure(
+    broker: &mut Client,
+    name: &str,
+    partition_count: i32,
+    configs: super::Configs,
+) -> Result<(), Halt> {
+    match create(broker, name, partition_count, configs).await {
+        Ok(_) | Err(Halt::Refused(crate::types::ErrorCode::TopicAlreadyExists)) => Ok(()),
+        Err(halt) => Err(halt),
+    }
+}

@@ -85,6 +85,12 @@
                   <version>4.3.1</version>
                   <outputDirectory>${project.build.directory}/client-4.3.1</outputDirectory>
                 </artifactItem>
+                <artifactItem>
+                  <groupId>org.apache.kafka</groupId>
+                  <artifactId>kafka-clients</artifactId>
+                  <version>4.2.0</version>
+                  <outputDirectory>${project.build.directory}/client-4.2.0</outputDirectory>
+                </artifactItem>
               </artifactItems>
             </configuration>
           </execution>

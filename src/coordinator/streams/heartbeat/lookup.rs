@@ -42,7 +42,7 @@ pub(super) fn group<'a>(
     match coordinator.groups.get(group_id).map(|group| &group.kind) {
         Some(GroupKind::Streams(group)) => Ok(Some(group)),
         _ if joins && may_begin(coordinator, soft, group_id, GroupType::Streams) => Ok(None),
-        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_)) => {
+        Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_)) => {
             not_found(format!("Group {group_id} is not a streams group."))
         }
         None if request.member_epoch < JOIN_EPOCH => not_found(format!("Group {group_id} not found.")),

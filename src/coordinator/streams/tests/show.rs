@@ -87,7 +87,7 @@ pub(super) fn effects(effects: &[Effect]) -> Vec<String> {
             format!("! create {}", each.collect::<Vec<_>>().join(" "))
         }
         Effect::ComputeAssignment(task) => format!("! assign e{} by {}", task.epoch, task.assignor),
-        Effect::ContinueTopicsDeleted { .. } => panic!("not of streams groups"),
+        other => panic!("{other:?} is not of streams groups"),
     };
     effects.iter().map(show).collect()
 }

@@ -5,6 +5,7 @@ use super::admin::Admin;
 use super::classic_member::ClassicMember;
 use super::consumer_member::ConsumerMember;
 use super::member::{Member, Model};
+use super::share_member;
 use super::streams_member::StreamsMember;
 use super::tool::Tool;
 use super::transactor::Transactor;
@@ -57,6 +58,9 @@ impl Cast {
                 1 => Box::new(Tool::new(name, scene)),
                 _ => Box::new(Transactor::new(name, scene)),
             });
+        }
+        if scene.is_one_in(3) {
+            others.extend(share_member::group(scene));
         }
         Self { groups: groups.iter().map(ToString::to_string).collect(), members, others }
     }

@@ -9,6 +9,7 @@ use crate::runtime::engine::Engine;
 pub(super) fn assert_same(live: &Engine, loaded: &Engine) {
     harness::assert_same(live.coordinator(), loaded.coordinator());
     assert_eq!(text_of(live.heads()), text_of(loaded.heads()));
+    assert_eq!(text_of(&live.deliveries.hard), text_of(&loaded.deliveries.hard));
     assert_eq!(text_of(&live.txn.hard), text_of(&loaded.txn.hard));
     assert_eq!(text_of(&live.image().topics), text_of(&loaded.image().topics));
     assert_eq!(live.image().group_configs, loaded.image().group_configs);

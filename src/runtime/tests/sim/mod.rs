@@ -19,6 +19,7 @@ mod member;
 mod mood;
 pub(super) mod node;
 mod register;
+mod share_member;
 mod sights;
 mod streams_member;
 mod subscription;

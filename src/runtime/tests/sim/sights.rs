@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// Everything that is to happen in some of the runs.
-pub(super) const SIGHTS: [&str; 36] = [
+pub(super) const SIGHTS: [&str; 39] = [
     "a batch is sent again",
     "a checkpoint has ended",
     "a checkpoint is cut short by the end",
@@ -23,6 +23,9 @@ pub(super) const SIGHTS: [&str; 36] = [
     "a member takes over a task",
     "a member with the classic protocol is in a consumer group",
     "a producer is fenced",
+    "a record of a queue comes again",
+    "a record of a queue is acknowledged",
+    "a record of a queue is acknowledged too late",
     "a server works on a nearly full disk",
     "a start is interrupted",
     "a sync of a directory fails",

@@ -178,7 +178,7 @@ impl Transactor {
         let claim = Claim { transactional_id, producer_id, producer_epoch, unjoined: Unjoined::Joins };
         Question::new(move |to| {
             let batch = batch.clone();
-            let append = heads::Input::Append { to, partition, meta, batch, has_epoch_per_transaction: true };
+            let append = heads::Append { to, partition, meta, batch, has_epoch_per_transaction: true };
             Input::TransactionalAppend(claim.clone(), append)
         })
     }

@@ -84,7 +84,13 @@ impl Actor for Writer {
         let (meta, batch) = batch(scene.now, builder, &marks);
         let question = Question::new(move |to| {
             let batch = batch.clone();
-            Input::Heads(heads::Input::Append { to, partition, meta, batch, has_epoch_per_transaction: false })
+            Input::Heads(heads::Input::Append(heads::Append {
+                to,
+                partition,
+                meta,
+                batch,
+                has_epoch_per_transaction: false,
+            }))
         });
         Some(if self.is_idempotent { question.repeatable() } else { question })
     }

@@ -43,7 +43,7 @@ fn words_of(question: &Question) -> String {
         Input::Coordinator(coordinator::Input::StreamsGroupHeartbeat(asked)) => {
             format!("heartbeat {}", asked.request.member_epoch)
         }
-        Input::Heads(heads::Input::Append { batch, .. }) => format!("append of {} bytes", batch.len()),
+        Input::Heads(heads::Input::Append(heads::Append { batch, .. })) => format!("append of {} bytes", batch.len()),
         Input::Heads(heads::Input::RaiseLogStart { partition, .. }) => format!("raise {}", partition.partition),
         Input::Catalog(catalog::Input::CreateTopics(_)) => "create".to_owned(),
         other => panic!("{other:?}"),

@@ -27,6 +27,7 @@ pub(super) fn explanation(
         members: members.collect(),
         tasks: Vec::new(),
         partitions: explained.members.iter().flat_map(held).collect(),
+        deliveries: Vec::new(),
         refused_join: refused(&explained.history, now),
         decisions: decisions.map(|decided| decision(decided, things, now, wall)).collect(),
     }

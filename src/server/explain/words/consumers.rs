@@ -28,6 +28,7 @@ pub(super) fn explanation(group: &str, explained: &ExplainedGroup, now: Timestam
         members: members.collect(),
         tasks: Vec::new(),
         partitions: explained.members.iter().flat_map(held).collect(),
+        deliveries: Vec::new(),
         refused_join: refused(&explained.history, now),
         decisions: decisions.map(|decided| decision(decided, "partitions", now, wall)).collect(),
     }

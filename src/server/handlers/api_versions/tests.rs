@@ -56,12 +56,18 @@ async fn features_say_what_works_and_old_clients_do_not_see_those_that_begin_at_
     assert!(names(&response).contains(&"transaction.version".to_owned()));
     let finalized: Vec<_> =
         response.finalized_features.iter().map(|feature| (&*feature.name, feature.max_version_level)).collect();
-    let expected = [("group.version", 1), ("metadata.version", 33), ("streams.version", 1), ("transaction.version", 2)];
+    let expected = [
+        ("group.version", 1),
+        ("metadata.version", 33),
+        ("share.version", 2),
+        ("streams.version", 1),
+        ("transaction.version", 2),
+    ];
     assert_eq!(finalized, expected);
 
     let response = ask(&world, 3, &request("a", "1")).await;
     assert_eq!(names(&response), ["metadata.version"]);
-    assert_eq!(response.finalized_features.len(), 4);
+    assert_eq!(response.finalized_features.len(), 5);
     assert!(ask(&world, 2, &request("", "")).await.supported_features.is_empty());
 }
 

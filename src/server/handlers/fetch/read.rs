@@ -121,7 +121,7 @@ fn look(partition: &Partition, limits: Limits) -> (Look, Seen) {
     };
     let size_bytes = if limits.with_sizes { log.size_bytes() } else { 0 };
     let bounds = log.bounds();
-    let end = readable_end(bounds, limits.is_committed);
+    let end = bounds.readable_end(limits.is_committed);
     let seen = Seen { bounds, size_bytes };
     let settled = |reading| (Look::Settled(reading), seen);
     if let Err(error) = topics::check_leader_epoch(limits.leader_epoch, ask.current_leader_epoch) {
@@ -145,11 +145,6 @@ fn look(partition: &Partition, limits: Limits) -> (Look, Seen) {
         Ok(_) => Reading::Records(bounds, Bytes::new(), Vec::new()),
         Err(error) => failed(partition, &error),
     })
-}
-
-/// Up to where a client may read.
-pub(super) fn readable_end(bounds: Bounds, is_committed: bool) -> Offset {
-    if is_committed { bounds.last_stable_offset } else { bounds.high_watermark }
 }
 
 fn settled(look: Look) -> Option<Reading> {

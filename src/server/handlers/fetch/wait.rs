@@ -5,7 +5,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
 
 use super::partition::Partition;
-use super::read::{Seen, readable_end};
+use super::read::Seen;
 use crate::log::{Bounds, PartitionLog, ReadLimit};
 use crate::server::context::Context;
 use crate::types::TimestampMs;
@@ -76,7 +76,7 @@ impl Waiting<'_> {
         if now.log_start > partition.ask.fetch_offset || !is_readable(log, partition) {
             return Move::Matters;
         }
-        let has_grown = readable_end(now, self.is_committed) > readable_end(seen.bounds, self.is_committed);
+        let has_grown = now.readable_end(self.is_committed) > seen.bounds.readable_end(self.is_committed);
         match has_grown {
             false => Move::Grown(0),
             true if self.missing <= 1 => Move::Matters,

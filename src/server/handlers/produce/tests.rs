@@ -47,7 +47,9 @@ async fn batches_go_to_the_machine_together_and_each_is_answered_in_its_place() 
     let asked: Vec<_> = questions
         .iter()
         .map(|question| match question.input() {
-            Input::Heads(heads::Input::Append { partition, meta, .. }) => (*partition, meta.offset_count),
+            Input::Heads(heads::Input::Append(heads::Append { partition, meta, .. })) => {
+                (*partition, meta.offset_count)
+            }
             other => panic!("{other:?}"),
         })
         .collect();
@@ -220,7 +222,7 @@ async fn of_a_partition_that_is_named_twice_the_last_batch_counts() {
     let mut questions = world.inbox.next().await;
     assert_eq!(questions.len(), 1);
     let question = questions.remove(0);
-    let Input::Heads(heads::Input::Append { meta, .. }) = question.input() else { panic!() };
+    let Input::Heads(heads::Input::Append(heads::Append { meta, .. })) = question.input() else { panic!() };
     assert_eq!(meta.offset_count, 2);
     appended(question, 0);
     let Answer::Response(Response::Produce(response)) = answer_of(work).await else { panic!() };

@@ -1,0 +1,100 @@
+//! Where the deliveries of share groups meet the other cores: what they decide together is one entry.
+
+use std::ops::Range;
+
+use super::engine::{Engine, Step, decide, guarded};
+use super::{Reply, persist};
+use crate::coordinator::{self, Coordinator, Effect};
+use crate::deliveries::{self, DeadLetters, Deliveries, Reset};
+use crate::heads::{self, Heads};
+use crate::journal::Item;
+use crate::machine::{Asked, Core, Decision, ReplyTo};
+use crate::protocol::messages::DescribeShareGroupOffsetsRequest;
+use crate::types::{ShareProgress, TopicPartition};
+
+impl Engine {
+    /// `items` as in [`Engine::apply_coordinator`].
+    pub(super) fn apply_deliveries(&mut self, decision: Decision<Deliveries>, mut items: Vec<Item>, step: &mut Step) {
+        self.replay_deliveries(&decision.records, &mut items);
+        self.finish(items, decision.rests_on, decision.replies, Reply::Deliveries, step);
+    }
+
+    fn replay_deliveries(&mut self, records: &[deliveries::Record], items: &mut Vec<Item>) {
+        let lsn = self.last_lsn().next();
+        for record in records {
+            self.deliveries.hard.replay(lsn, record);
+            items.push(persist::deliveries_item(lsn, record));
+        }
+    }
+
+    /// Adds to an entry what it means for deliveries.
+    pub(super) fn reset_deliveries(&mut self, reset: &Reset<'_>, items: &mut Vec<Item>) {
+        let records = self.deliveries.hard.follow(&mut self.deliveries.soft, reset);
+        self.replay_deliveries(&records, items);
+    }
+
+    /// As [`Engine::reset_deliveries`], for a decision about groups.
+    pub(super) fn follow_groups(&mut self, decision: &Decision<Coordinator>, items: &mut Vec<Item>) {
+        let deleted = decision.records.iter().filter_map(|record| match record {
+            coordinator::Record::GroupDeleted { group } => Some(Reset::Forget(Some(group), None)),
+            _ => None,
+        });
+        let asked = decision.effects.iter().filter_map(|effect| match effect {
+            Effect::StartShares { group, starts } => Some(Reset::Start(group, starts)),
+            Effect::ForgetShares { group, topic } => Some(Reset::Forget(Some(group), Some(*topic))),
+            _ => None,
+        });
+        deleted.chain(asked).for_each(|reset| self.reset_deliveries(&reset, items));
+    }
+
+    /// How far a share group has come. That rests on the last change of anything.
+    pub(super) fn share_progress(&self, group: &str) -> Vec<ShareProgress> {
+        let log = |partition| offsets_of(&self.heads.hard, partition);
+        self.deliveries.hard.progress(&self.deliveries.soft, &self.env, group, log)
+    }
+
+    pub(super) fn describe_share_offsets(&mut self, asked: &Asked<DescribeShareGroupOffsetsRequest>, step: &mut Step) {
+        let log = |partition| offsets_of(&self.heads.hard, partition);
+        let described = guarded(&mut self.deliveries, &mut self.env, None, Some(asked.to), step, |core, soft, env| {
+            core.describe_offsets(soft, env, &asked.request, log)
+        });
+        let replies = described.map(|described| (asked.to, described.into())).into_iter().collect();
+        self.finish(Vec::new(), self.last_lsn(), replies, Reply::Response, step);
+    }
+
+    /// Records are appended to a dead-letter topic and are done: both, or neither. Without `append` they are only done.
+    pub(super) fn end_dead_letters(
+        &mut self,
+        to: ReplyTo,
+        letters: &DeadLetters,
+        append: Option<heads::Append>,
+        step: &mut Step,
+    ) {
+        let mut appended = Vec::new();
+        if let Some(append) = append {
+            let input = heads::Input::Append(append);
+            let Some(decision) = decide(&mut self.heads, &mut self.env, input, Some(to), step) else { return };
+            if decision.records.is_empty() {
+                return self.apply_heads(decision, Vec::new(), step);
+            }
+            appended = decision.records;
+        }
+        let scope = Some(letters.group.clone());
+        let ended = guarded(&mut self.deliveries, &mut self.env, scope, Some(to), step, |core, soft, _| {
+            core.end_dead_letters(soft, letters, !appended.is_empty())
+        });
+        let Some(ended) = ended else { return };
+        let mut items = Vec::new();
+        if ended.is_some() {
+            self.replay_heads(appended, &mut items, step);
+        }
+        let mut decision = ended.unwrap_or_else(Decision::nothing);
+        decision.replies.push((to, deliveries::Reply::Changed));
+        self.apply_deliveries(decision, items, step);
+    }
+}
+
+fn offsets_of(heads: &Heads, partition: TopicPartition) -> Range<i64> {
+    let head = heads.head(partition);
+    head.log_start.0..head.next_offset.0
+}
