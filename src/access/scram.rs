@@ -3,8 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use ring::{digest, hmac};
-
 use super::{Access, Record, Refused, bounded, check_changes, check_room, told};
 use crate::config::Config;
 use crate::protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
@@ -17,6 +15,7 @@ use crate::protocol::messages::{
     DescribeUserScramCredentialsResponse,
 };
 use crate::protocol::{Texts, message};
+use crate::security::scram;
 use crate::types::access::ScramCredentials;
 use crate::types::{AccessImage, ErrorCode, ScramCredential, ScramMechanism};
 
@@ -94,18 +93,12 @@ fn credential(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -
     if upsertion.salted_password.is_empty() || upsertion.salt.len() > SALT_BYTES_MAX {
         return Err(unacceptable(&format!("It takes a salted password, and a salt of at most {SALT_BYTES_MAX} bytes")));
     }
-    let algorithm = match mechanism {
-        ScramMechanism::Sha256 => hmac::HMAC_SHA256,
-        ScramMechanism::Sha512 => hmac::HMAC_SHA512,
-    };
-    let key = hmac::Key::new(algorithm, &upsertion.salted_password);
-    let client_key = hmac::sign(&key, b"Client Key");
-    Ok(ScramCredential {
-        salt: upsertion.salt.to_vec(),
-        stored_key: digest::digest(algorithm.digest_algorithm(), client_key.as_ref()).as_ref().to_vec(),
-        server_key: hmac::sign(&key, b"Server Key").as_ref().to_vec(),
-        iterations: upsertion.iterations.unsigned_abs(),
-    })
+    Ok(scram::credential(
+        mechanism,
+        &upsertion.salted_password,
+        upsertion.salt.to_vec(),
+        upsertion.iterations.unsigned_abs(),
+    ))
 }
 
 fn unacceptable(text: &str) -> Refused {

@@ -116,7 +116,8 @@ impl ServerBuilder {
         self
     }
 
-    /// Makes a user for both SCRAM mechanisms before the first client comes. One who is there already stays as he is.
+    /// Makes a user for both SCRAM mechanisms before the first client comes. One who is there already keeps the
+    /// stored password.
     #[must_use]
     pub fn user(mut self, name: impl Into<String>, password: impl Into<String>) -> Self {
         self.users.0.insert(name.into(), password.into());
@@ -269,6 +270,11 @@ impl ServerBuilder {
                 endpoint: Arc::new(Endpoint { host: told.host.as_str().into(), port: told.port }),
             });
             *address = bound.to_string();
+        }
+        if !self.users.0.is_empty() && !doors.iter().any(|door| door.guard.has_scram()) {
+            tracing::warn!(
+                "no listener asks for the users that are given: set listeners=SASL_SSL://HOST:PORT and sasl.enabled.mechanisms=SCRAM-SHA-512 (docs/security.md)"
+            );
         }
         Ok((doors, addresses))
     }

@@ -13,7 +13,8 @@ pub(crate) struct LoginMetrics {
 
 impl LoginMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let about = Opts::new("streamkeeper_logins_total", "SASL logins and TLS handshakes (SSL), ok or failed");
+        let about =
+            Opts::new("streamkeeper_logins_total", "SASL logins and TLS handshakes (SSL): ok, renewed or failed");
         let logins = IntCounterVec::new(about, &["mechanism", "result"])?;
         registry.register(Box::new(logins.clone()))?;
         // `rate()` does not see the first failure of a series that begins with it.
@@ -24,7 +25,7 @@ impl LoginMetrics {
         Ok(Self { logins, dropped: counter(registry, "streamkeeper_logins_dropped_total", help)? })
     }
 
-    pub(crate) fn count(&self, mechanism: &'static str, is_ok: bool) {
-        self.logins.with_label_values(&[mechanism, if is_ok { "ok" } else { "failed" }]).inc();
+    pub(crate) fn count(&self, mechanism: &'static str, result: &'static str) {
+        self.logins.with_label_values(&[mechanism, result]).inc();
     }
 }

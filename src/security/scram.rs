@@ -184,7 +184,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_user_has_a_salt_of_his_own_and_does_not_get_in() {
+    fn an_unknown_user_has_a_steady_salt_and_does_not_get_in() {
         let [one, again, other] = ["x", "x", "y"].map(|user| challenge(&greet(user, "c"), "s").unwrap());
         assert!(one.message == again.message && one.message != other.message);
         assert_eq!(one.check(&prove(SHA, "", &greet("x", "c"), &one.message).unwrap().0), None);

@@ -14,6 +14,7 @@ mod first_send;
 mod groups;
 mod handover;
 mod installed;
+mod logins;
 mod members;
 mod queue;
 mod streams;

@@ -22,6 +22,7 @@ sasl.enabled.mechanisms=GSSAPI => there is no Kerberos
 sasl.enabled.mechanisms=SCRAM => 'SCRAM' is not one of PLAIN
 sasl.jaas.config= => listener.name.sasl_ssl.plain.sasl.jaas.config: PLAIN has no users
 sasl.jaas.config=PlainLoginModule required user_a=hush => it is not of the form
+sasl.jaas.config=PlainLoginModule required user_a='${env:hush}'; => is a placeholder
 sasl.oauthbearer.jwks.endpoint.url= => keys in a file
 sasl.oauthbearer.expected.audience= => allow.unverified.audience=true
 connections.max.reauth.ms=1h => Invalid value 1h
@@ -48,4 +49,13 @@ fn behind_a_plaintext_listener_one_that_cannot_protect_stays_closed() {
     let server = secured.start("listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0\nssl.keystore.location=gone");
     assert!(server.ready["listeners"].is_null());
     assert!(secured.read("log").contains("listener SSL://127.0.0.1:0 is not served: ssl.keystore.location"));
+}
+
+#[test]
+fn a_user_whom_no_listener_asks_for_is_a_warning() {
+    let Some(secured) = Secured::new() else { return };
+    for (listener, is_told) in [("SSL", true), ("SASL_SSL", false)] {
+        secured.start(&format!("listeners={listener}://127.0.0.1:0")).kill();
+        assert_eq!(secured.read("log").contains("no listener asks for"), is_told);
+    }
 }

@@ -118,5 +118,5 @@ async fn our_client_logs_in_again_on_the_same_connection() {
     admin.list_groups(&ListGroupsOptions::default()).await.unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
     admin.list_groups(&ListGroupsOptions::default()).await.unwrap();
-    assert!(server.logins("SCRAM-SHA-256", "ok") > server.logins("SSL", "ok"));
+    assert!(server.logins("SCRAM-SHA-256", "renewed") > 0);
 }

@@ -92,7 +92,7 @@ impl Process {
         self.ready["listeners"][index.expect("there is such a listener")].as_str().expect("it is served")
     }
 
-    /// How many logins were `ok`, or have `failed`.
+    /// How many logins were `ok`, `renewed`, or have `failed`.
     pub fn logins(&self, mechanism: &str, result: &str) -> u64 {
         let (_, metrics) = http::get(self.http(), "/metrics").expect("metrics are served");
         let name = format!("streamkeeper_logins_total{{mechanism=\"{mechanism}\",result=\"{result}\"}} ");

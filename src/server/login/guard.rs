@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::mechanisms::Mechanisms;
 use crate::config::{Config, ConfigError};
 use crate::runtime::Handle;
+use crate::security::sasl::Mechanism;
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{Fresh, Settings};
 
@@ -48,6 +49,13 @@ impl Guard {
         self.tls.is_none() && self.sasl.is_none()
     }
 
+    /// Whether stored users can log in here.
+    pub(crate) fn has_scram(&self) -> bool {
+        self.sasl
+            .iter()
+            .any(|sasl| sasl.get().offers.iter().any(|offer| matches!(offer.mechanism, Mechanism::Scram(_))))
+    }
+
     /// What somebody should know who opens this listener to other machines.
     pub(crate) fn warning(&self) -> Option<&'static str> {
         match (&self.tls, &self.sasl) {
@@ -71,5 +79,19 @@ pub(in crate::server) async fn refresh(guards: &[Arc<Guard>], handle: &Handle) {
         };
         // One that panics has said so, and what was there stays.
         let _ = tokio::task::spawn_blocking(refresh).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_listener_without_a_login_or_without_encryption_is_warned_of() {
+        let mut config = Config::default();
+        config.set("sasl.enabled.mechanisms", "SCRAM-SHA-256").unwrap().unwrap();
+        let warning = |name| Guard::new(&config, name).unwrap().warning().unwrap();
+        assert!(warning("PLAINTEXT").starts_with("asks for no login"));
+        assert!(warning("SASL_PLAINTEXT").starts_with("does not encrypt"));
     }
 }

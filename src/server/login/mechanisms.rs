@@ -140,5 +140,12 @@ fn passwords(settings: &Settings, listener: &str) -> Result<BTreeMap<String, Str
         let why = "PLAIN has no users; write: PlainLoginModule required user_NAME=\"PASSWORD\";";
         return Err(settings.error(&settings.own_name(jaas::LINE), why));
     }
+    // Taken as it stands it would be a password that whoever sees the settings knows.
+    if let Some((user, _)) = users.iter().find(|(_, password)| password.starts_with("${") && password.ends_with('}')) {
+        return Err(settings.error(
+            jaas::LINE,
+            format!("the password of {user:?} is a placeholder, and there are no config providers"),
+        ));
+    }
     Ok(users)
 }

@@ -93,7 +93,7 @@ async fn encrypt(
 ) -> Result<Box<dyn Stream>, End> {
     let metrics = &context.shared.metrics.logins;
     let refused = |why| {
-        metrics.count("SSL", false);
+        metrics.count("SSL", "failed");
         End::Stranger(why)
     };
     let (reader, writer) = stream.into_split();
@@ -102,6 +102,6 @@ async fn encrypt(
     if is_login && let Some([certificate, ..]) = stream.get_ref().1.peer_certificates() {
         context.principal = tls.principal(certificate).map_err(refused)?;
     }
-    metrics.count("SSL", true);
+    metrics.count("SSL", "ok");
     Ok(Box::new(stream))
 }

@@ -128,7 +128,8 @@ impl Session {
             metrics.dropped.inc();
             return close(context, "too many logins from its address have failed just now");
         };
-        metrics.count(mechanism.name(), verdict.is_ok());
+        let success = if self.login.is_some() { "renewed" } else { "ok" };
+        metrics.count(mechanism.name(), if verdict.is_ok() { success } else { "failed" });
         let response = match verdict {
             Ok((message, holds)) => {
                 let time = holds.into_iter().chain(offer.session_time).min().map(|time| time.min(SESSION_TIME_MAX));

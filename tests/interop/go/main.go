@@ -1,5 +1,5 @@
 // Tells a story of the client matrix with franz-go, `client first-send|records|transactions BOOTSTRAP NAME`, or is a member of a
-// consumer group, `client member …`.
+// consumer group, `client member …`, or logs in, `client login …`.
 package main
 
 import (
@@ -26,6 +26,10 @@ type story struct {
 func main() {
 	if len(os.Args) > 6 && os.Args[1] == "member" {
 		join(os.Args[2], os.Args[3], os.Args[4], os.Args[5], os.Args[6], os.Args[7:]...)
+		return
+	}
+	if len(os.Args) > 2 && os.Args[1] == "login" {
+		logIn(os.Args[2], os.Args[3:])
 		return
 	}
 	stories := map[string]func(story){"first-send": story.firstSend, "records": story.tellRecords, "transactions": story.tellTransactions}

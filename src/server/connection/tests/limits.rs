@@ -205,13 +205,19 @@ async fn frames_that_lack_memory_for_their_rest_do_not_wait_for_each_other_for_e
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_small_half_frame_is_given_up_like_an_idle_connection() {
+async fn a_small_frame_that_trickles_is_given_up_too() {
     let world = World::new();
     let (mut client, served) = world.connect();
     client.set_timeout(Duration::from_hours(1));
-    client.send_raw(&[0, 0, 0, 16, 0, 18, 0, 0]).await.unwrap();
+    let since = Instant::now();
+    client.send_raw(&[0, 0, 1, 0, 0, 18, 0, 0]).await.unwrap();
+    for _ in 0..29 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        client.send_raw(&[0]).await.unwrap();
+    }
     assert!(is_closed(&mut client).await);
-    assert!(matches!(served.await.unwrap(), End::Idle));
+    assert_eq!(since.elapsed().as_secs(), 30);
+    assert!(matches!(served.await.unwrap(), End::HalfFrame));
 }
 
 #[tokio::test(start_paused = true)]

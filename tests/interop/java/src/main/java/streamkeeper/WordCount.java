@@ -1,5 +1,6 @@
 package streamkeeper;
 
+import java.io.StringReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -56,19 +57,21 @@ public final class WordCount {
         this.application = application;
         this.guarantee = guarantee;
         this.stateDir = stateDir;
-        this.input = application + "-in";
-        this.output = application + "-out";
+        this.input = "in-" + application;
+        this.output = "out-" + application;
     }
 
     public static void main(String[] args) throws Exception {
-        if (args.length != 4) {
-            System.err.println("usage: WordCount BOOTSTRAP APPLICATION_ID at_least_once|exactly_once_v2 LINES");
+        if (args.length != 4 && args.length != 5) {
+            System.err.println("usage: WordCount BOOTSTRAP APPLICATION_ID at_least_once|exactly_once_v2 LINES [APPLICATION.properties]");
             System.exit(2);
         }
         Path stateDir = Files.createTempDirectory("word-count");
         boolean ok = false;
         try {
-            ok = new WordCount(args[0], args[1], args[2], stateDir).run(Integer.parseInt(args[3]));
+            Properties more = new Properties();
+            more.load(new StringReader(args.length == 5 ? Files.readString(Path.of(args[4])) : ""));
+            ok = new WordCount(args[0], args[1], args[2], stateDir).run(Integer.parseInt(args[3]), more);
         } catch (Exception error) {
             error.printStackTrace();
         }
@@ -76,10 +79,10 @@ public final class WordCount {
         Runtime.getRuntime().halt(ok ? 0 : 1);
     }
 
-    private boolean run(int lines) throws Exception {
+    private boolean run(int lines, Properties more) throws Exception {
         createTopics();
         Map<String, Long> expected = new TreeMap<>();
-        KafkaStreams streams = new KafkaStreams(topology(), settings());
+        KafkaStreams streams = new KafkaStreams(topology(), settings(more));
         streams.start();
         awaitRunning(streams);
         System.out.println("STARTED");
@@ -115,7 +118,7 @@ public final class WordCount {
         return builder.build();
     }
 
-    private Properties settings() {
+    private Properties settings(Properties more) {
         Properties settings = new Properties();
         settings.put("application.id", application);
         settings.put("bootstrap.servers", bootstrap);
@@ -128,6 +131,7 @@ public final class WordCount {
         settings.put("commit.interval.ms", "100");
         settings.put("default.key.serde", Serdes.StringSerde.class.getName());
         settings.put("default.value.serde", Serdes.StringSerde.class.getName());
+        settings.putAll(more);
         return settings;
     }
 
