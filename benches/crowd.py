@@ -140,7 +140,8 @@ def measure(ready_line: bytes, seconds: int) -> bool:
     count = [*JAVA, "streamkeeper.WordCount", plain, "words", "exactly_once_v2", str(seconds * 500), "app.properties"]
     crowd = Crowd(int(secured.rpartition(":")[2]))
     with subprocess.Popen(count, stdout=subprocess.PIPE) as application:
-        assert application.stdout and application.stdout.readline() == b"STARTED\n"
+        assert application.stdout
+        assert application.stdout.readline() == b"STARTED\n"
         asyncio.run(crowd.run(seconds))
         application.communicate()
     time.sleep(2)

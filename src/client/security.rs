@@ -73,6 +73,6 @@ pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::
     match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
-        Err(error) => Err(io::Error::new(error.kind(), "closed during the handshake; does this listener speak TLS?")),
+        Err(error) => Err(io::Error::new(error.kind(), "closed during the handshake, as by a listener without TLS")),
     }
 }

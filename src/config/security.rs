@@ -110,7 +110,7 @@ security_keys! {
     Own String "http.token.file";
     /// Whether the HTTP side speaks TLS. It has the `ssl.` settings, or its own with `http.` in front.
     Own Boolean "http.ssl.enable" = "false";
-    /// With `required`, HTTP clients must show a certificate.
+    /// With `required`, HTTP clients must show a certificate that `http.ssl.truststore.location` vouches for.
     Own String "http.ssl.client.auth" = "none";
 }
 

@@ -41,7 +41,8 @@ fn all_but_the_probes_want_the_token() {
 #[test]
 fn all_but_the_probes_want_a_certificate() {
     let Some(secured) = Secured::new() else { return };
-    let server = secured.start("http.ssl.enable=true\nhttp.ssl.client.auth=required");
+    let server =
+        secured.start("http.ssl.enable=true\nhttp.ssl.client.auth=required\nhttp.ssl.truststore.location=ca.crt");
     let ask = |words: &str, own: &str| {
         secured
             .write("c", &format!("http.ssl.enable=true\nssl.truststore.location=ca.crt\nssl.keystore.location={own}"));

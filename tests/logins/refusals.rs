@@ -29,14 +29,15 @@ connections.max.reauth.ms=1h => Invalid value 1h
 create.users=a:b;hush => create.users, entry 2: a user is written as NAME:PASSWORD
 http.token=hush => 16 or more
 http.token= => 16 or more
-http.ssl.client.auth=required => http.ssl.enable: it must be true";
+http.ssl.client.auth=required => http.ssl.enable: it must be true
+http.ssl.client.auth=required & http.ssl.enable=true => http.ssl.truststore.location: it must be set";
 
 #[test]
 fn the_start_ends_with_the_key_and_without_a_secret_or_a_data_directory() {
     let Some(secured) = Secured::new() else { return };
     secured.shell("cat server.key ann.crt >mixed.pem");
     for (setting, why) in REFUSED.lines().map(|line| line.split_once(" => ").unwrap()) {
-        let outcome = secured.run(&mut secured.serve(setting));
+        let outcome = secured.run(&mut secured.serve(&setting.replace(" & ", "\n")));
         assert!(!format!("{outcome:?}").contains("hush"), "{outcome:?}");
         assert_refused(outcome, why);
         assert!(!secured.path().join("data").exists(), "{setting}");

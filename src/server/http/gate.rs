@@ -38,6 +38,11 @@ impl Gate {
         if !has_tls && (needs_certificate || settings.is_own("ssl.keystore.location")) {
             return Err(settings.error("http.ssl.enable", "it must be true for the other http.ssl. settings to hold"));
         }
+        let is_own = |key: &&str| settings.is_own(key) && settings.text(key).is_some();
+        if needs_certificate && !["ssl.truststore.location", "ssl.truststore.certificates"].iter().any(is_own) {
+            let why = "it must be set: with that of the listeners every Kafka client would see all, whatever its ACLs";
+            return Err(settings.error("http.ssl.truststore.location", why));
+        }
         // A probe has no certificate, so its lack shows with the request.
         let client_auth = if needs_certificate { ClientAuth::Requested } else { ClientAuth::None };
         let tls = move |settings: &Settings| ServerTls::new(settings, client_auth);
