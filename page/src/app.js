@@ -1,6 +1,7 @@
 // The frame around the views.
 
-import { html, render, useEffect, useLayoutEffect, useState } from '../vendor/preact.js';
+import { render, useEffect, useErrorBoundary, useLayoutEffect, useState } from '../vendor/preact.js';
+import { html } from './html.js';
 import { pulse } from './live.js';
 import { route } from './route.js';
 import { Groups } from './views/groups.js';
@@ -32,6 +33,8 @@ function View({ view, parameters }) {
     scrollTo(0, 0);
     if (document.activeElement === document.body) document.querySelector('main')?.focus({ preventScroll: true });
   }, []);
+  const [error] = useErrorBoundary((error) => console.error(error));
+  if (error) return html`<p class="notice bad" role="alert">This view could not be drawn: ${String(error)}</p>`;
   return Shown && html`<${Shown} parameters=${parameters} />`;
 }
 

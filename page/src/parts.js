@@ -1,6 +1,6 @@
 // What the views are put together from.
 
-import { html } from '../vendor/preact.js';
+import { html } from './html.js';
 import { number, short } from './format.js';
 import { change, link, route } from './route.js';
 /** @import { Listing } from './api' */

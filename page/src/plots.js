@@ -1,8 +1,9 @@
 // A plot of the last minutes, with axes and the value under the pointer.
 
-import { html, useEffect, useRef, useState } from '../vendor/preact.js';
+import { useEffect, useRef, useState } from '../vendor/preact.js';
+import { html } from './html.js';
 import uPlot from '../vendor/uplot.js';
-import { short } from './format.js';
+import { bytes, short } from './format.js';
 
 const STEP_SECONDS = 5;
 const HEIGHT = 140;
@@ -37,6 +38,7 @@ export function Plot({ values, label, format = short }) {
           {
             ...axis,
             size: 62,
+            ...(format === bytes && { incrs: Array.from({ length: 50 }, (_, power) => 2 ** power) }),
             grid: { stroke: () => style.borderTopColor, width: 1 },
             values: (_, ticks) => ticks.map(format),
           },

@@ -13,7 +13,13 @@ const JAVA = fileURLToPath(new URL('../../tests/interop/java/target', import.met
 /** @type {(context: import('node:test').TestContext, bootstrap: string, name: string) => NodeJS.WritableStream} */
 function instance(context, bootstrap, name) {
   const folder = mkdtempSync(`${tmpdir()}/shop-`);
-  const options = ['-Xmx256m', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', `-Djava.io.tmpdir=${folder}`];
+  const options = [
+    '-Xmx256m',
+    '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
+    '-XX:TieredStopAtLevel=1',
+    '-XX:+UseSerialGC',
+    `-Djava.io.tmpdir=${folder}`,
+  ];
   const classes = `${JAVA}/classes:${JAVA}/client-4.4.0/*:${JAVA}/lib/*`;
   const java = spawn('java', [...options, '-cp', classes, 'streamkeeper.Shop', bootstrap, name, folder], {
     stdio: ['pipe', 'ignore', 'inherit'],
@@ -60,7 +66,7 @@ test('tasks move to a second instance, and their restore proceeds', async (conte
   const [, task, first] = await sees(page, rows('Tasks'), /^(1_\d) totals \d B shop-2 restoring ([1-9]\d?) %/m);
   order(3000);
   await until(async () => {
-    const [, now] = await sees(page, rows('Tasks'), new RegExp(`^${task} .* restoring (\\d+) %`, 'm'));
+    const [, now] = await sees(page, rows('Tasks'), new RegExp(`^${task} .* restoring (\\d+) % · [\\d,]+ to go`, 'm'));
     assert.ok(Number(now) > Number(first) + (process.env.SCREENSHOTS ? 30 : 0));
   });
   await sees(page, '.task:has(progress)', new RegExp(`^${task} B`, 'm'));

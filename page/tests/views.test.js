@@ -89,6 +89,12 @@ test('thirty subtopologies are drawn readably, and no box lies on another', asyn
   );
 });
 
+test('a stable group that has just refused an instance needs attention', async () => {
+  await wire.heartbeat('analytics', 'analytics-2', { topology: [{ sources: ['orders'] }] });
+  await follow('Groups');
+  await sees(page, rows('Groups'), /^analytics streams Stable A member was not let in/m);
+});
+
 test('a topic shows its configs, readers, writers and, when asked, records', async () => {
   await follow('Topics');
   await sees(page, 'h1', /Topics/);

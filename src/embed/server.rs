@@ -217,7 +217,7 @@ impl ServerBuilder {
         });
         let http = http_listener.map(|listener| {
             let own = addresses.iter().chain(&builder.http);
-            let access = Access::new(&builder.config, local_address(&listener), gate.is_guarded(), own);
+            let access = Access::new(&builder.config, local_address(&listener), gate.is_guarded(), &doors, own);
             let page = Page::new(access, Arc::clone(&roster));
             let site = Arc::new(http::Site::new(stage, control, stop.clone(), page).behind(gate));
             tokio::spawn(async move {

@@ -1,6 +1,7 @@
 // The topology as a picture, with each task in the colour of the instance that runs it.
 
-import { html, useLayoutEffect, useMemo, useRef, useState } from '../../vendor/preact.js';
+import { useLayoutEffect, useMemo, useRef, useState } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { count, number, short } from '../format.js';
 import { card } from '../parts.js';
 import { change, link } from '../route.js';
@@ -202,7 +203,12 @@ function legend({ instances, streams }, chosen) {
     : html`start the server with <code>--override group.streams.topology.description.plugin.class=embedded</code>`;
   return html`<footer>
       <div class="choices">${buttons}</div>
-      ${Object.entries(ROLES).map(([role, name]) => html`<span class="instance"><span class="mark ${role}" />${name}</span>`)}
+      <div class="roles">
+        ${Object.entries(ROLES).map(([role, name]) => html`<span class="instance"><span class="mark ${role}" />${name}</span>`)}<span
+          class="instance"
+          ><progress value="0.6" aria-hidden="true" />restoring</span
+        >
+      </div>
     </footer>
     ${!streams.description && html`<footer><span>Processors and sink topics are not shown: ${hint}.</span></footer>`}`;
 }

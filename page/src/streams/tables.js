@@ -1,6 +1,6 @@
 // The tasks and the instances of a streams group.
 
-import { html } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { count, number, span } from '../format.js';
 import { card, paged, pager, search, table } from '../parts.js';
 import { percent } from './model.js';

@@ -1,6 +1,7 @@
 // One group of any type.
 
-import { html, useMemo } from '../../vendor/preact.js';
+import { useMemo } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { ago, count, number, ranges, span, time } from '../format.js';
 import { useLive } from '../live.js';
 import { card, paged, pager, search, spark, state, table, tile, topicLink, trend } from '../parts.js';
@@ -50,7 +51,7 @@ function why({ summary, explanation: { why, waits, refused_join } }, tracker) {
   ].flatMap((line) => (line ? html`<li>${tracker.withNames(line)}</li>` : []));
   const besides = summary.is_troubled && summary.state === 'Stable' && `${summary.why}.`;
   return html`<div class="notice ${tone}">
-    <b>${why}</b> ${besides}${
+    <b>${besides || why}</b> ${besides && why}${
       lines.length > 0 &&
       html`<ul>
         ${lines}

@@ -1,6 +1,6 @@
 // All groups.
 
-import { html } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { ago, count, number, span } from '../format.js';
 import { useLive } from '../live.js';
 import { groupLink, pager, search, shortage, spark, state, table, tile, trend } from '../parts.js';

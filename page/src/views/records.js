@@ -1,6 +1,7 @@
 // Records of a partition. They are read when somebody asks, and not again by themselves.
 
-import { html, useEffect, useRef, useState } from '../../vendor/preact.js';
+import { useEffect, useRef, useState } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { bytes, number, time } from '../format.js';
 import { useLive } from '../live.js';
 import { card, table } from '../parts.js';

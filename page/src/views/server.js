@@ -1,6 +1,6 @@
 // The server itself.
 
-import { html } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { bytes, latency, number, short, span } from '../format.js';
 import { useLive } from '../live.js';
 import { card, shortage, table, tile } from '../parts.js';

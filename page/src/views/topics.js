@@ -1,6 +1,6 @@
 // All topics, and one.
 
-import { html } from '../../vendor/preact.js';
+import { html } from '../html.js';
 import { ago, bytes, number, short } from '../format.js';
 import { useLive } from '../live.js';
 import { card, groupLink, pager, search, spark, state, table, tile, topicLink } from '../parts.js';

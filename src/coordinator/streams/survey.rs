@@ -12,6 +12,9 @@ use crate::coordinator::survey::Membership;
 use crate::machine::Env;
 use crate::types::{GroupId, MemberId, ProcessId};
 
+/// For so long a join that was refused is news.
+const REFUSAL_NEWS_MS: i64 = 300_000;
+
 /// What may be amiss in a streams group.
 #[derive(Debug, Default)]
 pub(crate) struct Health {
@@ -19,6 +22,8 @@ pub(crate) struct Health {
     pub(crate) not_ready: Option<&'static str>,
     /// How many members run another topology than the group's.
     pub(crate) stale_member_count: usize,
+    /// Whether a join was refused lately, as that of an application whose topology has changed.
+    pub(crate) has_refused: bool,
     /// Those that members have told of.
     pub(crate) restores: Vec<Restore>,
 }
@@ -109,8 +114,10 @@ pub(in crate::coordinator) fn health(group_id: &GroupId, group: &StreamsGroup, s
     let restores = told.filter_map(|(member_id, told)| {
         Some(restores(told, &group.members.get(member_id)?.process_id, &group.current.get(member_id)?.assigned))
     });
+    let refused = soft.and_then(|soft| soft.history.refused_join.as_ref());
     Health {
         not_ready,
+        has_refused: refused.is_some_and(|refused| env.now < refused.at.plus_ms(REFUSAL_NEWS_MS)),
         stale_member_count: group.members.values().filter(|member| member.topology_epoch < topology.epoch).count(),
         restores: restores.flatten().collect(),
     }

@@ -11,6 +11,7 @@ use hyper::header::{HOST, HeaderMap};
 use super::super::answers::Refused;
 use super::super::hosts::name_of;
 use crate::config::Config;
+use crate::server::Door;
 
 /// What our commands send, which may use any name. Browsers let no script set a header that begins with `Sec-`.
 pub(crate) const TOOL_HEADER: &str = "sec-streamkeeper-tool";
@@ -31,14 +32,18 @@ impl Access {
         config: &'a Config,
         bound: SocketAddr,
         has_login: bool,
+        doors: &[Door],
         own: impl Iterator<Item = &'a String>,
     ) -> Self {
         let names = own.chain(&config.http_allowed_hosts).map(|host| name_of(host)).collect();
         let is_local = bound.ip().to_canonical().is_loopback();
+        // A program that embeds the server may give it listeners that the settings do not name.
+        let is_secured =
+            config.has_authorizer() || config.has_secured_listener() || doors.iter().any(|door| !door.guard.is_open());
         let no_records = match config.http_records_enable {
             Some(false) => Some("records are not shown: http.records.enable is false"),
             _ if has_login => None,
-            _ if config.has_authorizer() || config.has_secured_listener() => {
+            _ if is_secured => {
                 Some("records are not shown: the Kafka side is secured, and the page has no login; set http.token")
             }
             None if !is_local => Some(
@@ -75,10 +80,10 @@ mod tests {
         let shown = |settings: &[(&str, &str)]| {
             let mut config = Config::default();
             for (key, value) in settings {
-                config.set(key, value).unwrap();
+                config.set(key, value).unwrap().unwrap();
             }
             [("127.0.0.1:1", false), ("0.0.0.0:1", false), ("0.0.0.0:1", true)].map(|(bound, has_login)| {
-                Access::new(&config, bound.parse().unwrap(), has_login, [].iter()).no_records.is_none()
+                Access::new(&config, bound.parse().unwrap(), has_login, &[], [].iter()).no_records.is_none()
             })
         };
         let wanted = ("http.records.enable", "true");

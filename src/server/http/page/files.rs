@@ -14,6 +14,7 @@ const FILES: &[(&str, &str)] = files![
     "/index.html",
     "/src/app.js",
     "/src/format.js",
+    "/src/html.js",
     "/src/icon.svg",
     "/src/live.js",
     "/src/parts.js",

@@ -156,8 +156,10 @@ fn why(group: &GroupSample) -> String {
         "A rebalance is under way".to_owned()
     } else if facts.health.stale_member_count > 0 {
         format!("{} with another topology", count(facts.health.stale_member_count, "member"))
+    } else if facts.health.has_refused {
+        "A member was not let in".to_owned()
     } else if let restoring @ 1.. = restoring_count(group) {
-        format!("Restores the state of {}", count(restoring, "task"))
+        format!("Restoring the state of {}", count(restoring, "task"))
     } else if facts.label.is_stable() {
         "All members have their assignment".to_owned()
     } else {
@@ -171,7 +173,8 @@ fn restoring_count(group: &GroupSample) -> usize {
 }
 
 fn is_troubled(group: &GroupSample) -> bool {
-    group.facts.label.is_unstable() || group.facts.health.stale_member_count > 0 || restoring_count(group) > 0
+    let health = &group.facts.health;
+    group.facts.label.is_unstable() || health.has_refused || health.stale_member_count > 0 || restoring_count(group) > 0
 }
 
 fn worst(group: &GroupSample) -> Option<Worst> {

@@ -14,6 +14,9 @@ use super::super::answers::Refused;
 const KEPT_MIN: Duration = Duration::from_millis(500);
 /// A large one, which was much work, is kept longer.
 const KEPT_PER_BYTE: Duration = Duration::from_micros(3);
+/// So is one that took long, by this factor, up to a limit.
+const KEPT_PER_TIME: u32 = 20;
+const KEPT_MAX: Duration = Duration::from_secs(10);
 /// How many are kept, and how much beside the newest.
 const VIEWS_MAX: usize = 64;
 const BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -47,7 +50,8 @@ impl Recent {
         while views.len() >= VIEWS_MAX || views.iter().map(|view| view.json.len()).sum::<usize>() > BYTES_MAX {
             views.pop_front();
         }
-        let kept = KEPT_MIN.max(KEPT_PER_BYTE * u32::try_from(json.len()).unwrap_or(u32::MAX));
+        let by_size = KEPT_PER_BYTE * u32::try_from(json.len()).unwrap_or(u32::MAX);
+        let kept = by_size.max(now.elapsed() * KEPT_PER_TIME).clamp(KEPT_MIN, KEPT_MAX);
         views.push_back(Kept { uri, until: Instant::now() + kept, json: json.clone() });
         Ok(json)
     }
