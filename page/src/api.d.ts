@@ -45,6 +45,7 @@ export interface Group {
     waits: string[];
     members: { id: string; client_id: string; host: string; epoch: number }[];
     partitions?: { topic: string; partitions: number[]; member: string }[];
+    deliveries?: { topic: string; partition: number; in_flight: number }[];
     refused_join?: string;
     decisions: { at_ms: number; ago: string; epoch: number; text: string }[];
   };

@@ -95,6 +95,18 @@ test('a stable group that has just refused an instance needs attention', async (
   await sees(page, rows('Groups'), /^analytics streams Stable A member was not let in/m);
 });
 
+test('groups of the other types show who reads which partition', async () => {
+  for (const type of /** @type {const} */ (['consumer', 'share'])) {
+    await wire.join(type, `${type}s`, 'payments');
+    await press(`${type} 1`);
+    await sees(page, rows('Groups'), new RegExp(`^${type}s ${type} Stable .*$`));
+    await follow(`${type}s`);
+    await sees(page, rows('Members'), new RegExp(`^${type}s-1 member 127.0.0.1 . payments 0–3$`));
+    await sees(page, rows('Partitions'), new RegExp(`^payments-3 ${type}s-1 `, 'm'));
+    await follow('Groups');
+  }
+});
+
 test('a topic shows its configs, readers, writers and, when asked, records', async () => {
   await follow('Topics');
   await sees(page, 'h1', /Topics/);

@@ -1,6 +1,7 @@
 //! `streamkeeper serve`.
 
 use std::fs;
+use std::io::IsTerminal;
 use std::os::unix::process::parent_id;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -126,12 +127,16 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
     if arguments.dev && !arguments.ephemeral {
         tracing::warn!("--dev is not for production; --help says what it sets");
     }
+    let has_https = config.explicit_text("http.ssl.enable").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     let server = tokio::select! {
         started = builder(&arguments, config)?.start() => started?,
         () = stop.received() => return Ok(()),
     };
     say_ready(&server).map_err(ServeError::System)?;
     say_started(arguments.env);
+    if let Some(address) = server.http_address().filter(|_| std::io::stderr().is_terminal()) {
+        tracing::info!("groups, topics and lag are shown at http{}://{address}/", if has_https { "s" } else { "" });
+    }
     let failed = tokio::select! {
         failed = server.failed() => Some(failed),
         () = stop.received() => None,

@@ -6,12 +6,17 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::streams::survey::{Health, Portrait};
-use super::{Coordinator, Explained, Group, GroupKind, GroupLabel, Soft, classic, consumer, streams};
+use super::{Coordinator, Explained, Group, GroupKind, GroupLabel, Soft, classic, consumer, share, streams};
 use crate::machine::Env;
-use crate::types::{GroupId, Lsn, TimestampMs, TopicImage};
+use crate::types::{GroupId, Image, ShareProgress, TimestampMs, TopicImage};
 
 /// A slice ends with the group that brings it to this [`GroupFacts::weight`].
 const SLICE_WEIGHT: usize = 2_000;
+
+/// Tells how far a share group has come, which another core knows.
+type Shares<'a> = &'a dyn Fn(&str) -> Vec<ShareProgress>;
+/// By topic.
+type Positions = Vec<(Arc<TopicImage>, Vec<Position>)>;
 
 /// Which groups are asked for.
 #[derive(Clone, Debug)]
@@ -50,7 +55,7 @@ pub(crate) struct GroupFacts {
     /// Nothing to tell unless it is a streams group.
     pub(crate) health: Health,
     /// How far it has read the topics that there are.
-    pub(crate) positions: Vec<(Arc<TopicImage>, Vec<Position>)>,
+    pub(crate) positions: Positions,
 }
 
 /// What each type tells of its members.
@@ -68,7 +73,7 @@ pub(crate) struct Position {
     /// The committed offset; of a share group the start offset.
     pub(crate) offset: i64,
     /// How many records behind that a share group is through with.
-    pub(crate) done_count: i32,
+    pub(crate) done_count: i64,
 }
 
 impl Membership {
@@ -87,8 +92,8 @@ impl GroupFacts {
 }
 
 impl Coordinator {
-    /// Answers a survey. The second result is what the answer rests on.
-    pub(crate) fn survey(&self, soft: &Soft, env: &Env, survey: &Survey) -> (Surveyed, Lsn) {
+    /// Answers a survey.
+    pub(crate) fn survey(&self, soft: &Soft, env: &Env, survey: &Survey, shares: Shares<'_>) -> Surveyed {
         let mut surveyed = Surveyed::default();
         match survey {
             Survey::After(after) => {
@@ -98,7 +103,7 @@ impl Coordinator {
                 while weight < SLICE_WEIGHT
                     && let Some((id, group)) = groups.next()
                 {
-                    let facts = facts(id, group, soft, env);
+                    let facts = facts(id, group, soft, env, shares);
                     weight += facts.weight();
                     surveyed.groups.push(facts);
                 }
@@ -107,25 +112,44 @@ impl Coordinator {
             Survey::Group(id) => {
                 if let Some(group) = self.groups.get(id) {
                     let streams = group.kind.as_streams().map(|group| streams::survey::portrait(id, group, soft, env));
-                    surveyed.details = Some(Details { explained: self.explain(soft, env, id).0, streams });
-                    surveyed.groups.push(facts(id, group, soft, env));
+                    let (mut explained, _) = self.explain(soft, env, id);
+                    if let Explained::Share(explained) = &mut explained {
+                        explained.progress = shares(id);
+                    }
+                    surveyed.details = Some(Details { explained, streams });
+                    surveyed.groups.push(facts(id, group, soft, env, shares));
                 }
             }
         }
-        (surveyed, self.last_lsn.max(env.image.lsn))
+        surveyed
     }
 }
 
-fn facts(id: &GroupId, group: &Group, soft: &Soft, env: &Env) -> GroupFacts {
+fn facts(id: &GroupId, group: &Group, soft: &Soft, env: &Env, shares: Shares<'_>) -> GroupFacts {
     let membership = match &group.kind {
-        GroupKind::Simple | GroupKind::Share(_) => Membership::default(),
+        GroupKind::Simple => Membership::default(),
+        GroupKind::Share(group) => share::explain::membership(group),
         GroupKind::Classic(_) => classic::explain::membership(id, soft, env),
         GroupKind::Consumer(group) => consumer::explain::membership(group),
         GroupKind::Streams(group) => streams::survey::membership(group),
     };
-    let mut positions: Vec<(Arc<TopicImage>, Vec<Position>)> = Vec::new();
+    let is_share = matches!(group.kind, GroupKind::Share(_));
+    let mut positions = if is_share { delivered(&shares(id), &env.image) } else { committed(group, &env.image) };
+    positions.retain(|(_, of_topic)| !of_topic.is_empty());
+    GroupFacts {
+        id: id.clone(),
+        label: soft.label(id, group),
+        membership,
+        unstable_ms: soft.unstable.since(id).map(|since| env.now.0 - since.0),
+        health: group.kind.as_streams().map(|group| streams::survey::health(id, group, soft, env)).unwrap_or_default(),
+        positions,
+    }
+}
+
+fn committed(group: &Group, image: &Image) -> Positions {
+    let mut positions = Positions::new();
     for (key, offsets) in group.offsets.iter() {
-        let Some(topic) = env.image.topic(&key.name).filter(|topic| key.id == topic.id || key.id.is_zero()) else {
+        let Some(topic) = image.topic(&key.name).filter(|topic| key.id == topic.id || key.id.is_zero()) else {
             continue;
         };
         // Clients commit -1 to say that they have no offset.
@@ -136,13 +160,17 @@ fn facts(id: &GroupId, group: &Group, soft: &Soft, env: &Env) -> GroupFacts {
             None => positions.push((Arc::clone(topic), known.collect())),
         }
     }
-    positions.retain(|(_, of_topic)| !of_topic.is_empty());
-    GroupFacts {
-        id: id.clone(),
-        label: soft.label(id, group),
-        membership,
-        unstable_ms: soft.unstable.since(id).map(|since| env.now.0 - since.0),
-        health: group.kind.as_streams().map(|group| streams::survey::health(id, group, soft, env)).unwrap_or_default(),
-        positions,
-    }
+    positions
+}
+
+fn delivered(progress: &[ShareProgress], image: &Image) -> Positions {
+    let position = |at: &ShareProgress| {
+        let offset = at.start_offset?;
+        let done_count = at.end_offset.saturating_sub(offset).saturating_sub(at.lag).max(0);
+        Some(Position { partition: at.partition.partition, offset, done_count })
+    };
+    let topics = progress.chunk_by(|one, next| one.topic == next.topic).filter_map(|of_topic| {
+        Some((Arc::clone(image.topic(&of_topic.first()?.topic)?), of_topic.iter().filter_map(position).collect()))
+    });
+    topics.collect()
 }

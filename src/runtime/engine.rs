@@ -288,13 +288,6 @@ impl Engine {
         step.stabilized = group.and_then(|group| hard.note_state(soft, group, self.env.now));
     }
 
-    fn survey(&mut self, to: ReplyTo, survey: &coordinator::survey::Survey, step: &mut Step) {
-        let ask = |core: &Coordinator, soft: &mut _, env: &mut _| core.survey(soft, env, survey);
-        if let Some((surveyed, rests_on)) = guarded(&mut self.coordinator, &mut self.env, None, Some(to), step, ask) {
-            self.finish(Vec::new(), rests_on, vec![(to, Box::new(surveyed))], Reply::Surveyed, step);
-        }
-    }
-
     fn explain(&mut self, to: ReplyTo, group: &GroupId, step: &mut Step) {
         let explain = |core: &Coordinator, soft: &mut _, env: &mut _| core.explain(soft, env, group);
         let explained = guarded(&mut self.coordinator, &mut self.env, None, Some(to), step, explain);

@@ -53,6 +53,18 @@ impl Engine {
         self.deliveries.hard.progress(&self.deliveries.soft, &self.env, group, log)
     }
 
+    /// Groups of all types in numbers, share groups with how far they have come.
+    pub(super) fn survey(&mut self, to: ReplyTo, survey: &coordinator::survey::Survey, step: &mut Step) {
+        let log = |partition| offsets_of(&self.heads.hard, partition);
+        let surveyed = guarded(&mut self.coordinator, &mut self.env, None, Some(to), step, |core, soft, env| {
+            core.survey(soft, env, survey, &|group| {
+                self.deliveries.hard.progress(&self.deliveries.soft, env, group, log)
+            })
+        });
+        let replies = surveyed.map(|surveyed| (to, Box::new(surveyed))).into_iter().collect();
+        self.finish(Vec::new(), self.last_lsn(), replies, Reply::Surveyed, step);
+    }
+
     pub(super) fn describe_share_offsets(&mut self, asked: &Asked<DescribeShareGroupOffsetsRequest>, step: &mut Step) {
         let log = |partition| offsets_of(&self.heads.hard, partition);
         let described = guarded(&mut self.deliveries, &mut self.env, None, Some(asked.to), step, |core, soft, env| {

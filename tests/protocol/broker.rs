@@ -36,12 +36,17 @@ impl Broker {
         }
         let settings = SETTINGS.map(|(key, value)| (key.to_owned(), value.to_owned()));
         let (config, _) = Config::from_sources(&[], &settings).expect("the settings are good");
-        let server = Server::builder().ephemeral().config(config).start().await.expect("it starts");
+        let server = Server::builder().ephemeral().http("127.0.0.1:0").config(config).start().await.expect("it starts");
         Self { bootstrap: server.bootstrap().to_owned(), own: Some(server), suffix: "1".to_owned() }
     }
 
     pub fn bootstrap(&self) -> &str {
         &self.bootstrap
+    }
+
+    /// Where its metrics are, if it is ours.
+    pub fn http(&self) -> Option<String> {
+        Some(self.own.as_ref()?.http_address()?.to_string())
     }
 
     pub async fn connect(&self) -> Client {

@@ -9,6 +9,7 @@ use streamkeeper::protocol::{ApiKey, message, wire_uuid};
 use streamkeeper::types::TopicId;
 
 use crate::broker::{Broker, versions};
+use crate::support::http::get_with;
 use crate::support::kafka::{Transactor, produce};
 
 const TOPIC_RESOURCE: i8 = 2;
@@ -140,6 +141,21 @@ async fn who_waits_gets_what_is_written_released_or_left_by_a_lost_connection() 
         drop(first);
         assert_eq!((second.fetch().await, queue.lag().await), (vec![(3, 3, 2)], Some(2)));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn metrics_and_the_page_have_the_lag_without_what_is_done_behind_the_start() {
+    let broker = Broker::start().await;
+    let Some(http) = broker.http() else { return };
+    let queue = Queue::new(&broker, "seen", &[EARLIEST]).await;
+    queue.write(10).await;
+    let mut member = queue.join("member").await;
+    assert_eq!(member.fetch().await, [(0, 9, 1)]);
+    assert_eq!((member.acknowledge(0, 1, &[1]).await, member.acknowledge(5, 7, &[1]).await), (0, 0));
+    let metrics = get_with(&http, "/metrics", "group_lag_sum{group=\"seen-1\",protocol=\"share\"} 5\n").await;
+    assert!(metrics.contains("kafka_consumergroup_members{consumergroup=\"seen-1\"} 1\n"));
+    let view = get_with(&http, "/api/group?id=seen-1", r#""offset":2,"end":10,"lag":5,"members":[0]"#).await;
+    assert!(view.contains("a backlog of 5 records with 5 in flight"), "{view}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -73,6 +73,12 @@ function tiles({ summary }, app) {
 
 /** @type {(group: api.Group, app: Application | undefined, sort: string) => unknown} */
 function partitions({ summary, explanation, partitions }, app, sort) {
+  /** @param {{ topic: string, partition: number }} row */
+  const inFlight = (row) =>
+    number(
+      explanation.deliveries?.find(({ topic, partition }) => topic === row.topic && partition === row.partition)
+        ?.in_flight,
+    );
   /** @param {number[]} places */
   const readers = (places) =>
     app
@@ -98,6 +104,7 @@ function partitions({ summary, explanation, partitions }, app, sort) {
         cell: (row) => number(row.offset),
       },
       { title: 'End', kind: 'number wide', cell: (row) => number(row.end) },
+      ...(explanation.deliveries ? [{ title: 'In flight', kind: 'number wide', cell: inFlight }] : []),
       { title: 'Lag', sort: 'lag', kind: 'number', cell: (row) => html`<b>${number(row.lag)}</b>` },
       { title: 'Trend', kind: 'wide tight', cell: (row) => spark(row.trail) },
     ],

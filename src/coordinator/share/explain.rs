@@ -8,6 +8,7 @@ use crate::coordinator::Soft;
 use crate::coordinator::members::config::of_group;
 use crate::coordinator::members::history::History;
 use crate::coordinator::members::timers;
+use crate::coordinator::survey::Membership;
 use crate::machine::Env;
 use crate::types::{GroupId, MemberId, ShareProgress, TimestampMs, TopicName};
 
@@ -50,6 +51,11 @@ impl ExplainedShareGroup {
             && self.members.iter().all(|member| !member.is_behind)
             && self.progress.iter().all(|progress| progress.start_offset.is_some() || !read.contains(&progress.topic))
     }
+}
+
+/// The members of a group in numbers.
+pub(in crate::coordinator) fn membership(group: &ShareGroup) -> Membership {
+    Membership::new(group.members.len(), group.target.assignment_timestamp)
 }
 
 /// Explains a group.

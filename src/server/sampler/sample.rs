@@ -160,7 +160,7 @@ impl TopicLag {
     fn of(topic: &TopicName, positions: &[Position], logs: &TopicSample) -> Self {
         let lag = |&Position { partition, offset, done_count }: &Position| {
             let behind = logs.end(partition).unwrap_or(0).saturating_sub(offset);
-            PartitionLag { partition, offset, lag: behind.saturating_sub(done_count.into()).max(0) }
+            PartitionLag { partition, offset, lag: behind.saturating_sub(done_count).max(0) }
         };
         let partitions: Vec<PartitionLag> = positions.iter().map(lag).collect();
         Self {

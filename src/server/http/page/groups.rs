@@ -11,6 +11,7 @@ use super::super::answers::Refused;
 use super::super::query::read;
 use super::listing::{Listing, Window};
 use super::{Page, to_json};
+use crate::coordinator::GroupType;
 use crate::coordinator::streams::survey::Role;
 use crate::runtime::Handle;
 use crate::server::blocking::in_place;
@@ -25,6 +26,7 @@ const TREND_STEPS: u32 = 12;
 
 /// The list, and sums over all groups, whatever was searched for.
 #[derive(Debug, Serialize, Deserialize)]
+#[allow(clippy::struct_field_names, reason = "as the JSON has it")]
 pub(crate) struct Groups {
     pub(crate) sample_age_ms: u64,
     pub(crate) by_type: BTreeMap<String, usize>,
@@ -160,6 +162,8 @@ fn why(group: &GroupSample) -> String {
         "A member was not let in".to_owned()
     } else if let restoring @ 1.. = restoring_count(group) {
         format!("Restoring the state of {}", count(restoring, "task"))
+    } else if facts.label.is_stable() && facts.label.group_type() == GroupType::Share {
+        "Its members share the records".to_owned()
     } else if facts.label.is_stable() {
         "All members have their assignment".to_owned()
     } else {
