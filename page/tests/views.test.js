@@ -7,6 +7,7 @@ import { looksRight, rows, sees, start, until } from './world.js';
 const { page, url, wire, server, faults, produce, end } = await start({
   'create.topics': 'orders:4:retention.ms=86400000;payments:4;clicks:4;notes:1',
   'group.streams.initial.rebalance.delay.ms': 0,
+  'group.share.assignment.interval.ms': 0,
   'group.streams.heartbeat.interval.ms': 15000,
 });
 after(end);
@@ -97,7 +98,8 @@ test('a stable group that has just refused an instance needs attention', async (
 
 test('groups of the other types show who reads which partition', async () => {
   for (const type of /** @type {const} */ (['consumer', 'share'])) {
-    await wire.join(type, `${type}s`, 'payments');
+    // A share group gives partitions out with its second heartbeat.
+    for (let beat = 0; beat < 2; beat++) await wire.join(type, `${type}s`, 'payments');
     await press(`${type} 1`);
     await sees(page, rows('Groups'), new RegExp(`^${type}s ${type} Stable .*$`));
     await follow(`${type}s`);

@@ -16,9 +16,10 @@ const WINDOWS = { narrow: { width: 390, height: 844 }, wide: { width: 1360, heig
 
 /** @param {Record<string, string | number>} settings */
 export async function start(settings) {
+  // Members that are made over the wire fall silent, and are to stay.
+  const sessions = ['streams', 'consumer', 'share'].flatMap((type) => [`group.${type}.max`, `group.${type}`]);
   const all = {
-    'group.streams.max.session.timeout.ms': 900000,
-    'group.streams.session.timeout.ms': 900000,
+    ...Object.fromEntries(sessions.map((prefix) => [`${prefix}.session.timeout.ms`, 900000])),
     ...settings,
   };
   const overrides = Object.entries(all).flatMap((pair) => ['--override', pair.join('=')]);

@@ -96,7 +96,7 @@ async fn at_a_terminal_it_follows_heeds_keys_and_leaves_all_as_it_was() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let server = Start::ephemeral(dir.path()).start();
     let terminal = Terminal(dir.path().join("tmux"));
-    let script = r#"modes=$(stty -g); "$0" top --http "$1" && [ "$modes" = "$(stty -g)" ] && echo as before; read end"#;
+    let script = r#"modes=$(stty -a); "$0" top --http "$1" && [ "$modes" = "$(stty -a)" ] && echo as before; read end"#;
     terminal.run(&["new-session", "-d", "sh", "-c", script, PROGRAM, server.http()]);
     terminal.shows("0 groups").await;
     fall_behind(&server).await;

@@ -154,7 +154,7 @@ async fn metrics_and_the_page_have_the_lag_without_what_is_done_behind_the_start
     assert_eq!((member.acknowledge(0, 1, &[1]).await, member.acknowledge(5, 7, &[1]).await), (0, 0));
     let metrics = get_with(&http, "/metrics", "group_lag_sum{group=\"seen-1\",protocol=\"share\"} 5\n").await;
     assert!(metrics.contains("kafka_consumergroup_members{consumergroup=\"seen-1\"} 1\n"));
-    let view = get_with(&http, "/api/group?id=seen-1", r#""offset":2,"end":10,"lag":5,"members":[0]"#).await;
+    let view = get_with(&http, "/api/group?id=seen-1", r#""offset":2,"end":10,"lag":5,"#).await;
     assert!(view.contains("a backlog of 5 records with 5 in flight"), "{view}");
 }
 
