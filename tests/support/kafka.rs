@@ -68,7 +68,7 @@ fn produce_request_of(mut batch: BatchBuilder, topic: &str, partition: i32, coun
 
 /// A transactional producer.
 pub struct Transactor {
-    client: Client,
+    pub client: Client,
     id: String,
     producer: (i64, i16),
 }
