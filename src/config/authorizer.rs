@@ -55,3 +55,30 @@ impl Config {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_that_protect_less_or_more_than_they_seem_to_are_warned_of() {
+        for (class, users, is_enforced, warning) in [
+            ("", "", false, ""),
+            ("kafka.security.authorizer.AclAuthorizer", "User:a; User:CN=b,O=c;", true, ""),
+            ("com.example.Mine", "", false, "every client may do everything"),
+            ("", "User:a", false, "every client may do everything"),
+            ("StandardAuthorizer", "", true, "names nobody"),
+            ("StandardAuthorizer", "admin", true, "admin is nobody"),
+            ("StandardAuthorizer", "User:a,User:b", true, "is nobody"),
+        ] {
+            let settings = [("authorizer.class.name".into(), class.into()), ("super.users".into(), users.into())];
+            let (config, told) = Config::from_sources(&[], &settings).unwrap();
+            assert_eq!(
+                (config.has_authorizer(), told.is_empty()),
+                (is_enforced, warning.is_empty()),
+                "{class} {users}"
+            );
+            assert!(told.iter().all(|told| told.message.contains(warning)), "{told:?}");
+        }
+    }
+}

@@ -11,6 +11,8 @@ mod exchange;
 mod fetch_frame;
 pub mod messages;
 #[cfg(test)]
+pub(crate) mod mutations;
+#[cfg(test)]
 pub(crate) mod samples;
 mod segments;
 mod texts;

@@ -170,6 +170,23 @@ mod tests {
     }
 
     #[test]
+    fn a_mutated_file_is_refused_by_name_or_can_be_exported_and_read_again() {
+        for valid in ["g,t,0,5\n\"a,b\",t,1,6\n", "group;topic;partition;offset\r\ng;t;0;1000\r\n"] {
+            assert!(read_offsets("f.csv", valid, &[]).is_ok());
+            for bytes in crate::protocol::mutations::of(valid.as_bytes(), 1).take(1000) {
+                let text = String::from_utf8_lossy(&bytes);
+                match read_offsets("f.csv", &text, &[]).map(offsets) {
+                    Ok(read) => {
+                        let again = read_offsets("f.csv", &write_offsets(&read, true), &[]);
+                        assert_eq!(again.map(offsets).ok(), Some(read), "{text:?}");
+                    }
+                    Err(error) => assert!(error.to_string().contains("f.csv"), "{text:?}: {error}"),
+                }
+            }
+        }
+    }
+
+    #[test]
     fn what_is_written_can_be_read() {
         let one = "tour-in,0,9\ntour-in,1,9\ntour-in,2,12\n\n";
         let read = read_offsets("one.csv", one, &ids(&["tour-consumer"])).unwrap();

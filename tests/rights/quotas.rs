@@ -58,7 +58,13 @@ async fn a_producer_that_does_not_pause_is_held_to_its_rate() {
 async fn the_most_specific_quota_holds_and_is_shared_by_those_it_names() {
     let mut world = world().await;
     let order = [
-        "client-id", "client-id=app", "user", "user client-id", "user client-id=app", "user=alice", "user=alice client-id",
+        "client-id",
+        "client-id=app",
+        "user",
+        "user client-id",
+        "user client-id=app",
+        "user=alice",
+        "user=alice client-id",
         "user=alice client-id=app",
     ];
     for (entity, is_tight) in order.into_iter().zip([true, false].into_iter().cycle()) {

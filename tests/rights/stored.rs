@@ -49,7 +49,7 @@ async fn they_outlive_a_crash_a_stop_and_a_restore_and_secrets_are_not_shown() {
         assert!(shown.contains("SCRAM-SHA-256") && !shown.contains("salt") && !shown.contains("Key"), "{shown}");
     }
     std::fs::write(parent.join("dump"), printed(parent, "dump data")).unwrap();
-    printed(parent, "restore copy dump");
+    printed(parent, "restore dump copy");
     for dir in ["data", "data", "copy"] {
         let server = start(&parent.join(dir));
         let mut client = connect(server.bootstrap()).await;
@@ -62,7 +62,8 @@ async fn they_outlive_a_crash_a_stop_and_a_restore_and_secrets_are_not_shown() {
         assert_eq!(quotas.entries.unwrap()[0].values[0].value.to_string(), "12.5");
         assert_eq!(server.terminate(), Some(0));
         let log = std::fs::read_to_string(parent.join(dir).with_extension("log")).unwrap();
-        let denial = r#"denied principal="User:ANONYMOUS" host="127.0.0.1" operation=Write resource=Topic name="taken""#;
+        let denial =
+            r#"denied principal="User:ANONYMOUS" host="127.0.0.1" operation=Write resource=Topic name="taken""#;
         assert_eq!(log.matches(denial).count(), 1, "{log}");
     }
 }
@@ -81,7 +82,8 @@ async fn the_credentials_of_a_user_change_together_or_not_at_all() {
         (vec![1, 2], vec![], vec![91], vec![1]),
         (vec![1], vec![], vec![], vec![]),
     ] {
-        let deletions = deleted.iter().map(|code| message!(ScramCredentialDeletion { name: "bob".into(), mechanism: *code }));
+        let deletions =
+            deleted.iter().map(|code| message!(ScramCredentialDeletion { name: "bob".into(), mechanism: *code }));
         let upsertions = set.iter().map(|(code, iterations)| {
             message!(ScramCredentialUpsertion {
                 name: "bob".into(),
@@ -90,7 +92,10 @@ async fn the_credentials_of_a_user_change_together_or_not_at_all() {
                 salted_password: "salted".into(),
             })
         });
-        let request = message!(AlterUserScramCredentialsRequest { deletions: deletions.collect(), upsertions: upsertions.collect() });
+        let request = message!(AlterUserScramCredentialsRequest {
+            deletions: deletions.collect(),
+            upsertions: upsertions.collect()
+        });
         assert_eq!(errors(&ask!(world.admin, AlterUserScramCredentials 0, request)), expected, "{deleted:?} {set:?}");
         let users = ask!(world.admin, DescribeUserScramCredentials 0, DescribeUserScramCredentialsRequest::default());
         let mechanisms = users.results.iter().flat_map(|user| &user.credential_infos).map(|info| info.mechanism);

@@ -18,7 +18,8 @@ use crate::world::{NONE, World, acl, any_acl, errors, metadata, names};
 
 pub fn commit(group: &str, topics: &[&str]) -> OffsetCommitRequest {
     let partitions = vec![message!(OffsetCommitRequestPartition { committed_offset: 1 })];
-    let topic = |name: &&str| message!(OffsetCommitRequestTopic { name: (*name).into(), partitions: partitions.clone() });
+    let topic =
+        |name: &&str| message!(OffsetCommitRequestTopic { name: (*name).into(), partitions: partitions.clone() });
     message!(OffsetCommitRequest { group_id: group.into(), topics: topics.iter().map(topic).collect() })
 }
 
@@ -53,7 +54,11 @@ async fn patterns_hosts_denials_and_implied_rights_add_up() {
 async fn filters_find_by_name_or_by_what_a_name_falls_under_and_wrong_acls_are_refused() {
     let mut world = World::start(&[]).await;
     for (pattern_type, count) in [(1, 2), (2, 4), (3, 1), (4, 1)] {
-        world.give("Read Topic ab, Read Topic ab, Read Topic ab…, Read Topic a…, Read Topic, Read Topic a, Read Group ab").await;
+        world
+            .give(
+                "Read Topic ab, Read Topic ab, Read Topic ab…, Read Topic a…, Read Topic, Read Topic a, Read Group ab",
+            )
+            .await;
         let mut filter = any_acl();
         (filter.resource_type_filter, filter.pattern_type_filter) = (2, pattern_type);
         filter.resource_name_filter = Some("ab".into());
@@ -62,7 +67,8 @@ async fn filters_find_by_name_or_by_what_a_name_falls_under_and_wrong_acls_are_r
             assert_eq!(deleted.filter_results[0].matching_acls.len(), count, "{pattern_type}");
         }
     }
-    let mut creations = ["Read Topic", "Read Topic …", "Alter Cluster mine", "Read Topic a 10.0.0.0/33", "Read Topic"].map(acl);
+    let mut creations =
+        ["Read Topic", "Read Topic …", "Alter Cluster mine", "Read Topic a 10.0.0.0/33", "Read Topic"].map(acl);
     creations[0].principal = "alice".into();
     let created = ask!(world.admin, CreateAcls 3, message!(CreateAclsRequest { creations: creations.into() }));
     assert_eq!(created.results.iter().map(|result| result.error_code).collect::<Vec<_>>(), [42, 42, 42, 42, 0]);
@@ -100,7 +106,10 @@ async fn lists_have_no_trace_of_what_may_not_be_seen() {
     let answer = ask!(world.alice, Metadata 12, message!(MetadataRequest { topics: Some(by_id) }));
     assert!(errors(&answer) == [29] && !names(&answer, "secret"), "{answer:?}");
     let there = format!("{:?}", ask!(world.alice, Metadata 12, metadata("secret", true)));
-    assert_eq!(there.replace("secret", "absent"), format!("{:?}", ask!(world.alice, Metadata 12, metadata("absent", true))));
+    assert_eq!(
+        there.replace("secret", "absent"),
+        format!("{:?}", ask!(world.alice, Metadata 12, metadata("absent", true)))
+    );
 
     let describe = message!(DescribeGroupsRequest { groups: vec!["open".into()], include_authorized_operations: true });
     assert_eq!(ask!(world.alice, DescribeGroups 5, describe).groups[0].authorized_operations, 1 << 3 | 1 << 8);
@@ -177,7 +186,11 @@ async fn topics_are_created_on_the_way_only_for_those_who_may_create_them() {
         world.give("Describe Group, Describe Topic input").await;
         world.settle().await;
         for topic in ["app-a", "app-b", "app-c"] {
-            assert_eq!(errors(&ask!(world.admin, Metadata 12, metadata(topic, false))).is_empty(), is_allowed, "{topic}");
+            assert_eq!(
+                errors(&ask!(world.admin, Metadata 12, metadata(topic, false))).is_empty(),
+                is_allowed,
+                "{topic}"
+            );
         }
     }
     let answer = ask!(world.alice, StreamsGroupDescribe 0, message!(StreamsGroupDescribeRequest { group_ids: vec!["app".into()] }));
@@ -209,6 +222,9 @@ async fn a_pattern_finds_the_topics_that_its_member_may_describe() {
     // Kafka looks again after ten minutes.
     if world.own.is_some() {
         world.give("Read Group, Read Topic").await;
-        assert_eq!(ask!(world.alice, ConsumerGroupHeartbeat 1, heartbeat).assignment.unwrap().topic_partitions.len(), 2);
+        assert_eq!(
+            ask!(world.alice, ConsumerGroupHeartbeat 1, heartbeat).assignment.unwrap().topic_partitions.len(),
+            2
+        );
     }
 }

@@ -19,7 +19,8 @@ fn row(api: ApiKey, version: i16) -> (&'static str, &'static str) {
     if api == ApiKey::AddPartitionsToTxn && version >= 4 {
         return ("ClusterAction Cluster", "");
     }
-    let rows = include_str!("../../docs/acls.md").lines().map(|line| line.split('|').map(str::trim).collect::<Vec<_>>());
+    let rows =
+        include_str!("../../docs/acls.md").lines().map(|line| line.split('|').map(str::trim).collect::<Vec<_>>());
     let row = rows.filter(|cells| cells.len() == 6).find(|cells| cells[1].split(", ").any(|name| name == api.name()));
     let row = row.unwrap_or_else(|| panic!("{} has no row in docs/acls.md", api.name()));
     (row[2], row[3])
@@ -70,6 +71,9 @@ async fn try_with(world: &mut World, rights: &str, api: ApiKey, versions: &[i16]
     let (mut told, mut has_written) = (Vec::new(), false);
     for version in versions {
         let topic = world.topic("orders").await;
+        if api == ApiKey::OffsetDelete {
+            world.admin.send(crate::stories::commit("g1", &["orders"]), 9).await.expect("it answers");
+        }
         let before = world.metric("streamkeeper_journal_entries_total");
         let answer = world.alice.send(request(api, *version, topic), *version).await;
         told.push(errors(&answer.unwrap_or_else(|error| panic!("{api:?} {version} with {rights}: {error}"))));
@@ -91,7 +95,8 @@ async fn try_row(world: &mut World, api: ApiKey, versions: &[i16]) -> String {
     let mut text = format!("{}\n", api.name());
     for need in needs.split_terminator(", ") {
         let nor_instead = if instead.is_empty() { String::new() } else { format!("Deny {instead}") };
-        let (told, has_written) = try_with(world, &format!("{EVERYTHING}, Deny {need}, {nor_instead}"), api, versions).await;
+        let (told, has_written) =
+            try_with(world, &format!("{EVERYTHING}, Deny {need}, {nor_instead}"), api, versions).await;
         let (_, refusal) = REFUSALS.iter().find(|(resource, _)| need.ends_with(resource)).expect("a type of resource");
         assert!(told.last() == Some(&vec![*refusal]) && !has_written, "{api:?} without {need}: {told:?}");
         note(&mut text, &format!("without {need}"), versions, told);

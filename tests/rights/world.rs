@@ -32,7 +32,8 @@ group.streams.initial.rebalance.delay.ms=0
 group.streams.assignment.interval.ms=0"#;
 
 /// In the order of their numbers, from 2.
-const OPERATIONS: &str = "All Read Write Create Delete Alter Describe ClusterAction DescribeConfigs AlterConfigs IdempotentWrite";
+const OPERATIONS: &str =
+    "All Read Write Create Delete Alter Describe ClusterAction DescribeConfigs AlterConfigs IdempotentWrite";
 const RESOURCE_TYPES: &str = "Topic Group Cluster TransactionalId";
 
 pub struct World {
@@ -49,7 +50,8 @@ impl World {
         let (own, listeners) = if let Ok(listeners) = std::env::var("KAFKA_BOOTSTRAP") {
             (None, listeners.split(',').map(str::to_owned).collect())
         } else {
-            let settings = SETTINGS.lines().chain(more_settings.iter().copied()).filter_map(|line| line.split_once('='));
+            let settings =
+                SETTINGS.lines().chain(more_settings.iter().copied()).filter_map(|line| line.split_once('='));
             let settings: Vec<_> = settings.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
             let (config, _) = Config::from_sources(&[], &settings).expect("the settings are good");
             let server = Server::builder().ephemeral().config(config).http("127.0.0.1:0").manual_clock();
@@ -70,6 +72,10 @@ impl World {
             while ask!(self.admin, FindCoordinator 3, find.clone()).error_code != 0 {
                 self.settle().await;
             }
+        }
+        let first_id = message!(crate::messages::InitProducerIdRequest { transactional_id: None });
+        while ask!(self.admin, InitProducerId 4, first_id.clone()).error_code != 0 {
+            self.settle().await;
         }
         for api in [ApiKey::ListGroups, ApiKey::ListTransactions] {
             while !errors(&self.admin.send(samples::request(api, 0), 0).await).is_empty() {

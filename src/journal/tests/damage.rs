@@ -159,3 +159,28 @@ fn a_missing_file_is_damage() {
     }
     assert!(std::env::var("SEED").is_ok() || refused > 80, "{refused}");
 }
+
+/// Checksums keep damage from getting this far; the reader must not rely on that.
+#[test]
+fn a_mutated_payload_is_refused_or_is_exactly_its_entries() {
+    use crate::journal::frame::{Builder, Entries, HEADER_BYTES, Header, entry_bytes};
+    let (key, lsn) = (Bytes::from_static(b"key"), Lsn(1));
+    let items = vec![
+        Item::Put { key: key.clone(), value: key.clone() },
+        Item::Delete { key: key.clone() },
+        Item::DeletePrefix { prefix: key.clone() },
+        Item::Append { partition: TopicPartition::default(), base_offset: 7, batch: key },
+    ];
+    let entry = Entry { lsn, items };
+    let header = Header { generation: 1, round: 1, first: lsn, last: lsn, synced_through: Lsn(0), payload_bytes: 0 };
+    let mut frame = Builder::new(header, 0);
+    frame.add(&entry);
+    let frame = frame.finish();
+    let mut taken = 0;
+    for payload in crate::protocol::mutations::of(&frame[HEADER_BYTES..][..entry_bytes(&entry)], 1).take(20_000) {
+        let Ok(entries) = Entries::new(&header, &payload).collect::<Result<Vec<_>, _>>() else { continue };
+        assert_eq!(entries.iter().map(entry_bytes).sum::<usize>(), payload.len(), "{payload:?}");
+        taken += 1;
+    }
+    assert!((1..20_000).contains(&taken));
+}

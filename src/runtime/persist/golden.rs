@@ -1,6 +1,7 @@
 //! The bytes of every value, for ever. A line here is never changed once it has been released: a value that needs other
 //! fields gets a new version, a new struct and a new line.
 
+mod access;
 mod consumers;
 mod shares;
 
@@ -22,6 +23,7 @@ use crate::coordinator::streams::records::{
 };
 use crate::coordinator::streams::tasks::{ActiveTasks, AssignedTasks, TaskSet, Tasks};
 use crate::heads::{AbortedTransactionValue, HeadEndValue, HeadStartValue, LeaderEpochValue, ProducerStateValue};
+use crate::protocol::mutations;
 use crate::store::keys::Kind;
 use crate::store::{Key, envelope};
 use crate::txn::{Producer, ProducerIdsValue, State, TransactionalIdValue};
@@ -39,8 +41,29 @@ fn line<T: Serialize + DeserializeOwned + PartialEq + Debug>(key: &Key, version:
     let envelope = envelope::decode(&encoded_key, &bytes).unwrap();
     assert_eq!((envelope.record_type, envelope.version, envelope.lsn), (key.record_type(), version, Lsn(0x0102)));
     assert_eq!(&envelope.payload::<T>(version).unwrap(), value);
+    read_mutations::<T>(&encoded_key, &bytes);
     let hex = bytes.iter().fold(String::new(), |hex, byte| hex + &format!("{byte:02x}"));
     format!("{} v{version} {hex}\n", key.kind().name)
+}
+
+/// Whatever stands in the place of a value or of its line in a dump is refused, or is a value that can be stored again.
+fn read_mutations<T: Serialize + DeserializeOwned>(key: &[u8], bytes: &[u8]) {
+    let valid = envelope::decode(key, bytes).unwrap();
+    for payload in mutations::of(valid.payload, 1).take(1000) {
+        let mut mutated = valid;
+        mutated.payload = &payload;
+        if let Ok(value) = mutated.payload::<T>(valid.version) {
+            let again = envelope::encode(key, valid.record_type, valid.version, valid.lsn, &value);
+            assert!(envelope::decode(key, &again).unwrap().payload::<T>(valid.version).is_ok(), "{payload:?}");
+        }
+    }
+    // The checkpoint has no line.
+    let Ok(line) = super::text::to_line(key, bytes) else { return };
+    for line in mutations::of(line.as_bytes(), 1).take(1000) {
+        if let Ok((key, value)) = super::text::from_line(&String::from_utf8_lossy(&line)) {
+            assert!(super::read(&key, Some(&value)).is_ok(), "{}", line.escape_ascii());
+        }
+    }
 }
 
 fn configs(name: &str) -> BTreeMap<String, String> {

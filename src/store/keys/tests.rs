@@ -113,6 +113,8 @@ fn belongs_to(key: &Key, id: &GroupId) -> bool {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(11), ..ProptestConfig::default() })]
+
     #[test]
     fn a_key_comes_back(key in key()) {
         prop_assert_eq!(Key::decode(&key.encode()), Ok(key));

@@ -183,3 +183,22 @@ fn entries(dir: &Path, page: &Bytes) -> Result<Entries, StoreError> {
     let entries = decode(dir, page)?;
     Ok(entries.into_iter().map(|(key, value)| (page.slice_ref(key), page.slice_ref(value))).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::mutations;
+
+    #[test]
+    fn a_mutated_page_is_refused_or_is_exactly_its_entries() {
+        let valid = b"\0\x01\0\x02kvv\0\x03\0\0key";
+        let mut taken = 0;
+        for page in mutations::of(valid, 1).take(10_000) {
+            let Ok(pairs) = decode(Path::new("state"), &page) else { continue };
+            let bytes = pairs.iter().map(|(key, value)| LENGTHS_BYTES + key.len() + value.len());
+            assert_eq!(bytes.sum::<usize>(), page.len(), "{page:?}");
+            taken += 1;
+        }
+        assert!((1..10_000).contains(&taken));
+    }
+}

@@ -150,3 +150,51 @@ impl Acls {
         literals.chain(prefixes).map(AsRef::as_ref)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use proptest::test_runner::RngSeed;
+
+    use super::*;
+
+    fn acl() -> impl Strategy<Value = Acl> {
+        (2..4i8, 3..5i8, "[a*éè]{1,3}", "[uv]").prop_map(|(of, pattern, name, principal)| Acl {
+            resource_type: ResourceType::from_code(of).unwrap(),
+            pattern_type: PatternType::from_code(pattern).unwrap(),
+            resource_name: name.into(),
+            principal: principal.into(),
+            host: WILDCARD.into(),
+            operation: Operation::Read,
+            permission_type: Permission::Allow,
+        })
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(11), ..ProptestConfig::default() })]
+
+        #[test]
+        fn the_index_finds_what_a_look_at_each_acl_finds(
+            changes in prop::collection::vec((acl(), any::<bool>()), 0..150),
+            name in "[a*éè]{0,4}",
+        ) {
+            let (mut acls, mut all) = (Acls::default(), BTreeSet::new());
+            for (acl, is_added) in changes {
+                if is_added {
+                    acls.insert(acl.clone());
+                    all.insert(acl);
+                } else {
+                    acls.remove(&acl);
+                    all.remove(&acl);
+                }
+            }
+            all.retain(|acl| acl.resource_type == ResourceType::Topic && match acl.pattern_type {
+                PatternType::Literal => [&name, WILDCARD].contains(&&*acl.resource_name),
+                PatternType::Prefixed => name.starts_with(&*acl.resource_name),
+            });
+            let patterns = || acls.of_resource(ResourceType::Topic, &name);
+            prop_assert_eq!(patterns().next().is_none(), all.is_empty());
+            prop_assert_eq!(patterns().flat_map(BTreeMap::values).flatten().cloned().collect::<BTreeSet<_>>(), all);
+        }
+    }
+}
