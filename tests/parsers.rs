@@ -83,8 +83,30 @@ fn subscriptions_and_assignments() {
 }
 
 #[test]
-fn settings_of_every_key() {
-    let lines = BROKER_KEYS.iter().filter_map(|key| Some(format!("{}={}\n", key.name, key.default?)));
-    let others = ["create.topics=a:6;b:3:cleanup.policy=compact", "a:6:retention.ms=1 # one\nb\n"].map(str::to_owned);
-    feed("settings", &lines.chain(others).map(String::into_bytes).collect::<Vec<_>>(), 1000, readers::settings);
+fn files_of_settings_and_of_topics() {
+    let files = [
+        "create.topics=a:6;b:3:cleanup.policy=compact\r\n",
+        "listeners = PLAINTEXT://[::1]:9092\nadvertised.listeners=PLAINTEXT://host:1",
+        "a:6:retention.ms=1 # one\nb\n",
+    ];
+    feed("settings", &files.map(Vec::from), 600, readers::settings);
+}
+
+#[test]
+fn a_value_of_any_setting_is_taken_or_refused_by_its_name() {
+    for (seed, key) in (0..).zip(BROKER_KEYS) {
+        for value in mutations::of(key.default.unwrap_or("1").as_bytes(), seed).take(100) {
+            let refused = key.check(&String::from_utf8_lossy(&value)).err();
+            assert!(refused.as_ref().is_none_or(|error| error.message.contains(key.name)), "{refused:?}");
+        }
+    }
+}
+
+#[test]
+fn a_list_of_millions_of_empty_names_is_refused_before_it_takes_memory() {
+    // DescribeGroups 5, with 2^21 - 1 groups.
+    let mut frame = vec![0, 15, 0, 5, 0, 0, 0, 1, 0, 0, 0, 0x80, 0x80, 0x80, 1];
+    frame.extend([vec![1; (1 << 21) - 1], vec![0, 0]].concat());
+    let allocated = allocation_counter::measure(|| assert!(!readers::request(&frame))).bytes_max;
+    assert!(allocated <= FIXED_BYTES + frame.len() as u64, "{allocated} bytes");
 }

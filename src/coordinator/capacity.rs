@@ -25,6 +25,8 @@ pub(super) fn refusal(coordinator: &Coordinator, env: &Env, input: &Input) -> Op
     let (to, mut response) = refuse!(
         JoinGroup,
         ConsumerGroupHeartbeat,
+        ShareGroupHeartbeat,
+        AlterShareGroupOffsets,
         StreamsGroupHeartbeat,
         DraftStreamsGroupHeartbeat,
         OffsetCommit,

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::acknowledge::{Acknowledgement, Refusal};
 use super::{Deliveries, Reply, Soft, config_of};
 use crate::machine::{Decision, Env, ReplyTo};
-use crate::types::{ErrorCode, GroupId, Image, Lsn, MemberId, TimestampMs, TopicPartition};
+use crate::types::access::{Operation, ResourceType};
+use crate::types::{ErrorCode, GroupId, Image, Lsn, MemberId, Rights, TimestampMs, TopicPartition};
 
 /// The epoch of a request that opens a session, or replaces it.
 pub(crate) const OPEN_EPOCH: i32 = 0;
@@ -48,6 +49,7 @@ pub(super) struct Waiting {
 /// What `ShareFetch` and `ShareAcknowledge` have in common.
 #[derive(Clone, Debug)]
 pub(crate) struct Begin {
+    pub(crate) rights: Rights,
     pub(crate) session: SessionId,
     pub(crate) epoch: i32,
     pub(crate) connection: ConnectionId,
@@ -77,7 +79,10 @@ impl Deliveries {
             Err(error) => return Decision::answer(to, Reply::Begun(Err(error)), Lsn(0)),
         };
         let find = |partition: TopicPartition| {
-            env.image.topic_by_id(partition.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+            let topic = env.image.topic_by_id(partition.topic_id).ok_or(ErrorCode::UnknownTopicId)?;
+            if !begin.rights.allow(Operation::Read, ResourceType::Topic, &topic.name) {
+                return Err(ErrorCode::TopicAuthorizationFailed);
+            }
             self.stored(&id.group, partition).ok_or(ErrorCode::UnknownTopicOrPartition)
         };
         let mut begun = Begun { new: session.change(&begin, &env.image), ..Begun::default() };

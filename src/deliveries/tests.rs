@@ -88,6 +88,7 @@ impl Queue {
 
     fn begin(&mut self, member: char, epoch: i32, said: &[Acknowledgement]) -> Result<(), ErrorCode> {
         let begin = Begin {
+            rights: crate::types::Rights::default(),
             session: id(member),
             epoch,
             connection: ConnectionId(member.into()),

@@ -134,7 +134,7 @@ macro_rules! apis {
                 if version < min || version > max {
                     return Err(WireError::UnsupportedVersion { api, version });
                 }
-                let mut decoder = decoder(body)?;
+                let mut decoder = decoder_of_lists(body, REQUEST_LIST_LEN_MAX)?;
                 let version = ApiVersion::new(version);
                 Ok(match api {
                     $(ApiKey::$name => Self::$name(Box::new(messages::$request::decode(&mut decoder, version)?)),)+
@@ -415,14 +415,21 @@ const FRAME_BYTES_USUAL: usize = 256;
 /// Frames beyond this are never decoded; `socket.request.max.bytes` is checked before and is usually far lower.
 const FRAME_BYTES_MAX: usize = i32::MAX as usize;
 
+/// An element may be one byte on the wire, dozens in memory and hundreds in its answer. This is 20 times `max.partitions`.
+const REQUEST_LIST_LEN_MAX: usize = 2_000_000;
+
 pub(super) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
+    decoder_of_lists(bytes, usize::MAX)
+}
+
+fn decoder_of_lists(bytes: Bytes, list_len_max: usize) -> Result<Decoder, WireError> {
     let mut limits = DecodeLimits::default();
     limits.max_frame_bytes = FRAME_BYTES_MAX;
     limits.max_bytes_bytes = bytes.len();
     limits.max_string_bytes = bytes.len();
     limits.max_tag_bytes = bytes.len();
     limits.max_total_tag_bytes = bytes.len();
-    limits.max_array_elements = bytes.len();
+    limits.max_array_elements = bytes.len().min(list_len_max);
     Ok(Decoder::new(bytes, limits)?)
 }
 

@@ -121,6 +121,8 @@ pub(crate) fn tell_member(response: &mut Response, text: String) {
         Response::StreamsGroupHeartbeat(response) => &mut response.error_message,
         Response::DraftStreamsGroupHeartbeat(response) => &mut response.error_message,
         Response::StreamsGroupInitialize(response) => &mut response.error_message,
+        Response::ShareGroupHeartbeat(response) => &mut response.error_message,
+        Response::AlterShareGroupOffsets(response) => &mut response.error_message,
         _ => return,
     };
     *place = Some(text.into());

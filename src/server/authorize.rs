@@ -7,7 +7,9 @@
 mod denials;
 mod hide;
 mod needs;
+mod parts;
 mod refusals;
+mod shares;
 
 use std::cell::Cell;
 use std::future::poll_fn;

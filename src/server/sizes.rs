@@ -11,6 +11,7 @@ pub(super) fn refusal(context: &Context, request: &Request, bytes: usize) -> Opt
         request.api(),
         ApiKey::JoinGroup
             | ApiKey::ConsumerGroupHeartbeat
+            | ApiKey::ShareGroupHeartbeat
             | ApiKey::StreamsGroupHeartbeat
             | ApiKey::DraftStreamsGroupHeartbeat
             | ApiKey::StreamsGroupInitialize

@@ -228,3 +228,29 @@ async fn a_pattern_finds_the_topics_that_its_member_may_describe() {
         );
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_share_group_does_not_tell_of_topics_that_may_not_be_seen() {
+    let mut world = World::start(&[]).await;
+    world.topic("jobs").await;
+    let Request::AlterShareGroupOffsets(mut start) = samples::request(ApiKey::AlterShareGroupOffsets, 0) else {
+        unreachable!()
+    };
+    (start.group_id, start.topics[0].topic_name) = ("workers".into(), "jobs".into());
+    assert_eq!(errors(&ask!(world.admin, AlterShareGroupOffsets 0, *start)), NONE);
+    let Request::ShareGroupHeartbeat(mut join) = samples::request(ApiKey::ShareGroupHeartbeat, 1) else {
+        unreachable!()
+    };
+    (join.group_id, join.subscribed_topic_names) = ("workers".into(), Some(vec!["jobs".into()]));
+    ask!(world.admin, ShareGroupHeartbeat 1, *join);
+    let Request::DescribeShareGroupOffsets(mut all) = samples::request(ApiKey::DescribeShareGroupOffsets, 0) else {
+        unreachable!()
+    };
+    (all.groups[0].group_id, all.groups[0].topics) = ("workers".into(), None);
+    let describe = message!(crate::messages::ShareGroupDescribeRequest { group_ids: vec!["workers".into()] });
+    for (rights, is_seen) in [("Describe Group, Describe Topic", true), ("Describe Group", false)] {
+        world.give(rights).await;
+        assert_eq!(names(&ask!(world.alice, DescribeShareGroupOffsets 0, *all.clone()), "jobs"), is_seen);
+        assert_eq!(names(&ask!(world.alice, ShareGroupDescribe 1, describe.clone()), "jobs"), is_seen);
+    }
+}

@@ -12,6 +12,7 @@ use crate::support::kafka::{Member, produce_request};
 use crate::world::{World, errors};
 
 const EVERYTHING: &str = "All Topic, All Group, All Cluster, All TransactionalId";
+const QUEUE: &str = "queue";
 const REFUSALS: [(&str, i16); 4] = [("Topic", 29), ("Group", 30), ("Cluster", 31), ("TransactionalId", 53)];
 
 /// What an API needs, and what does instead.
@@ -45,6 +46,18 @@ fn request(api: ApiKey, version: i16, topic: TopicId) -> Request {
             (request.group_id, request.rebalance_timeout_ms) = (own_group.into(), 10_000);
             request.topic_partitions = Some(Vec::new());
         }
+        Request::ShareGroupHeartbeat(request) => request.group_id = own_group.into(),
+        Request::ShareFetch(request) => {
+            (request.group_id, request.share_session_epoch, request.batch_size) = (Some(QUEUE.into()), 0, 10);
+            request.topics[0].partitions[0].acknowledgement_batches.clear();
+            request.forgotten_topics_data.clear();
+        }
+        Request::ShareAcknowledge(request) => request.group_id = Some(QUEUE.into()),
+        Request::DescribeShareGroupOffsets(request) => request.groups[0].group_id = QUEUE.into(),
+        Request::DeleteShareGroupOffsets(request) => request.group_id = QUEUE.into(),
+        Request::AlterShareGroupOffsets(request) => {
+            (request.group_id, request.topics[0].partitions[0].start_offset) = (QUEUE.into(), 0)
+        }
         Request::InitProducerId(request) => {
             (request.transactional_id, request.transaction_timeout_ms) = (Some(own_group.into()), 10_000);
         }
@@ -65,14 +78,24 @@ fn request(api: ApiKey, version: i16, topic: TopicId) -> Request {
     request
 }
 
+/// The requests that make the group or the session which an API is about.
+fn earlier(api: ApiKey) -> &'static [(ApiKey, i16)] {
+    match api {
+        ApiKey::OffsetDelete => &[(ApiKey::OffsetCommit, 9)],
+        ApiKey::ShareFetch | ApiKey::DeleteShareGroupOffsets => &[(ApiKey::AlterShareGroupOffsets, 0)],
+        ApiKey::ShareAcknowledge => &[(ApiKey::ShareFetch, 1)],
+        _ => &[],
+    }
+}
+
 /// The errors that alice gets in each version, and whether anything was written.
 async fn try_with(world: &mut World, rights: &str, api: ApiKey, versions: &[i16]) -> (Vec<Vec<i16>>, bool) {
     world.give(rights).await;
     let (mut told, mut has_written) = (Vec::new(), false);
     for version in versions {
         let topic = world.topic("orders").await;
-        if api == ApiKey::OffsetDelete {
-            world.admin.send(crate::stories::commit("g1", &["orders"]), 9).await.expect("it answers");
+        for (api, version) in earlier(api) {
+            world.admin.send(request(*api, *version, topic), *version).await.expect("it answers");
         }
         let before = world.metric("streamkeeper_journal_entries_total");
         let answer = world.alice.send(request(api, *version, topic), *version).await;

@@ -26,6 +26,7 @@ listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.secu
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:ANONYMOUS
 unstable.api.versions.enable=true
+log.message.timestamp.after.max.ms=9223372036854775807
 group.initial.rebalance.delay.ms=0
 group.consumer.assignment.interval.ms=0
 group.streams.initial.rebalance.delay.ms=0
@@ -54,7 +55,11 @@ impl World {
                 SETTINGS.lines().chain(more_settings.iter().copied()).filter_map(|line| line.split_once('='));
             let settings: Vec<_> = settings.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
             let (config, _) = Config::from_sources(&[], &settings).expect("the settings are good");
-            let server = Server::builder().ephemeral().config(config).http("127.0.0.1:0").manual_clock();
+            let server = Server::builder()
+                .listeners(config.client_listeners().expect("they are good"))
+                .config(config)
+                .http("127.0.0.1:0")
+                .manual_clock();
             let server = server.start().await.expect("it starts");
             let listeners = server.bootstraps().to_vec();
             (Some(server), listeners)

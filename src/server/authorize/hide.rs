@@ -44,6 +44,10 @@ impl Gate {
                 let all = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
                 all.flat_map(|assignment| &assignment.topic_partitions).map(|topic| &topic.topic_name)
             }),
+            Response::ShareGroupDescribe(response) => groups!(rights, response, |group| {
+                let assigned = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
+                assigned.map(|topic| &topic.topic_name)
+            }),
             Response::StreamsGroupDescribe(response) => groups!(rights, response, |group| {
                 let subtopologies = group.topology.iter().flat_map(|topology| topology.subtopologies.iter().flatten());
                 topics_of!(subtopologies, repartition_sink_topics)

@@ -1,7 +1,8 @@
 //! What each API takes. The match is exhaustive: an API without a row does not compile.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use super::parts::{adding, each, split};
 use super::{Checked, Gate, Verdict, refusals, topics_of};
 use crate::protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
 use crate::protocol::messages::{
@@ -23,26 +24,6 @@ const DELETE_TOPICS_IDS_SINCE: i16 = 6;
 const OFFSET_FETCH_BATCHED_SINCE: i16 = 8;
 const FIND_COORDINATOR_BATCHED_SINCE: i16 = 4;
 const ADD_PARTITIONS_BATCHED_SINCE: i16 = 4;
-
-/// Takes the parts that fail a check out of a request's list, and later adds their errors to the answer's list.
-macro_rules! each {
-    ($gate:ident, $api:ident, $request:ident.$asked:ident => $answered:ident, |$part:ident| $check:expr) => {{
-        let (allowed, refused) = split(std::mem::take(&mut $request.$asked), |$part| $check);
-        let mut errors = Vec::new();
-        for (error, parts) in refused {
-            let mut refused = $request.clone();
-            refused.$asked = parts;
-            if let Response::$api(answer) = refusals::of(&Request::$api(refused.into()), $gate.context.version, error) {
-                errors.extend(answer.$answered);
-            }
-        }
-        $request.$asked = allowed;
-        Ok(adding(errors, |response| match response {
-            Response::$api(response) => Some(&mut response.$answered),
-            _ => None,
-        }))
-    }};
-}
 
 impl Gate {
     /// Leaves in a request what is allowed. An error is for all of it.
@@ -101,13 +82,6 @@ impl Gate {
             }
 
             Request::FindCoordinator(request) => self.find_coordinator(request),
-            Request::ShareGroupHeartbeat(_)
-            | Request::ShareGroupDescribe(_)
-            | Request::ShareFetch(_)
-            | Request::ShareAcknowledge(_)
-            | Request::DescribeShareGroupOffsets(_)
-            | Request::AlterShareGroupOffsets(_)
-            | Request::DeleteShareGroupOffsets(_) => whole(self.cluster(Alter)),
             Request::JoinGroup(request) => whole(self.group(Read, &request.group_id)),
             Request::SyncGroup(request) => whole(self.group(Read, &request.group_id)),
             Request::Heartbeat(request) => whole(self.group(Read, &request.group_id)),
@@ -151,6 +125,21 @@ impl Gate {
             }
             Request::OffsetFetch(request) => self.offset_fetch(request),
             Request::OffsetDelete(request) => self.offset_delete(request),
+
+            Request::ShareGroupHeartbeat(request) => {
+                whole(self.member(&request.group_id, request.subscribed_topic_names.iter().flatten()))
+            }
+            Request::ShareGroupDescribe(request) => {
+                each!(self, ShareGroupDescribe, request.group_ids => groups, |id| self.group(Describe, id))
+            }
+            // The core that has their session asks for its topics.
+            Request::ShareFetch(request) => whole(self.group(Read, request.group_id.as_deref().unwrap_or_default())),
+            Request::ShareAcknowledge(request) => {
+                whole(self.group(Read, request.group_id.as_deref().unwrap_or_default()))
+            }
+            Request::DescribeShareGroupOffsets(request) => self.describe_share_offsets(request),
+            Request::AlterShareGroupOffsets(request) => self.alter_share_offsets(request),
+            Request::DeleteShareGroupOffsets(request) => self.delete_share_offsets(request),
 
             Request::InitProducerId(request) => whole(match &request.transactional_id {
                 Some(id) => self.transaction(Write, id),
@@ -300,42 +289,4 @@ impl Gate {
         }
         Ok(Verdict::Answer(response))
     }
-}
-
-impl Verdict {
-    /// The same, with something else done to a served answer first.
-    fn after(self, first: impl FnOnce(&Gate, &mut Response) + Send + 'static) -> Self {
-        match self {
-            Self::Serve => Self::Amend(Box::new(first)),
-            Self::Amend(then) => Self::Amend(Box::new(|gate, response| {
-                first(gate, response);
-                then(gate, response);
-            })),
-            Self::Answer(_) => self,
-        }
-    }
-}
-
-/// The parts that pass, and the others by their error.
-fn split<T>(parts: Vec<T>, check: impl Fn(&T) -> Checked) -> (Vec<T>, BTreeMap<ErrorCode, Vec<T>>) {
-    let (mut allowed, mut refused) = (Vec::with_capacity(parts.len()), BTreeMap::<_, Vec<T>>::new());
-    for part in parts {
-        match check(&part) {
-            Ok(()) => allowed.push(part),
-            Err(error) => refused.entry(error).or_default().push(part),
-        }
-    }
-    (allowed, refused)
-}
-
-/// Has errors, if there are any, added to a list of the answer.
-fn adding<T: Send + 'static>(errors: Vec<T>, list: fn(&mut Response) -> Option<&mut Vec<T>>) -> Verdict {
-    if errors.is_empty() {
-        return Verdict::Serve;
-    }
-    Verdict::Amend(Box::new(move |_, response| {
-        if let Some(list) = list(response) {
-            list.extend(errors);
-        }
-    }))
 }

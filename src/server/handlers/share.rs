@@ -58,6 +58,7 @@ pub(in crate::server) fn acknowledge(context: &Context, request: &ShareAcknowled
     let begun = submit(
         slot,
         Begin {
+            rights: context.rights(),
             session,
             epoch: request.share_session_epoch,
             connection: context.share_link.id(context),
@@ -99,6 +100,7 @@ pub(in crate::server) fn fetch(context: &Context, request: &ShareFetchRequest, s
     let begun = submit(
         slot,
         Begin {
+            rights: context.rights(),
             session: fetch.session.clone(),
             epoch: request.share_session_epoch,
             connection: context.share_link.id(context),

@@ -112,6 +112,7 @@ impl ShareMember {
         self.note_ended(|known| known.acknowledgements += 1);
         let verdicts = self.held.iter().map(|(_, offset, verdict)| (*offset..offset + 1, *verdict));
         let begin = Begin {
+            rights: crate::types::Rights::default(),
             session: self.id.clone(),
             epoch: self.session_epoch,
             connection: ConnectionId(0),

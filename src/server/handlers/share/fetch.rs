@@ -19,6 +19,7 @@ use crate::protocol::messages::ShareFetchRequest;
 use crate::runtime::{Input, Pending, Unavailable};
 use crate::server::context::Context;
 use crate::server::memory::Share as Memory;
+use crate::server::throttle;
 use crate::types::{ErrorCode, TimestampMs, TopicPartition};
 
 const BATCH_OPTIMIZED: i8 = 0;
@@ -92,7 +93,8 @@ impl Fetch {
         }
         let config = config_of(context, &session);
         let size = |number: i32| usize::try_from(number).unwrap_or(0);
-        let max_bytes = size(request.max_bytes.min(context.handle().config().fetch_max_bytes));
+        let max_bytes = size(request.max_bytes.min(context.handle().config().fetch_max_bytes))
+            .min(throttle::fetch_bytes_max(context));
         let (max_records, batch_size) = (request.max_records.into(), request.batch_size.into());
         Some(Self {
             session,
