@@ -1,7 +1,7 @@
 //! `AlterClientQuotas` and `DescribeClientQuotas` (KIP-546, KIP-612).
 
+use core::net::IpAddr;
 use std::collections::BTreeSet;
-use std::net::IpAddr;
 
 use super::{Access, ClientQuotaValue, Record, Refused, bounded, check_changes, check_room, told};
 use crate::config::Config;

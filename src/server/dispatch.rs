@@ -143,7 +143,7 @@ routes! {
         DescribeAcls => |context, request| {
             Work::answer(access::describe_acls(&context.handle().access().acls, context.handle().config(), request))
         };
-        DescribeDelegationToken => |_, _| Work::answer(security::describe_delegation_tokens());
+        DescribeDelegationToken => |context, _| Work::answer(security::describe_delegation_tokens(&context.principal));
         DescribeUserScramCredentials => |context, request| {
             Work::answer(access::describe_credentials(&context.handle().access(), &request))
         };

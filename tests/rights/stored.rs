@@ -45,7 +45,7 @@ async fn they_outlive_a_crash_a_stop_and_a_restore_and_secrets_are_not_shown() {
     quotas::set(&mut client, "user client-id=c", "request_percentage", Some(12.5)).await;
     server.kill();
 
-    for shown in [printed(parent, "inspect data"), printed(parent, "inspect data --json")] {
+    for shown in [printed(parent, "inspect data"), printed(parent, "inspect data --output json")] {
         assert!(shown.contains("SCRAM-SHA-256") && !shown.contains("salt") && !shown.contains("Key"), "{shown}");
     }
     std::fs::write(parent.join("dump"), printed(parent, "dump data")).unwrap();

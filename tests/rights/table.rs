@@ -56,7 +56,7 @@ fn request(api: ApiKey, version: i16, topic: TopicId) -> Request {
         Request::DescribeShareGroupOffsets(request) => request.groups[0].group_id = QUEUE.into(),
         Request::DeleteShareGroupOffsets(request) => request.group_id = QUEUE.into(),
         Request::AlterShareGroupOffsets(request) => {
-            (request.group_id, request.topics[0].partitions[0].start_offset) = (QUEUE.into(), 0)
+            (request.group_id, request.topics[0].partitions[0].start_offset) = (QUEUE.into(), 0);
         }
         Request::InitProducerId(request) => {
             (request.transactional_id, request.transaction_timeout_ms) = (Some(own_group.into()), 10_000);

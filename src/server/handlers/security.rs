@@ -2,8 +2,13 @@
 
 use crate::protocol::message;
 use crate::protocol::messages::DescribeDelegationTokenResponse;
-use crate::types::ErrorCode;
+use crate::types::{ErrorCode, Principal};
 
-pub(in crate::server) fn describe_delegation_tokens() -> DescribeDelegationTokenResponse {
-    message!(DescribeDelegationTokenResponse { error_code: ErrorCode::DelegationTokenRequestNotAllowed.code() })
+pub(in crate::server) fn describe_delegation_tokens(principal: &Principal) -> DescribeDelegationTokenResponse {
+    let error = if *principal == Principal::default() {
+        ErrorCode::DelegationTokenRequestNotAllowed
+    } else {
+        ErrorCode::DelegationTokenAuthDisabled
+    };
+    message!(DescribeDelegationTokenResponse { error_code: error.code() })
 }
