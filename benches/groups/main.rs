@@ -1,9 +1,8 @@
 //! Queues and large consumer groups over the wire, at several brokers in turn. Prints the median of the rounds.
-//!
-//! `cargo bench --bench groups -- WORKLOAD SIZE ROUNDS BROKER…`; `README.md` says what the workloads are.
 
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "without an answer there is nothing to measure")]
 
+mod fill;
 #[path = "../../tests/support/kafka.rs"]
 #[allow(dead_code, reason = "the tests use the rest")]
 mod kafka;
@@ -11,12 +10,20 @@ mod members;
 mod queue;
 
 use std::collections::BTreeMap;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 /// How long a workload lasts that has no end of its own.
 const SPAN: Duration = Duration::from_secs(3);
 
+const CONNECTIONS: u8 = 8;
+const USAGE: &str = "cargo bench --bench groups -- WORKLOAD SIZE ROUNDS BROKER…; benches/README.md has the workloads";
+
 type Figures = Vec<(&'static str, f64)>;
+
+/// The numbers below `count`, dealt out to the connections.
+fn shares_of(count: i32) -> impl Iterator<Item = impl Iterator<Item = i32>> {
+    (0..CONNECTIONS.into()).map(move |first| (first..count).step_by(CONNECTIONS.into()))
+}
 
 fn percentile(values: &mut [f64], percent: usize) -> f64 {
     values.sort_by(f64::total_cmp);
@@ -24,13 +31,17 @@ fn percentile(values: &mut [f64], percent: usize) -> f64 {
 }
 
 async fn round(workload: &str, size: i32, broker: &str) -> Figures {
-    let name = format!("bench-{}", uuid::Uuid::new_v4());
+    let name = format!("b{:x}", UNIX_EPOCH.elapsed().expect("a clock").as_millis());
     match workload {
         "acknowledge" => queue::acknowledge(broker, &name, size).await,
         "deliver" => queue::deliver(broker, &name, size).await,
         "in-flight" => queue::in_flight(broker, &name, size).await,
-        "members" => members::join_and_beat(broker, &name, size).await,
-        _ => panic!("{workload} is none of acknowledge, deliver, in-flight and members"),
+        "heartbeats" => members::join_beat_and_leave(broker, &name, size).await,
+        "members" => vec![("filled in ms", members::join(broker, &name, size).await.1 * 1e3)],
+        "groups" => fill::offsets(broker, &name, size, 1).await,
+        "offsets" => fill::offsets(broker, &name, size / 100, 100).await,
+        "partitions" => fill::partitions(broker, &name, size).await,
+        _ => panic!("{USAGE}"),
     }
 }
 
@@ -38,7 +49,7 @@ async fn round(workload: &str, size: i32, broker: &str) -> Figures {
 async fn main() {
     let words: Vec<String> = std::env::args().skip(1).filter(|word| word != "--bench").collect();
     let [workload, size, rounds, brokers @ ..] = words.as_slice() else {
-        return println!("cargo bench --bench groups -- acknowledge|deliver|in-flight|members SIZE ROUNDS BROKER…");
+        return println!("{USAGE}");
     };
     let size = size.parse().expect("SIZE is a number");
     let mut measured: BTreeMap<_, Vec<f64>> = BTreeMap::new();

@@ -9,13 +9,12 @@ use streamkeeper::protocol::messages::ConsumerGroupHeartbeatRequest as Heartbeat
 use streamkeeper::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 
 use crate::kafka::{connect, create_topic};
-use crate::{Figures, SPAN};
+use crate::{Figures, SPAN, shares_of};
 
-const CONNECTIONS: u8 = 8;
 const LEAVING: i32 = -1;
 
 /// A connection, and the next heartbeat of each member that uses it.
-struct Line(Client, Vec<Heartbeat>);
+pub struct Line(Client, Vec<Heartbeat>);
 
 impl Line {
     async fn beat(&mut self) {
@@ -25,7 +24,9 @@ impl Line {
             (next.member_epoch, next.subscribed_topic_names) = (answer.member_epoch, None);
             next.topic_partitions = answer.assignment.map(|assignment| {
                 let topics = assignment.topic_partitions.into_iter();
-                topics.map(|of| message!(TopicPartitions { topic_id: of.topic_id, partitions: of.partitions })).collect()
+                topics
+                    .map(|of| message!(TopicPartitions { topic_id: of.topic_id, partitions: of.partitions }))
+                    .collect()
             });
         }
     }
@@ -46,7 +47,8 @@ async fn beats_per_second(lines: &mut [Line], members: i32) -> f64 {
     f64::from(beats) / seconds
 }
 
-pub async fn join_and_beat(broker: &str, name: &str, members: i32) -> Figures {
+/// The members, and the seconds that their joins took.
+pub async fn join(broker: &str, name: &str, members: i32) -> (Vec<Line>, f64) {
     create_topic(&mut connect(broker).await, name, (members / 10).max(1)).await;
     let joining = |member| {
         message!(Heartbeat {
@@ -58,10 +60,16 @@ pub async fn join_and_beat(broker: &str, name: &str, members: i32) -> Figures {
         })
     };
     let mut lines = Vec::new();
-    for first in 0..CONNECTIONS.into() {
-        lines.push(Line(connect(broker).await, (first..members).step_by(CONNECTIONS.into()).map(joining).collect()));
+    for members in shares_of(members) {
+        lines.push(Line(connect(broker).await, members.map(joining).collect()));
     }
-    let joins = f64::from(members) / beat(&mut lines).await;
+    let seconds = beat(&mut lines).await;
+    (lines, seconds)
+}
+
+pub async fn join_beat_and_leave(broker: &str, name: &str, members: i32) -> Figures {
+    let (mut lines, seconds) = join(broker, name, members).await;
+    let joins = f64::from(members) / seconds;
     // The group settles during the first span.
     beats_per_second(&mut lines, members).await;
     let beats = beats_per_second(&mut lines, members).await;

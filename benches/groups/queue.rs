@@ -68,8 +68,11 @@ impl Worker {
 
     /// Accepts a record of partition 0.
     async fn accept(&mut self, offset: i64) {
-        let batch =
-            message!(AcknowledgementBatch { first_offset: offset, last_offset: offset, acknowledge_types: vec![ACCEPT] });
+        let batch = message!(AcknowledgementBatch {
+            first_offset: offset,
+            last_offset: offset,
+            acknowledge_types: vec![ACCEPT]
+        });
         let partitions = vec![message!(AcknowledgePartition { acknowledgement_batches: vec![batch] })];
         let request = message!(ShareAcknowledgeRequest {
             group_id: self.next.group_id.clone(),
@@ -130,7 +133,8 @@ pub async fn deliver(broker: &str, name: &str, workers: i32) -> Figures {
     let (mut done, ()) = tokio::join!(work(workers, end + Duration::from_secs(1)), writing);
     done.sort_unstable();
     assert_eq!(done.len(), sent.len());
-    let mut times: Vec<f64> = done.iter().zip(sent).map(|((_, came), sent)| (*came - sent).as_secs_f64() * 1e3).collect();
+    let mut times: Vec<f64> =
+        done.iter().zip(sent).map(|((_, came), sent)| (*came - sent).as_secs_f64() * 1e3).collect();
     vec![("delivered, p50 ms", percentile(&mut times, 50)), ("delivered, p99 ms", percentile(&mut times, 99))]
 }
 

@@ -142,10 +142,12 @@ macro_rules! config_table {
 
         impl Default for $table {
             fn default() -> Self {
-                Self {
+                // Read from their texts once: each heartbeat and each batch begins with them.
+                static DEFAULTS: std::sync::LazyLock<$table> = std::sync::LazyLock::new(|| $table {
                     $($field: $crate::config::table::config_table!(@value $default, $ty),)+
                     $($also: <$also_type>::default(),)?
-                }
+                });
+                DEFAULTS.clone()
             }
         }
 

@@ -362,8 +362,14 @@ impl Core for Coordinator {
 
     fn replay(&mut self, lsn: Lsn, record: &Record) {
         let group_id = record.group();
-        let (label_before, warmups_before) = self.counted(group_id);
         self.last_lsn = self.last_lsn.max(lsn);
+        // Nearly all records are offsets of a group that is there, and change no count of groups.
+        if let Record::OffsetCommit { topic, partition, value: Some(value), .. } = record
+            && let Some(group) = self.groups.get_mut(group_id)
+        {
+            return offsets::replay_in(group, &mut self.offset_totals, lsn, (topic, *partition), Some(value));
+        }
+        let (label_before, warmups_before) = self.counted(group_id);
         self.apply(lsn, record);
         let (label, warmups) = self.counted(group_id);
         self.counts.moved(label_before, label);

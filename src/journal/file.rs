@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use super::frame::BLOCK_BYTES;
 use super::{JournalError, Options};
 use crate::disk::{Disk, DiskFile, Open};
 use crate::types::Lsn;
@@ -16,6 +17,10 @@ const SPARE: &str = ".spare";
 pub(super) const FIRST_SEQUENCE: u64 = 1;
 /// Spare files kept for long.
 pub(super) const SPARES_KEPT: usize = 2;
+/// How far a file grows ahead of its frames.
+const STEP_BYTES_MAX: u64 = 256 * 1024;
+/// With fewer frames in a step the zeros cost more than they save.
+const STEP_FRAMES_MIN: u64 = 12;
 
 /// A file that holds frames, or is about to.
 pub(super) struct JournalFile {
@@ -29,6 +34,8 @@ pub(super) struct JournalFile {
     pub(super) last: Lsn,
     /// Where its frames end.
     pub(super) used: u64,
+    /// Up to where it has its blocks: a write below that does not make it grow.
+    pub(super) filled: u64,
 }
 
 impl JournalFile {
@@ -115,7 +122,8 @@ impl Folder {
     fn open_file(&self, sequence: u64, how: Open) -> Result<JournalFile, JournalError> {
         let path = self.dir.join(name_of(sequence, LIVE));
         let file = self.disk.open(&path, how).map_err(JournalError::io("open", &path))?;
-        Ok(JournalFile { sequence, path, file, last: Lsn(0), used: 0 })
+        let filled = file.len().map_err(JournalError::io("measure", &path))?;
+        Ok(JournalFile { sequence, path, file, last: Lsn(0), used: 0, filled })
     }
 
     /// The name that the next file gets.
@@ -172,6 +180,15 @@ impl Folder {
         sequences.extend(self.spares.drain(self.spares.len().min(kept)..));
         let paths = sequences.into_iter().map(|sequence| self.dir.join(name_of(sequence, SPARE))).collect();
         Surplus { disk: Arc::clone(&self.disk), paths }
+    }
+
+    /// How many zeros go behind the next frame of a file. The sync of a file that has grown has to write its length too,
+    /// which takes as long as a small frame; so a file grows in steps, each at most as large as what it holds.
+    pub(super) fn zeros_ahead(&self, file: &JournalFile, frame_bytes: u64) -> usize {
+        let end = file.used.saturating_add(frame_bytes);
+        let step = file.used.min(STEP_BYTES_MAX).min(self.file_bytes.saturating_sub(end));
+        let is_of_use = end > file.filled && frame_bytes <= step / STEP_FRAMES_MIN;
+        if is_of_use { usize::try_from(step).unwrap_or(0) / BLOCK_BYTES * BLOCK_BYTES } else { 0 }
     }
 
     /// Whether another frame belongs into a file; an empty file takes any.

@@ -144,7 +144,6 @@ pub(super) fn frame_bytes(payload_bytes: usize) -> usize {
 pub(super) struct Builder {
     header: Header,
     out: Vec<u8>,
-    crc: u32,
     payload_bytes: usize,
 }
 
@@ -153,8 +152,7 @@ impl Builder {
     pub(super) fn new(header: Header, expected_payload_bytes: usize) -> Self {
         let mut out = Vec::with_capacity(frame_bytes(expected_payload_bytes));
         out.resize(HEADER_BYTES, 0);
-        let crc = payload_seed(header.generation, header.first);
-        Self { header, out, crc, payload_bytes: 0 }
+        Self { header, out, payload_bytes: 0 }
     }
 
     pub(super) fn add(&mut self, entry: &Entry) {
@@ -192,7 +190,6 @@ impl Builder {
     }
 
     fn put(&mut self, bytes: &[u8]) {
-        self.crc = crc32c::crc32c_append(self.crc, bytes);
         self.payload_bytes += bytes.len();
         self.scatter(bytes);
     }
@@ -212,7 +209,10 @@ impl Builder {
     /// The frame's bytes.
     pub(super) fn finish(mut self) -> Vec<u8> {
         self.header.payload_bytes = u32::try_from(self.payload_bytes).unwrap_or(u32::MAX);
-        self.scatter(&self.crc.to_be_bytes());
+        let starts = std::iter::once(HEADER_BYTES).chain(std::iter::repeat(MORE_TAG.len()));
+        let payload = self.out.chunks(BLOCK_BYTES).zip(starts).filter_map(|(block, start)| block.get(start..));
+        let crc = payload.fold(payload_seed(self.header.generation, self.header.first), crc32c::crc32c_append);
+        self.scatter(&crc.to_be_bytes());
         self.out.resize(self.out.len().next_multiple_of(BLOCK_BYTES), 0);
         for (place, byte) in self.out.iter_mut().zip(self.header.encode()) {
             *place = byte;

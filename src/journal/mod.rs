@@ -292,7 +292,10 @@ impl Journal {
         for entry in entries {
             builder.add(entry);
         }
-        file.write(&builder.finish(), file.used)?;
+        let mut bytes = builder.finish();
+        bytes.resize(bytes.len() + self.folder.zeros_ahead(file, frame_bytes), 0);
+        file.write(&bytes, file.used)?;
+        file.filled = file.filled.max(file.used.saturating_add(u64::try_from(bytes.len()).unwrap_or(0)));
         file.used = file.used.saturating_add(frame_bytes);
         file.last = entries.last().map_or(file.last, |entry| entry.lsn);
         self.last = file.last;

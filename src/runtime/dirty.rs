@@ -98,12 +98,17 @@ impl Dirty {
         self.last_lsn
     }
 
-    /// Whether what the store has under `key` is out of date.
-    fn covers(&self, key: &[u8]) -> bool {
+    /// Whether `key` has gone with a prefix.
+    fn has_deleted_prefix_of(&self, key: &[u8]) -> bool {
         // No prefix begins with another one, so only the last one at or before the key can be a prefix of it.
         let up_to_key = (Bound::Unbounded, Bound::Included(key));
         let nearest = self.prefixes.range::<[u8], _>(up_to_key).next_back();
-        nearest.is_some_and(|prefix| key.starts_with(prefix)) || self.values.contains_key(key)
+        nearest.is_some_and(|prefix| key.starts_with(prefix))
+    }
+
+    /// Whether any log was appended to.
+    pub(crate) fn has_appends(&self) -> bool {
+        !self.appended.is_empty()
     }
 
     /// Where a log ends, if it was appended to.
@@ -137,10 +142,12 @@ impl Dirty {
     pub(crate) fn overlay(&self, store: &mut dyn StateStore, visit: Visit<'_>) -> Result<(), StoreError> {
         let mut changed = self.values.iter().peekable();
         store.load(&mut |key, value| {
-            while let Some((key, value)) = changed.next_if(|(changed, _)| changed.as_ref() <= key) {
-                value.as_ref().map_or(Ok(()), |value| visit(key, value))?;
+            let mut is_changed = false;
+            while let Some((changed, value)) = changed.next_if(|(changed, _)| changed.as_ref() <= key) {
+                is_changed = changed == key;
+                value.as_ref().map_or(Ok(()), |value| visit(changed, value))?;
             }
-            if self.covers(key) { Ok(()) } else { visit(key, value) }
+            if is_changed || self.has_deleted_prefix_of(key) { Ok(()) } else { visit(key, value) }
         })?;
         changed.try_for_each(|(key, value)| value.as_ref().map_or(Ok(()), |value| visit(key, value)))
     }

@@ -112,11 +112,13 @@ pub(super) fn recover(options: &Options, place: Place, rng: Rng) -> Result<Recov
     let logs = LogWriter::open(&log_options, checkpoint, heads.into_iter(), &fate);
     let (mut log_writer, logs) = logs.map_err(|error| with_way_out(error, &options.data_dir, &image))?;
     let mut again = Again::default();
-    append_again(&journal_options, checkpoint, &mut engine, &mut |partition, base_offset, batch| {
-        again.bytes += batch.len();
-        again.batches.entry(partition).or_default().push((base_offset, batch.clone()));
-        if again.bytes >= AGAIN_BYTES_MAX { again.append(&image, options, &mut log_writer) } else { Ok(()) }
-    })?;
+    if suffix.dirty.has_appends() {
+        append_again(&journal_options, checkpoint, &mut engine, &mut |partition, base_offset, batch| {
+            again.bytes += batch.len();
+            again.batches.entry(partition).or_default().push((base_offset, batch.clone()));
+            if again.bytes >= AGAIN_BYTES_MAX { again.append(&image, options, &mut log_writer) } else { Ok(()) }
+        })?;
+    }
     again.append(&image, options, &mut log_writer)?;
     for (partition, epoch, start) in engine.heads().leader_epochs() {
         logs.note_leader_epoch(partition, epoch, start);

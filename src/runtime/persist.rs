@@ -138,7 +138,7 @@ impl From<PersistError> for StoreError {
 /// [`PersistError`] naming the key, if the key or the value is unknown or damaged.
 pub(crate) fn read(key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Record), PersistError> {
     let key = Key::decode(key_bytes)?;
-    let envelope = value.map(|value| envelope::decode(key_bytes, value)).transpose()?;
+    let envelope = value.map(|value| envelope::decode_as(Some(key.record_type()), key_bytes, value)).transpose()?;
     let lsn = envelope.as_ref().map_or(Lsn(0), |envelope| envelope.lsn);
     Ok((lsn, record(key, envelope.as_ref())?))
 }

@@ -84,6 +84,15 @@ pub(crate) fn encode<T: Serialize>(key: &[u8], record_type: u8, version: u16, ls
 
 /// Takes a value apart that lies under this key.
 pub(crate) fn decode<'a>(key: &'a [u8], bytes: &'a [u8]) -> Result<Envelope<'a>, EnvelopeError> {
+    decode_as(Key::decode(key).ok().map(|key| key.record_type()), key, bytes)
+}
+
+/// As [`decode`], for who has read the key already and knows the record type that belongs under it.
+pub(crate) fn decode_as<'a>(
+    expected: Option<u8>,
+    key: &'a [u8],
+    bytes: &'a [u8],
+) -> Result<Envelope<'a>, EnvelopeError> {
     let damaged = |what| EnvelopeError::Damaged { key: Key::describe(key), what };
     let newer = |what, got| EnvelopeError::Newer { key: Key::describe(key), what, got };
     let (checked, crc) = bytes.split_last_chunk::<CRC_BYTES>().ok_or_else(|| damaged("it is too short"))?;
@@ -104,7 +113,7 @@ pub(crate) fn decode<'a>(key: &'a [u8], bytes: &'a [u8]) -> Result<Envelope<'a>,
     if usize::try_from(u32::from_be_bytes([l0, l1, l2, l3])) != Ok(payload.len()) {
         return Err(damaged("its length is wrong"));
     }
-    if let Ok(expected) = Key::decode(key).map(|key| key.record_type())
+    if let Some(expected) = expected
         && expected != record_type
     {
         return Err(EnvelopeError::WrongType { key: Key::describe(key), expected, got: record_type });

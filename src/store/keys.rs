@@ -10,6 +10,7 @@
 #[cfg(test)]
 mod tests;
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
@@ -245,7 +246,8 @@ impl Key {
     /// Its bytes.
     pub(crate) fn encode(&self) -> Bytes {
         let Kind { space, rank, .. } = self.kind();
-        let mut out = BytesMut::from(&[space][..]);
+        let mut out = BytesMut::with_capacity(64);
+        out.extend_from_slice(&[space]);
         match self {
             Self::HeadStart(partition)
             | Self::HeadEnd(partition)
@@ -297,12 +299,12 @@ impl Key {
         let space = reader.byte()?;
         let key = match space {
             GROUPS => {
-                let group = GroupId::from(reader.escaped()?);
+                let group = GroupId::from(&*reader.escaped()?);
                 let kind = reader.kind(space)?;
                 reader.group_key(group, kind)?
             }
             DELIVERIES => {
-                let key = Self::SharePartition(GroupId::from(reader.escaped()?), reader.partition()?);
+                let key = Self::SharePartition(GroupId::from(&*reader.escaped()?), reader.partition()?);
                 reader.kind(space).map(|_| key)?
             }
             HEADS => {
@@ -409,8 +411,11 @@ pub(super) fn hex(bytes: &[u8]) -> String {
 
 /// A zero byte becomes `00 ff`, the end is `00 00`: below any byte that could go on, so shorter ids come first.
 fn put_escaped(out: &mut BytesMut, text: &str) {
-    for byte in text.bytes() {
-        out.extend_from_slice(if byte == 0 { &[0, 0xff] } else { std::slice::from_ref(&byte) });
+    for piece in text.as_bytes().split_inclusive(|byte| *byte == 0) {
+        out.extend_from_slice(piece);
+        if piece.last() == Some(&0) {
+            out.extend_from_slice(&[0xff]);
+        }
     }
     out.extend_from_slice(&[0, 0]);
 }
@@ -431,7 +436,7 @@ fn ordered_i64(number: i64) -> [u8; 8] {
 
 struct Reader<'a>(&'a [u8]);
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
     fn array<const N: usize>(&mut self) -> Result<[u8; N], KeyError> {
         let (taken, left) = self.0.split_first_chunk::<N>().ok_or(KeyError::Malformed)?;
         self.0 = left;
@@ -461,16 +466,16 @@ impl Reader<'_> {
         Ok(TopicPartition { topic_id, partition: self.ordered_i32()? })
     }
 
-    fn escaped(&mut self) -> Result<String, KeyError> {
-        let mut text = Vec::new();
+    fn escaped(&mut self) -> Result<Cow<'a, str>, KeyError> {
+        let mut text = Cow::Borrowed("");
         loop {
-            match self.byte()? {
-                0 => match self.byte()? {
-                    0 => return String::from_utf8(text).map_err(|_| KeyError::Malformed),
-                    0xff => text.push(0),
-                    _ => return Err(KeyError::Malformed),
-                },
-                byte => text.push(byte),
+            let (piece, left) = self.0.split_at(self.0.iter().position(|byte| *byte == 0).ok_or(KeyError::Malformed)?);
+            text += std::str::from_utf8(piece).map_err(|_| KeyError::Malformed)?;
+            self.0 = left;
+            match self.array()? {
+                [0, 0] => return Ok(text),
+                [0, 0xff] => text += "\0",
+                _ => return Err(KeyError::Malformed),
             }
         }
     }
@@ -515,9 +520,9 @@ impl Reader<'_> {
 
     fn group_key(&mut self, group: GroupId, kind: Kind) -> Result<Key, KeyError> {
         Ok(match kind {
-            OFFSET_COMMIT => Key::OffsetCommit(group, TopicName::from(self.escaped()?), self.ordered_i32()?),
+            OFFSET_COMMIT => Key::OffsetCommit(group, TopicName::from(&*self.escaped()?), self.ordered_i32()?),
             PENDING_OFFSET => {
-                let (topic, partition) = (TopicName::from(self.escaped()?), self.ordered_i32()?);
+                let (topic, partition) = (TopicName::from(&*self.escaped()?), self.ordered_i32()?);
                 Key::PendingOffset(group, topic, partition, ProducerId(self.ordered_i64()?))
             }
             // Bytes behind a key that has none there are noticed by the caller.

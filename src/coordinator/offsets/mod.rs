@@ -44,11 +44,22 @@ pub(super) fn replay(
         coordinator.groups.insert(group_id.clone(), super::Group::default());
     }
     let Some(group) = coordinator.groups.get_mut(group_id) else { return };
-    group.lsn = group.lsn.max(lsn);
-    coordinator.offset_totals.apply(&mut group.offsets, lsn, topic, partition, value);
+    replay_in(group, &mut coordinator.offset_totals, lsn, (topic, partition), value);
     if group.is_nothing() {
         coordinator.groups.remove(group_id);
     }
+}
+
+/// The part of [`replay`] that stays within a group.
+pub(super) fn replay_in(
+    group: &mut super::Group,
+    totals: &mut Totals,
+    lsn: Lsn,
+    (topic, partition): (&TopicName, i32),
+    value: Option<&OffsetCommitValue>,
+) {
+    group.lsn = group.lsn.max(lsn);
+    totals.apply(&mut group.offsets, lsn, topic, partition, value);
 }
 
 /// Applies [`Record::PendingOffset`](super::Record::PendingOffset). Like an offset it may be the first of its group, and

@@ -131,3 +131,19 @@ fn a_spare_file_never_brings_old_frames_back() {
     let (_, _, entries) = open(&options(&disk, 2 * 4096), 7).unwrap();
     assert_eq!(lsns(&entries), [8, 9, 10]);
 }
+
+#[test]
+fn a_file_grows_in_steps_and_its_zeros_are_no_torn_end() {
+    let disk = new_disk();
+    let options = options(&disk, 1024 * 1024);
+    let mut blocks = std::collections::BTreeSet::new();
+    for first in (1..=256).step_by(32) {
+        let (mut journal, recovered, _) = open(&options, 0).unwrap();
+        assert_eq!((recovered.last, recovered.cut), (Lsn(first - 1), None));
+        for lsn in first..first + 32 {
+            write(&mut journal, lsn..=lsn);
+            blocks.insert(journal.files[0].len().unwrap() / 4096);
+        }
+    }
+    assert_eq!(Vec::from_iter(blocks.split_off(&12)), [12, 25, 51, 103, 168, 233, 256]);
+}

@@ -109,7 +109,8 @@ impl Pages {
             keeps_bound |= Some(bound) == old_bound.as_ref();
             let page = encode(piece);
             self.digest = self.digest.plus(Digest::of(bound, &page));
-            self.bounds.insert(bound.clone());
+            // A copy: a key that is cut from a page would keep all of that in memory.
+            self.bounds.insert(Bytes::copy_from_slice(bound));
             writes.insert(bound.clone(), Some(page));
         }
         if let Some(bound) = old_bound.filter(|_| !keeps_bound) {
