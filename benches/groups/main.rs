@@ -1,10 +1,11 @@
 //! Queues and large consumer groups over the wire, at several brokers in turn. Prints the median of the rounds.
 
+#![allow(clippy::disallowed_methods, reason = "real time is what is measured")]
 #![allow(clippy::expect_used, clippy::indexing_slicing, reason = "without an answer there is nothing to measure")]
 
 mod fill;
 #[path = "../../tests/support/kafka.rs"]
-#[allow(dead_code, reason = "the tests use the rest")]
+#[allow(dead_code, unused_imports, reason = "the tests use the rest")]
 mod kafka;
 mod members;
 mod queue;

@@ -232,7 +232,7 @@ impl Key {
             Bounds::OneOfAnyCase(words) if !words.iter().any(|known| known.eq_ignore_ascii_case(word)) => {
                 format!("String must be one of (case insensitive): {}", words.join(", "))
             }
-            Bounds::OffsetReset if !OffsetReset::parse(word).is_some() => format!(
+            Bounds::OffsetReset if OffsetReset::parse(word).is_none() => format!(
                 "Invalid value `{word}` for configuration {}. The value must be either 'earliest', 'latest' or of the \
                  format 'by_duration:<PnDTnHnMn.nS>'.",
                 self.name

@@ -103,7 +103,7 @@ impl Soft {
         }
         // The last first, so that few locks are moved in memory.
         self.change_locks(group, partition, |locks| {
-            changes.iter().rev().for_each(|(offsets, _)| locks.unlock(offsets))
+            changes.iter().rev().for_each(|(offsets, _)| locks.unlock(offsets));
         });
         let value = before.with(changes);
         let has_returns = changes.iter().any(|(_, state)| state.is_available());

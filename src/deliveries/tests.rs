@@ -97,8 +97,8 @@ impl Queue {
             forgotten: Vec::new(),
             acknowledgements: said.first().map(|_| (P0, Ok(said.to_vec()))).into_iter().collect(),
         };
-        let Some(Reply::Begun(begun)) = self.input(Input::Begin { to: ASKER, begin }) else { panic!() };
-        let acknowledged = begun?.acknowledged;
+        let Some(Reply::Begun(opened)) = self.input(Input::Begin { to: ASKER, begin }) else { panic!() };
+        let acknowledged = opened?.acknowledged;
         self.epochs.insert(member, epoch + 1);
         acknowledged.into_iter().try_for_each(|(_, outcome)| outcome.map_err(|refusal| refusal.code))
     }
@@ -287,7 +287,9 @@ fn ranges_come_to_the_same_as_a_state_for_each_record() {
             match below(20) {
                 0 => {
                     queue.restart();
-                    model.values_mut().for_each(|single| single.holder = None);
+                    for single in model.values_mut() {
+                        single.holder = None;
+                    }
                 }
                 1..=4 => {
                     queue.wait_ms(below(20_000));

@@ -32,7 +32,7 @@ pub(super) async fn keep_writing(handle: &Handle) {
         match write_next(handle, &mut quiet_until).await {
             Ok(()) => {}
             Err(Unavailable::NoRoom(_) | Unavailable::Panicked) => {
-                handle.sleep_until(handle.now().plus_ms(RETRY_MS)).await
+                handle.sleep_until(handle.now().plus_ms(RETRY_MS)).await;
             }
             Err(Unavailable::Stopping | Unavailable::Failed) => return,
         }

@@ -254,7 +254,7 @@ impl Engine {
                 }
             }
             Input::Survey { to, survey } => self.survey(to, &survey, &mut step),
-            Input::DescribeShareGroupOffsets(asked) => self.describe_share_offsets(&asked, &mut step),
+            Input::DescribeShareGroupOffsets(describe) => self.describe_share_offsets(&describe, &mut step),
             Input::EndDeadLetters { to, letters, append } => self.end_dead_letters(to, &letters, append, &mut step),
             Input::TransactionalAppend(claim, input) => self.transactional_append(&claim, input, asker, &mut step),
             Input::TxnOffsetCommit(commit) => self.txn_offset_commit(commit, asker, &mut step),

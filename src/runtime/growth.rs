@@ -28,16 +28,16 @@ impl Engine {
 fn makes_grow(input: &Input) -> bool {
     match input {
         Input::TransactionalAppend(..) | Input::TxnOffsetCommit(_) => true,
-        // To shut out or slow down whoever fills the disk is a way out.
+        // To shut out or slow down whoever fills the disk is a way out, and so is a queue that is worked off.
         Input::Access(_)
+        | Input::Deliveries(_)
+        | Input::DescribeShareGroupOffsets(_)
         | Input::Explain { .. }
         | Input::Survey { .. }
         | Input::CatchUp { .. }
         | Input::Hasten { .. }
         | Input::Pause(_) => false,
         Input::EndDeadLetters { append, .. } => append.is_some(),
-        // Bounded by the records that may be in flight; and a queue that is worked off can be cut.
-        Input::Deliveries(_) | Input::DescribeShareGroupOffsets(_) => false,
         Input::Heads(input) => match input {
             heads::Input::Append(_) => true,
             heads::Input::WriteMarker { .. }

@@ -181,8 +181,8 @@ fn config_of(context: &Context, session: &SessionId) -> GroupConfig {
 fn submit(slot: Slot, begin: Begin) -> impl Future<Output = Result<Result<Begun, ErrorCode>, Unavailable>> {
     let pending = slot.ask(|to| Input::Deliveries(deliveries::Input::Begin { to, begin }));
     async move {
-        let deliveries::Reply::Begun(begun) = reply(pending).await? else { return Err(Unavailable::Panicked) };
-        Ok(begun)
+        let deliveries::Reply::Begun(outcome) = reply(pending).await? else { return Err(Unavailable::Panicked) };
+        Ok(outcome)
     }
 }
 

@@ -238,7 +238,7 @@ impl Actor for ShareMember {
             (_, Some(Reply::Deliveries(Told::Available(mut available)))) => match available.pop() {
                 Some((partition, Available::NoStart)) => self.step = Step::Start(partition),
                 Some((partition, Available::Offsets(all))) => {
-                    self.step = Step::Acquire(partition, all[0].start..all[all.len() - 1].end)
+                    self.step = Step::Acquire(partition, all[0].start..all[all.len() - 1].end);
                 }
                 None => self.next_at += 10 * RETRY_MS,
             },
