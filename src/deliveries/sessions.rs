@@ -85,15 +85,15 @@ impl Deliveries {
             }
             self.stored(&id.group, partition).ok_or(ErrorCode::UnknownTopicOrPartition)
         };
-        let mut begun = Begun { new: session.change(&begin, &env.image), ..Begun::default() };
+        let mut outcomes = Begun { new: session.change(&begin, &env.image), ..Begun::default() };
         if begin.fetches {
             let found = session.partitions.iter().map(|(partition, existed)| match find(*partition) {
                 Err(ErrorCode::UnknownTopicId) if *existed => (*partition, Err(ErrorCode::UnknownTopicOrPartition)),
                 found => (*partition, found.map(drop)),
             });
-            begun.partitions = found.collect();
+            outcomes.partitions = found.collect();
         }
-        if !begun.new.is_empty() {
+        if !outcomes.new.is_empty() {
             session.bound(&env.image);
         }
         let mut decision = Decision { rests_on: self.reset_lsn.max(env.image.lsn), ..Decision::nothing() };
@@ -105,12 +105,12 @@ impl Deliveries {
                 decision.records.extend(acknowledger.take(partition, &stored.value, acknowledgements)?);
                 Ok(())
             });
-            begun.acknowledged.push((partition, outcome));
+            outcomes.acknowledged.push((partition, outcome));
         }
         if begin.epoch == CLOSE_EPOCH {
             soft.close(id, env.now);
         }
-        decision.replies.push((to, Reply::Begun(Ok(begun))));
+        decision.replies.push((to, Reply::Begun(Ok(outcomes))));
         decision
     }
 }
