@@ -11,6 +11,7 @@ import json
 import os
 import random
 import resource
+import socket
 import ssl
 import struct
 import subprocess
@@ -18,8 +19,9 @@ import sys
 import tempfile
 import time
 import urllib.request
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import AsyncIterator
+from concurrent.futures import ProcessPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
@@ -65,7 +67,6 @@ class Crowd:
         self.port = port
         self.tls = ssl.create_default_context(cafile="ca.crt")
         self.made: Counter[str] = Counter()
-        self.round_trips: list[float] = []
 
     @asynccontextmanager
     async def link(self, kind: str, has_tls: bool) -> AsyncIterator[Link]:
@@ -92,38 +93,53 @@ class Crowd:
                         await link[1].drain()
                         await asyncio.sleep(1)
 
-    async def babble(self, has_tls: bool) -> None:
-        with suppress(OSError):
-            async with asyncio.timeout(1), self.link("nonsense", has_tls) as (reader, writer):
-                writer.write(random.randbytes(random.randint(8, 400)))
-                await reader.read()
+    async def babble(self) -> None:
+        """Nonsense behind a handshake."""
+        while True:
+            with suppress(OSError):
+                async with self.link("nonsense in TLS", True) as (_, writer):
+                    writer.write(random.randbytes(400))
+                    await asyncio.sleep(0.05)
 
-    async def flood(self, seconds: int) -> None:
-        begun = time.monotonic()
-        async with asyncio.TaskGroup() as babblers:
-            for number in range(seconds * NONSENSE_PER_SECOND):
-                if (ahead := begun + number / NONSENSE_PER_SECOND - time.monotonic()) > 0:
-                    await asyncio.sleep(ahead)
-                babblers.create_task(self.babble(has_tls=number % 20 == 0))
-
-    async def probe(self) -> None:
+    async def probe(self, seconds: int) -> list[float]:
         """Heartbeats for the application's group, timed at the client. The coordinator knows no such member."""
+        round_trips, end = [], time.monotonic() + seconds
         async with self.link("probe", True) as link:
             await log_in(link)
-            while True:
-                begun = time.monotonic()
+            while (begun := time.monotonic()) < end:
                 assert await ask(link, 12, 0, b"\0\x05words\0\0\0\x01\0\x01m") == 25
-                self.round_trips.append(time.monotonic() - begun)
+                round_trips.append(time.monotonic() - begun)
                 await asyncio.sleep(0.05)
+        return round_trips
 
     async def run(self, seconds: int) -> None:
         async with asyncio.TaskGroup() as group:
             kinds = ["idle"] * IDLE + ["slow"] * SLOW
             tasks = [group.create_task(self.linger(kind, number % 2 == 0)) for number, kind in enumerate(kinds)]
-            tasks.append(group.create_task(self.probe()))
-            await self.flood(seconds)
+            tasks.append(group.create_task(self.babble()))
+            await asyncio.sleep(seconds)
             for task in tasks:
                 task.cancel()
+
+
+def probe(port: int, seconds: int) -> list[float]:
+    return asyncio.run(Crowd(port).probe(seconds))
+
+
+def flood(port: int, seconds: int) -> int:
+    """How many connections have sent their nonsense in time."""
+    begun, count = time.monotonic(), 0
+    links: deque[socket.socket] = deque()
+    while (passed := time.monotonic() - begun) < seconds:
+        if count > passed * NONSENSE_PER_SECOND:
+            time.sleep(0.005)
+            continue
+        links.append(socket.create_connection(("127.0.0.1", port)))
+        links[-1].send(random.randbytes(random.randint(8, 400)))
+        count += 1
+        if len(links) > 200:
+            links.popleft().close()
+    return count
 
 
 def sockets(pid: int) -> int:
@@ -142,7 +158,10 @@ def measure(ready_line: bytes, seconds: int) -> bool:
     with subprocess.Popen(count, stdout=subprocess.PIPE) as application:
         assert application.stdout
         assert application.stdout.readline() == b"STARTED\n"
-        asyncio.run(crowd.run(seconds))
+        # In processes of their own, so that the crowd's work is not in the measured times.
+        with ProcessPoolExecutor(2) as others:
+            probing, flooding = others.submit(probe, crowd.port, seconds), others.submit(flood, crowd.port, seconds)
+            asyncio.run(crowd.run(seconds))
         application.communicate()
     time.sleep(2)
     left = sockets(ready["pid"]) - sockets_before
@@ -151,15 +170,16 @@ def measure(ready_line: bytes, seconds: int) -> bool:
     buckets = [line for line in lines if 'request_duration_seconds_bucket{api="StreamsGroupHeartbeat"' in line]
     counts = {float(line.split('"')[3]): int(line.split()[1]) for line in buckets}
     own_p99 = min(bound for bound, count in counts.items() if count >= 0.99 * max(counts.values()))
-    trips = sorted(crowd.round_trips)
+    trips = sorted(probing.result())
     p99 = trips[len(trips) * 99 // 100]
     peak_kib = int(Path(f"/proc/{ready['pid']}/status").read_text().partition("VmHWM:")[2].split()[0])
-    print(f"connections made: {dict(crowd.made)}")
+    was_all = crowd.made["idle"] >= IDLE and flooding.result() >= 0.98 * seconds * NONSENSE_PER_SECOND
+    print(f"connections made: {dict(crowd.made)}, {flooding.result()} of nonsense; as many as planned: {was_all}")
     print(f"each word counted once: {application.returncode == 0}")
     print(f"{max(counts.values())} heartbeats of the application, in the server: p99 under {own_p99 * 1000:g} ms")
     print(f"{len(trips)} heartbeats at a client: p99 {p99 * 1000:.0f} ms, slowest {trips[-1] * 1000:.0f} ms")
     print(f"peak memory: {peak_kib // 1024} MiB; sockets left open: {left}")
-    return application.returncode == 0 and max(p99, own_p99) < 1 and left == 0
+    return was_all and application.returncode == 0 and max(p99, own_p99) < 1 and left == 0
 
 
 def main(program: Path, seconds: int) -> bool:

@@ -1,7 +1,7 @@
 //! DescribeConfigs and `ListConfigResources`. Values, sources and texts as observed with Kafka 4.4.0.
 
 use super::*;
-use crate::config::{BROKER_KEYS, KNOWN_WITHOUT_EFFECT};
+use crate::config::{BROKER_KEYS, KNOWN_WITHOUT_EFFECT, SECURITY_KEYS};
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use crate::protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
@@ -263,7 +263,7 @@ fn the_broker_tells_its_settings_and_what_may_change() {
     let configs = describe(&world, BROKER, "1", &[]);
     let hidden = |keys: &[crate::config::Key]| keys.iter().filter(|key| key.is_internal).count();
     let expected = BROKER_KEYS.len() + KNOWN_WITHOUT_EFFECT.len() - hidden(BROKER_KEYS) - hidden(KNOWN_WITHOUT_EFFECT);
-    assert_eq!(configs.len(), expected);
+    assert_eq!(configs.len(), expected + SECURITY_KEYS.len() - hidden(SECURITY_KEYS));
     assert_eq!(
         one(&world, BROKER, "1", "num.partitions"),
         "num.partitions=3 from 4: num.partitions=3@4 num.partitions=1@5"
