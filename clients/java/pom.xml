@@ -26,7 +26,7 @@
     </dependency>
     <dependency>
       <groupId>org.apache.kafka</groupId>
-      <artifactId>kafka-clients</artifactId>
+      <artifactId>kafka-streams</artifactId>
       <version>4.4.0</version>
       <scope>test</scope>
     </dependency>
