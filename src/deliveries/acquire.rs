@@ -12,6 +12,8 @@ use crate::types::{Lsn, TopicPartition};
 
 /// A batch is given out whole even if that goes beyond `share.partition.max.record.locks`, but by no more than this.
 const OVERSHOOT_MAX: i64 = 20_000;
+/// So many deliveries go out in any number, whatever the limit, as in Kafka.
+const DELIVERIES_TOGETHER: i32 = 2;
 
 /// What a partition has for a fetch.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -121,11 +123,21 @@ impl Deliveries {
         let (group, config) = (&session.group, config_of(env, &session.group));
         let until = env.now.plus_ms(config.share_record_lock_duration_ms.into());
         let mut decision = Decision { rests_on: self.reset_lsn, ..Decision::nothing() };
+        let wanted = limits.max_records;
         let all = batches.iter().map(|(partition, batches)| {
             let stored = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START);
             let Some(stored) = stored else { return Vec::new() };
             let window = Window { stored: &stored.value, locks: soft.locks(group, *partition), config: &config };
-            let (acquired, skipped) = window.choose(batches, limits);
+            let (mut acquired, skipped) = window.choose(batches, limits);
+            // What goes out one by one has no neighbours from other partitions either.
+            let last_delivery = config.share_delivery_count_limit.max(DELIVERIES_TOGETHER + 1);
+            if acquired.iter().any(|one| i32::from(one.delivery_count) >= last_delivery) {
+                if limits.max_records < wanted {
+                    acquired.clear();
+                } else {
+                    limits.max_records = 0;
+                }
+            }
             for Acquired { offsets, delivery_count } in &acquired {
                 limits.max_records -= count(offsets);
                 soft.meters.delivered += count(offsets);
@@ -209,7 +221,7 @@ impl Window<'_> {
     /// one. So a record that ends its consumer is archived without its neighbours.
     fn few(&self, free: &Free) -> Option<i64> {
         let (limit, deliveries) = (self.config.share_delivery_count_limit, i32::from(free.deliveries));
-        if deliveries < ((limit + 1) / 2).max(2) {
+        if deliveries < ((limit + 1) / 2).max(DELIVERIES_TOGETHER) {
             return None;
         }
         Some(if deliveries + 1 >= limit { 1 } else { (free.returned_together / 2).max(1) })

@@ -31,6 +31,8 @@ pub(crate) struct ConnectionId(pub(crate) u64);
 pub(super) struct Session {
     /// That of the next request.
     epoch: i32,
+    /// How many of its requests have wanted records.
+    fetch_count: usize,
     /// The one that opened it.
     connection: ConnectionId,
     /// With whether its topic existed when it was added.
@@ -66,6 +68,8 @@ pub(crate) struct Begin {
 pub(crate) struct Begun {
     /// Where to fetch from, or why not.
     pub(crate) partitions: Vec<(TopicPartition, Result<(), ErrorCode>)>,
+    /// How many fetches came before. It says which partition comes first, so that each has its turn.
+    pub(crate) turn: usize,
     /// Those that are new in the session.
     pub(crate) new: BTreeSet<TopicPartition>,
     pub(crate) acknowledged: Vec<(TopicPartition, Result<(), Refusal>)>,
@@ -92,6 +96,7 @@ impl Deliveries {
                 found => (*partition, found.map(drop)),
             });
             outcomes.partitions = found.collect();
+            (outcomes.turn, session.fetch_count) = (session.fetch_count, session.fetch_count.wrapping_add(1));
         }
         if !outcomes.new.is_empty() {
             session.bound(&env.image);
@@ -150,8 +155,13 @@ impl Soft {
             if self.sessions.len() >= usize::try_from(sessions_max).unwrap_or(0) {
                 return Err(ErrorCode::ShareSessionLimitReached);
             }
-            let session =
-                Session { epoch: *epoch, connection: *connection, partitions: BTreeMap::new(), waiting: None };
+            let session = Session {
+                epoch: *epoch,
+                fetch_count: 0,
+                connection: *connection,
+                partitions: BTreeMap::new(),
+                waiting: None,
+            };
             self.sessions.insert(id.clone(), session);
         }
         let session = self.sessions.get_mut(id).ok_or(ErrorCode::ShareSessionNotFound)?;

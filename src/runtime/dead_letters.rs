@@ -92,7 +92,8 @@ async fn topic(
         return Ok(Err("the topic's name has to begin with errors.deadletterqueue.topic.name.prefix"));
     }
     if config.errors_deadletterqueue_auto_create_topics_enable && handle.image().topic(name).is_none() {
-        let configs = vec![(TAKES_DEAD_LETTERS.to_owned(), true.to_string())];
+        let configs =
+            vec![(TAKES_DEAD_LETTERS.to_owned(), true.to_string()), ("cleanup.policy".to_owned(), "delete".to_owned())];
         let topics =
             vec![catalog::WantedTopic { name: name.into(), partition_count: 1, replication_factor: -1, configs }];
         let create = Input::Catalog(catalog::Input::CreateInternalTopics { group: group.clone(), topics });

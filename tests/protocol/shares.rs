@@ -13,14 +13,16 @@ use crate::support::http::get_with;
 use crate::support::kafka::{Transactor, produce};
 
 const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
 const GROUP_RESOURCE: i8 = 32;
 const EARLIEST: (&str, &str) = ("share.auto.offset.reset", "earliest");
 
-/// A topic of one partition, and a group of the same name.
+/// A topic, and a group of the same name.
 struct Queue<'a> {
     broker: &'a Broker,
     name: String,
     topic: TopicId,
+    partitions: i32,
     version: i16,
 }
 
@@ -46,14 +48,20 @@ async fn configure(broker: &Broker, resource_type: i8, name: &str, configs: &[(&
 
 impl<'a> Queue<'a> {
     async fn new(broker: &'a Broker, name: &str, configs: &[(&str, &str)]) -> Self {
+        Self::with_partitions(broker, name, 1, configs).await
+    }
+
+    async fn with_partitions(broker: &'a Broker, name: &str, partitions: i32, configs: &[(&str, &str)]) -> Self {
         let name = broker.name(name);
         broker.group(&name).await;
         configure(broker, GROUP_RESOURCE, &name, configs).await;
-        Self { broker, topic: broker.topic(&name, 1).await, name, version: 2 }
+        Self { broker, topic: broker.topic(&name, partitions).await, partitions, name, version: 2 }
     }
 
     async fn write(&self, count: usize) {
-        assert_eq!(produce(&mut self.broker.connect().await, &self.name, 0, count).await.0, 0);
+        for partition in 0..self.partitions {
+            assert_eq!(produce(&mut self.broker.connect().await, &self.name, partition, count).await.0, 0);
+        }
     }
 
     async fn heartbeat(&self, member: &str, epoch: i32) {
@@ -70,8 +78,8 @@ impl<'a> Queue<'a> {
     async fn join(&self, member: &str) -> Member {
         use share_fetch_request::{FetchPartition, FetchTopic};
         self.heartbeat(member, 0).await;
-        let topic =
-            message!(FetchTopic { topic_id: wire_uuid(self.topic), partitions: vec![FetchPartition::default()] });
+        let partitions = (0..self.partitions).map(|index| message!(FetchPartition { partition_index: index }));
+        let topic = message!(FetchTopic { topic_id: wire_uuid(self.topic), partitions: partitions.collect() });
         let next = message!(ShareFetchRequest {
             group_id: Some(self.name.as_str().into()),
             member_id: Some(member.into()),
@@ -94,11 +102,17 @@ impl<'a> Queue<'a> {
 
 impl Member {
     async fn poll(&mut self, wait_ms: i32) -> PartitionData {
+        self.poll_all(wait_ms).await.pop().unwrap_or_default()
+    }
+
+    /// The partitions of which it gets records.
+    async fn poll_all(&mut self, wait_ms: i32) -> Vec<PartitionData> {
         self.next.max_wait_ms = wait_ms;
         let answer = self.client.ask(&self.next, self.version).await.expect("an answer");
         assert_eq!(answer.error_code, 0);
         self.next.share_session_epoch += 1;
-        answer.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default()
+        let partitions = answer.responses.into_iter().flat_map(|topic| topic.partitions);
+        partitions.filter(|partition| !partition.acquired_records.is_empty()).collect()
     }
 
     /// First offset, last offset and delivery count of what comes next.
@@ -241,4 +255,46 @@ async fn a_rejected_record_goes_to_the_dead_letter_topic_with_where_it_came_from
     let (value, headers) = last(&letters.join("reader").await.poll(20_000).await.records);
     assert_eq!(value, last(&jobs).0);
     assert_eq!(headers, [&queue.name, "0", "1", &queue.name, "1", "Offset rejected by client."]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_topic_for_dead_letters_is_made_if_that_is_allowed() {
+    let broker = Broker::start().await;
+    let Some(http) = broker.http() else { return };
+    configure(&broker, BROKER_RESOURCE, "", &[("errors.deadletterqueue.auto.create.topics.enable", "true")]).await;
+    let queue = Queue::new(&broker, "jobs", &[EARLIEST, ("errors.deadletterqueue.topic.name", "dlq.new")]).await;
+    queue.write(2).await;
+    let mut member = queue.join("member").await;
+    assert_eq!((member.fetch().await, member.acknowledge(0, 1, &[3]).await), (vec![(0, 1, 1)], 0));
+    let (status, said) = crate::support::http::get(&http, "/topics/dlq.new/wait?records=2").unwrap();
+    assert_eq!(status, 200, "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn partitions_take_turns_also_with_acknowledgements_between_the_fetches() {
+    let broker = Broker::start().await;
+    let Some(_only_ours) = broker.http() else { return };
+    let queue = Queue::with_partitions(&broker, "turns", 2, &[EARLIEST]).await;
+    for _ in 0..4 {
+        queue.write(4).await;
+    }
+    let mut member = queue.join("member").await;
+    member.next.max_records = 4;
+    for (offset, partition) in (0..).zip([0, 1, 0, 1]) {
+        assert_eq!(member.poll(20_000).await.partition_index, partition);
+        assert_eq!(member.acknowledge(offset, offset, &[1]).await, 0);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_last_delivery_has_no_record_of_another_partition_beside_it() {
+    let broker = Broker::start().await;
+    let Some(_only_ours) = broker.http() else { return };
+    let queue = Queue::with_partitions(&broker, "poison", 2, &[EARLIEST, ("share.delivery.count.limit", "3")]).await;
+    queue.write(1).await;
+    for (number, expected) in [&[1, 1][..], &[2, 2], &[3], &[3]].into_iter().enumerate() {
+        // Each member ends with what it has got.
+        let got = queue.join(&format!("member-{number}")).await.poll_all(20_000).await;
+        assert_eq!(got.iter().map(|of| of.acquired_records[0].delivery_count).collect::<Vec<_>>(), expected);
+    }
 }

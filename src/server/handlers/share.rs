@@ -113,7 +113,7 @@ pub(in crate::server) fn fetch(context: &Context, request: &ShareFetchRequest, s
     answering(async move {
         match begun.await? {
             Ok(begun) => {
-                let fetched = fetch.records(&begun.partitions).await;
+                let fetched = fetch.records(&begun).await;
                 Ok(fetch_answer(begun, fetched, fetch.config.share_record_lock_duration_ms))
             }
             Err(code) => {

@@ -12,7 +12,7 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use super::{config_of, reply};
 use crate::config::{GroupConfig, OffsetReset};
-use crate::deliveries::{self, Acquired, Available, Batch, Limits, Reply, SessionId};
+use crate::deliveries::{self, Acquired, Available, Batch, Begun, Limits, Reply, SessionId};
 use crate::log::{PartitionLog, ReadError, ShareBatch, ShareRead};
 use crate::machine::ReplyTo;
 use crate::protocol::messages::ShareFetchRequest;
@@ -61,8 +61,6 @@ pub(super) struct Fetch {
     max_bytes: usize,
     min_bytes: usize,
     deadline: TimestampMs,
-    /// Says which partition comes first, so that each has its turn.
-    epoch: usize,
 }
 
 /// What it gets.
@@ -105,21 +103,20 @@ impl Fetch {
             max_bytes,
             min_bytes: size(request.min_bytes).min(max_bytes),
             deadline: context.deadline_of_fetch(request.max_wait_ms),
-            epoch: size(request.share_session_epoch),
         })
     }
 
     /// Fetches from those of the partitions that have no error. If the machine ends meanwhile there is nothing, and what
     /// became of the request's acknowledgements is told all the same.
-    pub(super) async fn records(&self, partitions: &[(TopicPartition, Result<(), ErrorCode>)]) -> Fetched {
-        let known = partitions.iter().filter(|(_, found)| found.is_ok());
+    pub(super) async fn records(&self, begun: &Begun) -> Fetched {
+        let known = begun.partitions.iter().filter(|(_, found)| found.is_ok());
         let all = self.context.handle().logs();
         let mut logs: Vec<Log> = known.map(|(partition, _)| (*partition, all.get_or_empty(*partition))).collect();
         let mut fetched = Fetched::default();
         if logs.is_empty() || self.max_bytes == 0 || self.limits.max_records <= 0 {
             return fetched;
         }
-        let first = self.epoch % logs.len();
+        let first = begun.turn % logs.len();
         logs.rotate_left(first);
         // Without time to wait a fetch still gets past a first start offset, or records that are skipped.
         let mut late_tries = 0..4;
