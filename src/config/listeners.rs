@@ -163,7 +163,7 @@ impl Config {
                 || ConfigError::new(key, format!("{key}: '{listener}' is not of the form NAME://host:port"));
             let (name, address) = listener.split_once("://").ok_or_else(unreadable)?;
             let address = parse_address(address).ok_or_else(unreadable)?;
-            if self.controller_listener_names.iter().any(|controller| controller == name) {
+            if self.controller_listener_names.iter().any(|controller| controller.eq_ignore_ascii_case(name)) {
                 continue;
             }
             self.protocol_of(name).map_err(|error| ConfigError::new(key, format!("{key}: {error}")))?;

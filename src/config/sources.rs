@@ -161,6 +161,11 @@ fn with_hint(mut error: ConfigError, setting: &Setting) -> ConfigError {
 }
 
 fn unknown(setting: &Setting) -> Warning {
+    let is_base64 = setting.key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
+    if is_base64 && setting.key.len() >= 16 {
+        let why = "unknown key, not shown as it may be part of a secret; does the line before lack a \\ at its end?";
+        return Warning::new(setting, why.to_owned());
+    }
     let names = BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(known::KNOWN_WITHOUT_EFFECT).map(|key| key.name);
     let hint =
         nearest(&setting.key, names).map(|name| format!("; the nearest known one is {name}")).unwrap_or_default();

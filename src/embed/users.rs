@@ -11,6 +11,7 @@ use crate::protocol::messages::alter_user_scram_credentials_request::ScramCreden
 use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Input, Reply, Unavailable};
 use crate::security::scram::{ITERATIONS, random_text, salted_password};
+use crate::security::{PLACEHOLDER, is_placeholder};
 use crate::types::{Rights, ScramMechanism};
 
 const MECHANISMS: [ScramMechanism; 2] = [ScramMechanism::Sha256, ScramMechanism::Sha512];
@@ -44,6 +45,9 @@ impl Users {
 async fn create(handle: &Handle, name: &str, password: &str) -> Result<(), String> {
     if password.is_empty() {
         return Err("the password is empty".to_owned());
+    }
+    if is_placeholder(password) {
+        return Err(format!("the password {PLACEHOLDER}"));
     }
     let upsertion = |mechanism: ScramMechanism| {
         let salt = random_text();

@@ -26,6 +26,14 @@ pub(crate) trait Stream: AsyncRead + AsyncWrite + Unpin + Send + Sync + std::fmt
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync + std::fmt::Debug> Stream for S {}
 
+/// What is said of a secret that [`is_placeholder`].
+pub(crate) const PLACEHOLDER: &str = "is a placeholder, and there are no config providers";
+
+/// Whether this stands for a secret that Kafka would fetch from elsewhere. Taken as it is, anybody could guess it.
+pub(crate) fn is_placeholder(secret: &str) -> bool {
+    secret.starts_with("${") && secret.ends_with('}')
+}
+
 /// Compares in a time that tells neither where two secrets differ nor whether their lengths do.
 pub(crate) fn is_same_secret(one: &[u8], other: &[u8]) -> bool {
     digest(&SHA256, one).as_ref().ct_eq(digest(&SHA256, other).as_ref()).into()

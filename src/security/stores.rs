@@ -93,9 +93,12 @@ fn open<T>(
     take: fn(Store) -> Result<T, &'static str>,
 ) -> Result<Option<T>, ConfigError> {
     let taken = |bytes: &[u8]| Ok::<_, String>(Some(take(read(bytes, passwords).map_err(|error| error.to_string())?)?));
-    let location = format!("{store}.location");
-    let in_image = || Some(Path::new(SECRETS).join(settings.text(&format!("{store}.filename"))?));
-    let path = settings.text(&location).map(PathBuf::from).or_else(in_image);
+    let (location, in_image) = (format!("{store}.location"), format!("{store}.filename"));
+    let goes_first = settings.text(&location).is_none() || settings.is_own(&in_image) && !settings.is_own(&location);
+    let (path, location) = match settings.text(&in_image).filter(|_| goes_first) {
+        Some(name) => (Some(Path::new(SECRETS).join(name)), in_image.clone()),
+        None => (settings.text(&location).map(PathBuf::from), location.clone()),
+    };
     match (texts.iter().find(|key| settings.text(key).is_some()), path) {
         (Some(key), Some(_)) if settings.is_own(key) == settings.is_own(&location) => {
             Err(settings.error(key, format!("{location} is set too; keep one of them")))

@@ -29,6 +29,11 @@ connections.max.reauth.ms=1h => Invalid value 1h
 create.users=a:b;hush => create.users, entry 2: a user is written as NAME:PASSWORD
 http.token=hush => 16 or more
 http.token= => 16 or more
+http.token=${env:hush_and_more} => is a placeholder
+http.ssl.keystore.key=hush => http.ssl.enable: it must be true
+http.ssl.client.auth=requested => keeps nobody out
+authorizer.class.name=com.example.Rights => a Java class cannot be loaded
+listener.name.ssl.ssl.truststore.filename=gone => listener.name.ssl.ssl.truststore.filename: cannot read
 http.ssl.client.auth=required => http.ssl.enable: it must be true
 http.ssl.client.auth=required & http.ssl.enable=true => http.ssl.truststore.location: it must be set";
 
@@ -59,4 +64,28 @@ fn a_user_whom_no_listener_asks_for_is_a_warning() {
         secured.start(&format!("listeners={listener}://127.0.0.1:0")).kill();
         assert_eq!(secured.read("log").contains("no listener asks for"), is_told);
     }
+}
+
+#[test]
+fn a_placeholder_becomes_no_password() {
+    let Some(secured) = Secured::new() else { return };
+    assert_refused(secured.run(&mut secured.serve("create.users=bob:${env:PASSWORD}")), "is a placeholder");
+}
+
+#[test]
+fn a_line_of_a_key_that_stands_alone_stays_out_of_the_log() {
+    let Some(secured) = Secured::new() else { return };
+    let _server = secured.start("hush0123456789+/abcdefgh");
+    let log = secured.read("log");
+    assert!(log.contains("may be part of a secret") && !log.contains("hush"), "{log}");
+}
+
+#[test]
+fn the_controllers_listener_stays_closed_however_its_name_is_written() {
+    let Some(secured) = Secured::new() else { return };
+    let server = secured.start(
+        "listeners=SSL://127.0.0.1:0,CONTROLLER://127.0.0.1:0\ncontroller.listener.names=controller\n\
+         listener.security.protocol.map=SSL:SSL,CONTROLLER:PLAINTEXT",
+    );
+    assert!(!server.line.contains("CONTROLLER"), "{}", server.line);
 }

@@ -13,7 +13,7 @@ use tokio_rustls::TlsAcceptor;
 use super::answers::{Answer, text};
 use crate::config::{Config, ConfigError};
 use crate::security::tls::{ClientAuth, ServerTls};
-use crate::security::{Fresh, Settings, Stream, is_same_secret};
+use crate::security::{Fresh, PLACEHOLDER, Settings, Stream, is_placeholder, is_same_secret};
 use crate::server::login::REFRESH_INTERVAL;
 
 /// Guesses are not slowed down, so there must be too many to try.
@@ -33,9 +33,16 @@ pub(crate) struct Gate {
 impl Gate {
     pub(crate) fn new(config: &Config) -> Result<Self, ConfigError> {
         let settings = Settings::of_http(config.given().clone());
-        let needs_certificate = ClientAuth::of(&settings, true)? == ClientAuth::Required;
+        let needs_certificate = match ClientAuth::of(&settings, true)? {
+            ClientAuth::None => false,
+            ClientAuth::Required => true,
+            ClientAuth::Requested => {
+                return Err(settings.error("ssl.client.auth", "requested keeps nobody out; write required"));
+            }
+        };
+        let key_stores = ["ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.filename"];
         let has_tls = settings.is_on("http.ssl.enable")?;
-        if !has_tls && (needs_certificate || settings.is_own("ssl.keystore.location")) {
+        if !has_tls && (needs_certificate || key_stores.iter().any(|key| settings.is_own(key))) {
             return Err(settings.error("http.ssl.enable", "it must be true for the other http.ssl. settings to hold"));
         }
         let is_own = |key: &&str| settings.is_own(key) && settings.text(key).is_some();
@@ -107,6 +114,9 @@ fn token(settings: &Settings) -> Result<String, ConfigError> {
         (None, Some(path)) => (TOKEN_FILE, settings.read_text(TOKEN_FILE, path)?),
         (token, None) => (TOKEN, token.unwrap_or_default().to_owned()),
     };
+    if is_placeholder(&token) {
+        return Err(settings.error(key, format!("it {PLACEHOLDER}")));
+    }
     if token.len() < TOKEN_CHARS_MIN || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         let why = format!("a token has {TOKEN_CHARS_MIN} or more ASCII signs and no space; try: openssl rand -hex 16");
         return Err(settings.error(key, why));

@@ -31,6 +31,10 @@ impl Guard {
         }
         let settings = Settings::of_listener(config, name);
         settings.refuse_class("principal.builder.class")?;
+        if !config.authorizer_class_name.is_empty() && !config.has_authorizer() {
+            let why = "a Java class cannot be loaded; write org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+            return Err(settings.error("authorizer.class.name", why));
+        }
         let tls = move |settings: &Settings| ServerTls::new(settings, ClientAuth::of(settings, protocol.has_sasl)?);
         let tls = protocol.has_tls.then(|| Fresh::new(format!("TLS of listener {name}"), settings.clone(), tls));
         let listener = name.to_lowercase();

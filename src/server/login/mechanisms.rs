@@ -8,7 +8,7 @@ use rustls::pki_types::UnixTime;
 use crate::config::ConfigError;
 use crate::security::sasl::{Mechanism, read_bearer, read_plain};
 use crate::security::scram::{Challenge, random_text};
-use crate::security::{Issuer, Settings, is_same_secret, jaas};
+use crate::security::{Issuer, PLACEHOLDER, Settings, is_placeholder, is_same_secret, jaas};
 use crate::types::{AccessImage, ScramMechanism};
 
 const ENABLED: &str = "sasl.enabled.mechanisms";
@@ -141,11 +141,8 @@ fn passwords(settings: &Settings, listener: &str) -> Result<BTreeMap<String, Str
         return Err(settings.error(&settings.own_name(jaas::LINE), why));
     }
     // Taken as it stands it would be a password that whoever sees the settings knows.
-    if let Some((user, _)) = users.iter().find(|(_, password)| password.starts_with("${") && password.ends_with('}')) {
-        return Err(settings.error(
-            jaas::LINE,
-            format!("the password of {user:?} is a placeholder, and there are no config providers"),
-        ));
+    if let Some((user, _)) = users.iter().find(|(_, password)| is_placeholder(password)) {
+        return Err(settings.error(jaas::LINE, format!("the password of {user:?} {PLACEHOLDER}")));
     }
     Ok(users)
 }
