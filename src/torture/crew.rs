@@ -41,6 +41,8 @@ pub struct Shift {
 struct Progress {
     answered: u64,
     is_over: bool,
+    /// How many answers there had been when the first client ended.
+    first_end: Option<u64>,
 }
 
 #[derive(Clone, Copy)]
@@ -111,6 +113,11 @@ impl Shift {
         self.wait(|_| false).await;
     }
 
+    /// Waits until one client has ended, and the others have had so many more answers or have ended too.
+    pub(super) async fn answered_after_an_end(&self, count: u64) {
+        self.wait(|progress| progress.first_end.is_some_and(|end| progress.answered >= end + count)).await;
+    }
+
     async fn wait(&self, is_enough: impl Fn(&Progress) -> bool) -> bool {
         let mut progress = self.progress.subscribe();
         let reached = progress.wait_for(|progress| progress.is_over || is_enough(progress)).await;
@@ -179,7 +186,11 @@ impl Crew {
     /// # Errors
     /// Answers that the server must not give, one fault for each client that has got any.
     pub async fn work(&mut self, address: &str, shift: &Shift) -> Result<(), Vec<Fault>> {
-        let work = self.members.iter_mut().map(|member| member.work(address, shift));
+        let work = self.members.iter_mut().map(|member| async move {
+            let fault = member.work(address, shift).await;
+            shift.progress.send_modify(|progress| progress.first_end = progress.first_end.or(Some(progress.answered)));
+            fault
+        });
         let faults = join_all(work).await;
         shift.progress.send_modify(|progress| progress.is_over = true);
         fail_if_any(faults)

@@ -13,6 +13,8 @@ use crate::disk::bytes_under;
 
 /// How much more than at the start of a round fits, at most.
 const ROOM_BYTES: u64 = 300_000;
+/// After the first refusal the other clients go on for so many answers at most.
+const ANSWERS_WHILE_FULL: u64 = 1_000;
 /// How long a server may take to notice that there is room again.
 const BACK_WITHIN: Duration = Duration::from_secs(20);
 /// The exit code of a server that says why it ends.
@@ -27,7 +29,12 @@ impl Life {
         // Everybody works until there is no room.
         let shift = Shift::new();
         shift.allow_refusals();
-        self.crew.work(&server.address, &shift).await?;
+        let watch = async {
+            // Who only sends heartbeats is never refused.
+            shift.answered_after_an_end(ANSWERS_WHILE_FULL).await;
+            shift.stop();
+        };
+        tokio::join!(self.crew.work(&server.address, &shift), watch).0?;
         if let Some(status) = server.ended_within(FAILS_WITHIN).await {
             report.note_ending("ended");
             self.check_end(status)?;

@@ -104,12 +104,15 @@ async fn fill_the_disk_with_journal(checkpoint_interval_ms: &str, dump_interval_
     let handle = runtime.handle();
     create_topic(handle).await;
     let mut commits = 0;
+    // The shortage may be over before the next commit, so it is its coming that counts.
+    let mut shortage = handle.shared.shortage.clone();
+    assert!(shortage.borrow_and_update().is_none());
     // Each takes a block of the journal, and all the same place in the state store.
-    while handle.shortage().is_none() {
+    while !shortage.has_changed().unwrap() {
         commits += 1;
+        assert!(commits < 50_000, "the disk never fills up");
         let _ = ask(handle, |to| commit(to, commits, &[0])).await;
     }
-    let mut shortage = handle.shared.shortage.clone();
     let has_room = shortage.wait_for(Option::is_none);
     tokio::time::timeout(Duration::from_mins(1), has_room).await.expect("the journal's room comes back").unwrap();
     ask(handle, |to| commit(to, 1, &[0])).await.unwrap();
