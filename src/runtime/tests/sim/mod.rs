@@ -87,7 +87,9 @@ fn run(seed: u64, is_printed: bool) -> Outcome {
 
 fn world(seed: u64, is_printed: bool) -> World {
     let mut rng = Rng::from_seed(seed);
-    let (config, mood) = (settings(&mut rng), Mood::of(&mut rng));
+    let (mut config, mood) = (settings(&mut rng), Mood::of(&mut rng));
+    // Shorter than a setting may be, and than members of a queue sometimes work.
+    (config.group_share_min_record_lock_duration_ms, config.group_share_record_lock_duration_ms) = (250, 250);
     let slow_in_hundred = rng.below(2) * rng.below(80);
     let session_timeout_ms = config.group_streams_session_timeout_ms;
     let mut scene = Scene {
