@@ -120,7 +120,8 @@ async fn health_and_metrics_are_a_get_away() {
         ("/healthz", 200, "ok\n"),
         ("/readyz", 200, "ready\n"),
         ("/metrics", 200, "# HELP "),
-        ("/", 404, "there are /metrics, /healthz, /readyz, "),
+        ("/", 200, "<!doctype html>"),
+        ("/nothing", 404, "there are the page at /, /metrics, /healthz, /readyz, "),
     ] {
         let (told, body) = http::get(&address, path).expect("it answers");
         assert!(told == status && body.starts_with(start), "{path}: {told} {body}");
