@@ -81,6 +81,9 @@ fn entity_of(parts: &[EntityData]) -> Result<QuotaEntity, Refused> {
             other => return Err(Refused::invalid(format!("Unhandled client quota entity type: {other}"))),
         };
         *place = Some(match &part.entity_name {
+            Some(name) if name.is_empty() => {
+                return Err(Refused::invalid(format!("The name of a {} cannot be empty.", part.entity_type)));
+            }
             Some(name) => EntityName::Named(bounded("entity name", &spelled(&part.entity_type, name))?),
             None => EntityName::Default,
         });

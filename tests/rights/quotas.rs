@@ -135,6 +135,7 @@ async fn nonsense_is_refused_and_filters_find_the_rest() {
         ("ip=nowhere", "connection_creation_rate", 1.0),
         ("user", "connection_creation_rate", 1.0),
         ("user", "controller_mutation_rate", 1.0),
+        ("user=", bytes, 1.0),
         ("user", bytes, 0.0),
         ("user", bytes, 1.5),
         ("user", "request_percentage", f64::NAN),

@@ -199,7 +199,7 @@ impl<'a> Heartbeat<'a> {
     }
 
     /// Returns the group epoch, and why it rises if it does. As in Kafka, partitions that are initialized now are assigned
-    /// at an epoch of their own, with the next heartbeat.
+    /// at an epoch of their own, with the next heartbeat, unless an assignment is due anyway.
     fn write_epoch(&mut self, soft: &mut SoftGroup, by_member: Option<Cause>) -> (i32, Option<Cause>) {
         let (image, stored) = (&self.env.image, self.group.metadata);
         if by_member.is_none() && soft.compared == Some((image.topics_version, stored.epoch)) {
@@ -207,14 +207,18 @@ impl<'a> Heartbeat<'a> {
         }
         let topics = subscribed(&self.subscriptions(), image);
         let metadata_hash = self.group.hash_of(&topics);
-        let cause = by_member.or((metadata_hash != stored.metadata_hash).then_some(Cause::TopicsChanged));
+        let is_changed = metadata_hash != stored.metadata_hash;
+        let is_only_initialized = soft.initialized == Some((image.topics_version, stored.epoch));
+        let is_covered = is_only_initialized && stored.epoch > self.group.target.assignment_epoch;
+        let cause = by_member.or((is_changed && !is_covered).then_some(Cause::TopicsChanged));
         let epoch = stored.epoch.saturating_add(cause.is_some().into());
-        if cause.is_some() {
+        if cause.is_some() || is_changed {
             let value = Some(ShareGroupMetadataValue { epoch, metadata_hash });
             self.decision.records.push(Record::ShareGroupMetadata { group: self.group_id.clone(), value });
         }
         let starts = offsets::first_starts(self.group, self.group_id, &topics);
         soft.compared = starts.is_empty().then_some((image.topics_version, epoch));
+        soft.initialized = (!starts.is_empty()).then_some((image.topics_version, epoch));
         offsets::start_at(self.group, self.group_id, image, starts, self.decision);
         (epoch, cause)
     }

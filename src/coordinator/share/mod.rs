@@ -30,6 +30,8 @@ pub(crate) type Partitions = PartitionSet<TopicId>;
 pub(super) struct SoftGroup {
     /// The version of the catalogue and the group epoch at which its topics were last found to be as it knows them.
     compared: Option<(u64, i32)>,
+    /// The same, at which partitions were last initialized.
+    initialized: Option<(u64, i32)>,
     history: History,
 }
 

@@ -81,7 +81,7 @@ fn a_topic_that_is_not_wanted_goes_at_once_and_a_new_one_waits_for_the_interval(
     assert_eq!(beat(harness, "a", 2, &[]), Ok((3, Some(vec![0]))));
     assert_eq!(beat(harness, "a", 3, &["other"]), Ok((3, Some(vec![]))));
     harness.advance_ms(1_000);
-    assert_eq!(beat(harness, "a", 3, &[]), Ok((5, Some(vec![0, 1]))));
+    assert_eq!(beat(harness, "a", 3, &[]), Ok((4, Some(vec![0, 1]))));
 }
 
 #[test]
