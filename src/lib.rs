@@ -13,6 +13,7 @@ mod coordinator;
 mod deliveries;
 mod disk;
 mod embed;
+mod gateway;
 mod heads;
 mod journal;
 mod log;

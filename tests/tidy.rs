@@ -33,6 +33,7 @@ const ROOMS: &[(&str, u8)] = &[
     ("offline", 4),
     ("embed", 5),
     ("torture", 5),
+    ("gateway", 5),
     ("cli", 6),
 ];
 
@@ -46,7 +47,7 @@ const NOT_IN_CORES: &[&str] =
     &["tokio", "std::fs", "std::net", "std::thread", "Instant", "SystemTime", "HashMap", "HashSet"];
 
 /// Rooms that may be asynchronous.
-const ASYNC_ROOMS: &[&str] = &["runtime", "server", "client", "tools", "torture", "embed", "cli", "bin"];
+const ASYNC_ROOMS: &[&str] = &["runtime", "server", "client", "tools", "torture", "embed", "gateway", "cli", "bin"];
 
 /// Crates that only one room may name, so that they can be replaced.
 const ONE_ROOM_CRATES: &[(&str, &str)] =

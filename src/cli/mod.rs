@@ -4,12 +4,14 @@
 //! the exit code is 1 (2 for a command line that cannot be read).
 
 mod explain;
+mod gateway;
 mod health;
 mod http;
 mod listeners;
 mod notify;
 mod offline;
 mod serve;
+mod signals;
 mod top;
 mod topics;
 mod torture;
@@ -38,6 +40,8 @@ struct Arguments {
 enum Command {
     /// Serve the Kafka protocol from one data directory.
     Serve(serve::ServeArguments),
+    /// Give streams groups to a Kafka cluster that does not have them: applications connect here instead.
+    Gateway(gateway::GatewayArguments),
     /// Say why a group is as it is, what it waits for and who has which tasks.
     Explain(explain::ExplainArguments),
     /// Watch groups, their lag and their tasks; in a pipe, print them once.
@@ -90,6 +94,7 @@ pub fn main() -> ExitCode {
     start_logging();
     let outcome = match arguments.command {
         Command::Serve(arguments) => serve::run(arguments).map_err(|error| error.to_string()),
+        Command::Gateway(arguments) => gateway::run(arguments).map_err(|error| error.to_string()),
         Command::Explain(arguments) => explain::run(&arguments).map_err(|error| error.to_string()),
         Command::Top(arguments) => top::run(arguments).map_err(|error| error.to_string()),
         Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),

@@ -3,17 +3,15 @@
 use std::fs;
 use std::io::IsTerminal;
 use std::os::unix::process::parent_id;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
-use futures_util::future::OptionFuture;
 use serde::Serialize;
-use tokio::signal::unix::{Signal, SignalKind, signal};
-use tokio::sync::oneshot;
 
 use super::listeners::listeners;
 use super::notify::say_started;
+use super::signals::{StopSignals, end_of_stdin};
 use super::topics::topics;
 use super::users::users;
 use super::{environment, print};
@@ -89,7 +87,7 @@ pub(super) fn address(text: &str) -> Result<Address, &'static str> {
     parse_address(text).ok_or("it is not of the form HOST:PORT")
 }
 
-fn setting(text: &str) -> Result<(String, String), &'static str> {
+pub(super) fn setting(text: &str) -> Result<(String, String), &'static str> {
     let (key, value) = text.split_once('=').ok_or("it is not of the form KEY=VALUE")?;
     Ok((key.to_owned(), value.to_owned()))
 }
@@ -202,45 +200,6 @@ async fn orphaned(parent: u32) {
     );
 }
 
-/// SIGTERM, and SIGINT or the end of stdin.
-struct StopSignals {
-    terminate: Signal,
-    interrupt: Signal,
-    stdin: Option<oneshot::Receiver<()>>,
-}
-
-impl StopSignals {
-    fn new() -> std::io::Result<Self> {
-        Ok(Self {
-            terminate: signal(SignalKind::terminate())?,
-            interrupt: signal(SignalKind::interrupt())?,
-            stdin: None,
-        })
-    }
-
-    async fn received(&mut self) {
-        tokio::select! {
-            _ = self.terminate.recv() => {}
-            // A terminal sends it to the program that holds stdin too, which may still need the server to end well.
-            _ = self.interrupt.recv(), if self.stdin.is_none() => {}
-            Some(_) = OptionFuture::from(self.stdin.as_mut()) => {}
-        }
-    }
-}
-
-/// Tells when stdin has ended. What comes until then is of no interest.
-fn end_of_stdin() -> std::io::Result<oneshot::Receiver<()>> {
-    let (ended, end) = oneshot::channel();
-    let read = move || {
-        let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
-        tracing::info!("stdin has ended, and so does the server, as --until-stdin-ends says");
-        let _ = ended.send(());
-    };
-    // Nobody waits for this thread, which would wait for stdin.
-    std::thread::Builder::new().name("stdin".to_owned()).spawn(read)?;
-    Ok(end)
-}
-
 #[derive(Serialize)]
 struct ReadyLine<'a> {
     ready: bool,
@@ -279,13 +238,16 @@ fn say_ready(server: &Server) -> std::io::Result<()> {
     print(serde_json::to_string(&line)? + "\n")
 }
 
+/// What a `.properties` file says, if one is named.
+pub(super) fn settings_in(path: Option<&Path>) -> Result<Vec<Setting>, ServeError> {
+    let Some(path) = path else { return Ok(Vec::new()) };
+    let bytes = fs::read(path).map_err(|error| ServeError::File { path: path.display().to_string(), error })?;
+    Ok(parse_properties(&path.display().to_string(), &properties_text(&bytes))?)
+}
+
 /// Settings of the file, then of `--dev`, then of `--env`, then of `--override`; the last one wins.
 fn settings(arguments: &ServeArguments) -> Result<Config, ServeError> {
-    let mut settings = Vec::new();
-    if let Some(path) = &arguments.config {
-        let bytes = fs::read(path).map_err(|error| ServeError::File { path: path.display().to_string(), error })?;
-        settings.extend(parse_properties(&path.display().to_string(), &properties_text(&bytes))?);
-    }
+    let mut settings = settings_in(arguments.config.as_deref())?;
     if arguments.dev {
         settings.extend(DEV_SETTINGS.iter().map(|(key, value)| Setting {
             key: (*key).to_owned(),

@@ -29,7 +29,13 @@ pub(super) use login::Credentials;
 pub struct Security {
     pub(super) tls: Option<Arc<ClientConfig>>,
     pub(super) credentials: Option<Arc<Credentials>>,
+    #[cfg(test)]
+    dial: Option<Dial>,
 }
+
+/// Connects within a simulated network.
+#[cfg(test)]
+type Dial = Arc<dyn Fn(&str) -> io::Result<Box<dyn Stream>> + Send + Sync>;
 
 impl Security {
     /// Reads `security.protocol` and the `ssl.` and `sasl.` settings of Kafka's Java client, and the files they name. Others
@@ -45,7 +51,24 @@ impl Security {
         Ok(Self {
             tls: protocol.has_tls.then(|| tls::client(&settings)).transpose()?,
             credentials: protocol.has_sasl.then(|| Credentials::new(&settings)).transpose()?.map(Arc::new),
+            #[cfg(test)]
+            dial: None,
         })
+    }
+
+    /// Without sockets.
+    #[cfg(test)]
+    pub(crate) fn simulated(dial: Dial) -> Self {
+        Self { dial: Some(dial), ..Self::default() }
+    }
+
+    /// Connects to `host:port`; nobody is logged in yet.
+    pub(crate) async fn open(&self, address: &str) -> io::Result<Box<dyn Stream>> {
+        #[cfg(test)]
+        if let Some(dial) = &self.dial {
+            return dial(address);
+        }
+        open(address, self.tls.as_ref()).await
     }
 }
 

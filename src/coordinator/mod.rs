@@ -18,6 +18,7 @@ pub(crate) mod members;
 mod meters;
 pub(crate) mod offsets;
 mod records;
+pub(crate) mod remote;
 mod replay;
 pub(crate) mod share;
 pub(crate) mod streams;

@@ -177,9 +177,7 @@ impl Coordinator {
         };
         match slot.ask(|to| make(asked(to))).await.map_err(ended)? {
             Reply::Response(response) => Ok(response),
-            Reply::Heads(_) | Reply::Deliveries(_) | Reply::Explained(_) | Reply::Surveyed(_) | Reply::Done(_) => {
-                Err(CoordinatorError::Ended("an answer of another kind".to_owned()))
-            }
+            _ => Err(CoordinatorError::Ended("an answer of another kind".to_owned())),
         }
     }
 }

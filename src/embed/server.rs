@@ -201,10 +201,8 @@ impl ServerBuilder {
         let gate = http_address.map_or_else(|| Ok(Gate::default()), |_| Gate::new(&builder.config));
         let gate = gate.map_err(|source| StartError::Security { of: "the HTTP side".to_owned(), source })?;
         let orders = control::orders(builder.has_test_control, http_address, gate.is_guarded())?;
-        if let Some(address) = http_address.filter(|address| !is_loopback(*address) && !gate.is_guarded()) {
-            tracing::warn!(
-                "whoever reaches {address} sees metrics and groups over HTTP; http.token keeps strangers out"
-            );
+        if let Some(address) = http_address {
+            gate.warn_if_open(address);
         }
 
         let (told, stage) = watch::channel(Stage::Loading);

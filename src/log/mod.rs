@@ -108,13 +108,22 @@ struct Shared {
 const FAILURES_MAX: usize = 1_000;
 
 impl Shared {
+    fn new(options: &LogOptions, files_max: usize) -> Self {
+        Self {
+            disk: Arc::clone(&options.disk),
+            dir: options.dir.clone(),
+            files: Lru::new(files_max),
+            indexes: Lru::new(options.index_bytes_max),
+            last_id: AtomicU64::new(0),
+            failures: Mutex::default(),
+        }
+    }
+
     /// A number for a segment or a file of one; never given twice.
     fn new_id(&self) -> u64 {
         self.last_id.fetch_add(1, Ordering::Relaxed) + 1
     }
-}
 
-impl Shared {
     /// Whether nobody has been told yet that reading fails at this place. Who is, will not be again.
     fn is_news(&self, error: &LogError) -> bool {
         let mut failures = lock(&self.failures);
@@ -126,6 +135,12 @@ impl Shared {
 }
 
 impl Logs {
+    /// Without a writer, so that there never is a file.
+    pub(crate) fn none() -> Self {
+        let options = LogOptions::new(Arc::new(crate::disk::RealDisk::new()), PathBuf::new());
+        Self { shared: Arc::new(Shared::new(&options, 0)), partitions: RwLock::default() }
+    }
+
     /// The folder of all partitions' folders.
     pub(crate) fn dir(&self) -> &Path {
         &self.shared.dir

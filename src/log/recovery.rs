@@ -6,7 +6,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, RwLock};
 
 use tracing::{info, warn};
@@ -15,7 +14,6 @@ use super::checkpoint::Doomed;
 use super::error::LogError;
 use super::facts::SegmentFacts;
 use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd};
-use super::lru::Lru;
 use super::manifest::{Manifest, Slot};
 use super::names::{self, DELETE_SUFFIX, FileKind, QUARANTINE, SegmentName, folder_name};
 use super::partition::{Bounds, PartitionLog};
@@ -184,14 +182,7 @@ impl Plan {
         // Readers of old batches are few, and a file that is closed while dirty is better avoided.
         let reader_files_max = options.open_files_max / 4;
         let writer_files_max = options.open_files_max - reader_files_max;
-        let shared = Arc::new(Shared {
-            disk: Arc::clone(disk),
-            dir: dir.clone(),
-            files: Lru::new(reader_files_max),
-            indexes: Lru::new(options.index_bytes_max),
-            last_id: AtomicU64::new(0),
-            failures: std::sync::Mutex::default(),
-        });
+        let shared = Arc::new(Shared::new(options, reader_files_max));
         let logs = Arc::new(Logs { shared: Arc::clone(&shared), partitions: RwLock::default() });
         let mut writer = LogWriter {
             shared,

@@ -7,6 +7,7 @@
 mod compaction;
 mod disk;
 mod figures;
+mod gateway;
 mod groups;
 mod logins;
 mod process;
@@ -23,6 +24,7 @@ use prometheus::{Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntG
 
 use compaction::CompactionMetrics;
 use disk::DiskMetrics;
+pub(crate) use gateway::GatewayMetrics;
 use groups::GroupMetrics;
 pub(crate) use groups::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES};
 use process::ProcessMetrics;
@@ -63,6 +65,10 @@ impl Metrics {
     /// If two metrics have one name: a fault that every start would show.
     pub(crate) fn new() -> Result<Self, prometheus::Error> {
         let registry = Registry::new();
+        Self::register(registry.clone(), &registry)
+    }
+
+    fn register(registry: Registry, of_disk: &Registry) -> Result<Self, prometheus::Error> {
         let version = Opts::new("streamkeeper_build_info", "Always 1; the label tells the version")
             .const_label("version", env!("CARGO_PKG_VERSION"));
         let build_info = IntGauge::with_opts(version)?;
@@ -71,7 +77,7 @@ impl Metrics {
         Ok(Self {
             requests: RequestMetrics::register(&registry)?,
             logins: logins::LoginMetrics::register(&registry)?,
-            disk: DiskMetrics::register(&registry)?,
+            disk: DiskMetrics::register(of_disk)?,
             groups: GroupMetrics::register(&registry)?,
             time_to_stable: time_to_stable(&registry)?,
             journal_syncs: Timed {
@@ -98,28 +104,28 @@ impl Metrics {
                 "Bytes of keys, values and batches written to the journal",
             )?,
             journal_live_bytes: gauge(
-                &registry,
+                of_disk,
                 "streamkeeper_journal_live_bytes",
                 "Bytes of journal that a restart would read at most",
             )?,
             checkpoints: Timed {
                 seconds: histogram(
-                    &registry,
+                    of_disk,
                     "streamkeeper_checkpoint_duration_seconds",
                     "Time of one checkpoint of the state store, syncing of segments and a dump included",
                 )?,
                 running: gauge(
-                    &registry,
+                    of_disk,
                     "streamkeeper_checkpoint_running",
                     "1 while a checkpoint has not ended, otherwise 0",
                 )?,
             },
             has_dump_failed: gauge(
-                &registry,
+                of_disk,
                 "streamkeeper_dump_failed",
                 "1 while the last dump of the state has failed or was given up for want of room, otherwise 0",
             )?,
-            compaction: CompactionMetrics::register(&registry)?,
+            compaction: CompactionMetrics::register(of_disk)?,
             load_seconds: float_gauge(
                 &registry,
                 "streamkeeper_load_duration_seconds",

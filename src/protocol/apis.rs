@@ -395,6 +395,19 @@ impl Header {
     }
 }
 
+/// The `acks` of a Produce request of any version up to ours; `None` if this beginning of its frame does not have them.
+pub(crate) fn produce_acks(beginning: &Bytes) -> Option<i16> {
+    const TRANSACTIONAL_ID_SINCE: i16 = 3;
+    let (Header { version, .. }, body) = Header::decode(beginning, Numbering::default()).ok()?;
+    let mut decoder = decoder(body).ok()?;
+    if ApiKey::Produce.is_flexible(version) {
+        decoder.read_compact_nullable_string().ok()?;
+    } else if version >= TRANSACTIONAL_ID_SINCE {
+        decoder.read_nullable_string().ok()?;
+    }
+    decoder.read_i16().ok()
+}
+
 /// A client's name of itself. Some send it in an encoding of their own: what is no UTF-8 is replaced, as in Kafka.
 fn client_id(bytes: &Bytes) -> StrBytes {
     StrBytes::try_from(bytes.clone()).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned().into())

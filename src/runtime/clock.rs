@@ -26,6 +26,9 @@ enum Source {
     System { started_at: TimestampMs, started: Instant },
     /// It stands.
     Still(TimestampMs),
+    /// That of tokio, which a simulation runs through as fast as it can.
+    #[cfg(test)]
+    Simulated(TimestampMs, tokio::time::Instant),
 }
 
 /// How far a clock was moved by hand.
@@ -60,6 +63,12 @@ impl Clock {
         Self::of(Source::Still(start))
     }
 
+    /// A clock that goes from `start` with the time of tokio.
+    #[cfg(test)]
+    pub(crate) fn simulated(start: TimestampMs) -> Self {
+        Self::of(Source::Simulated(start, tokio::time::Instant::now()))
+    }
+
     fn of(source: Source) -> Self {
         Self { source, moved: Arc::default() }
     }
@@ -70,6 +79,8 @@ impl Clock {
         let source = match self.source {
             Source::System { started_at, started } => started_at.plus_ms(millis(started.elapsed())),
             Source::Still(start) => start,
+            #[cfg(test)]
+            Source::Simulated(start, started) => start.plus_ms(millis(started.elapsed())),
         };
         source.plus_ms(self.moved.ahead_ms.load(Ordering::Acquire))
     }
@@ -80,6 +91,8 @@ impl Clock {
         let source = match self.source {
             Source::System { .. } => system_time(),
             Source::Still(start) => start,
+            #[cfg(test)]
+            Source::Simulated(start, started) => start.plus_ms(millis(started.elapsed())),
         };
         let ClockShift { ahead_ms, wall_ms } = self.shift();
         source.plus_ms(ahead_ms.saturating_add(wall_ms))
@@ -126,6 +139,8 @@ impl Clock {
                     () = moved => {}
                 },
                 Source::Still(_) => moved.await,
+                #[cfg(test)]
+                Source::Simulated(..) => return tokio::time::sleep(Duration::from_millis(left)).await,
             }
         }
     }

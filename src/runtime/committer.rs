@@ -42,6 +42,25 @@ pub(super) struct Turn {
 }
 
 impl Turn {
+    /// A round: this turn and those that wait behind it.
+    pub(super) fn gather(first: Self, turns: &mut mpsc::Receiver<Self>) -> Self {
+        let mut round = first;
+        let mut bytes = bytes_of(&round.entries);
+        // A checkpoint is of a whole round, so a turn with one ends it; so does one behind which nothing is to be written.
+        while bytes < ROUND_BYTES_MAX && round.cut.is_none() && round.pause.is_none() {
+            let Ok(turn) = turns.try_recv() else { break };
+            bytes += bytes_of(&turn.entries);
+            round.entries.extend(turn.entries);
+            round.answers.extend(turn.answers);
+            round.visible.extend(turn.visible);
+            round.image = turn.image.or(round.image);
+            round.access = turn.access.or(round.access);
+            round.cut = turn.cut;
+            round.pause = turn.pause;
+        }
+        round
+    }
+
     /// Whether there is nothing for the committer to do.
     pub(super) fn is_empty(&self) -> bool {
         self.entries.is_empty()
@@ -127,7 +146,7 @@ impl Committer {
     /// Makes a turn durable, with those that wait behind it, and releases what rests on it. A failure is final; with it
     /// comes what cannot be answered as decided.
     pub(super) fn round(&mut self, first: Turn) -> Result<(), Box<(Turn, Failure)>> {
-        let mut round = self.gather(first);
+        let mut round = Turn::gather(first, &mut self.turns);
         let pause = round.pause.take();
         if let Err(failure) = self.commit(&round.entries) {
             return Err(Box::new((round, failure)));
@@ -175,24 +194,6 @@ impl Committer {
             tracing::warn!(%error, "old journal files could not be removed");
         }
         self.space.look();
-    }
-
-    fn gather(&mut self, first: Turn) -> Turn {
-        let mut round = first;
-        let mut bytes = bytes_of(&round.entries);
-        // A checkpoint is of a whole round, so a turn with one ends it; so does one behind which nothing is to be written.
-        while bytes < ROUND_BYTES_MAX && round.cut.is_none() && round.pause.is_none() {
-            let Ok(turn) = self.turns.try_recv() else { break };
-            bytes += bytes_of(&turn.entries);
-            round.entries.extend(turn.entries);
-            round.answers.extend(turn.answers);
-            round.visible.extend(turn.visible);
-            round.image = turn.image.or(round.image);
-            round.access = turn.access.or(round.access);
-            round.cut = turn.cut;
-            round.pause = turn.pause;
-        }
-        round
     }
 
     fn commit(&mut self, entries: &[Entry]) -> Result<(), Failure> {
@@ -279,7 +280,7 @@ impl Committer {
     }
 }
 
-fn bytes_of(entries: &[Entry]) -> usize {
+pub(super) fn bytes_of(entries: &[Entry]) -> usize {
     entries.iter().flat_map(|entry| &entry.items).map(item_bytes).sum()
 }
 

@@ -1,7 +1,6 @@
 //! A handle without a machine behind it: tests of the server play the machine and see each input in its order.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
 
 use tokio::sync::{mpsc, watch};
 
@@ -9,7 +8,7 @@ use super::handle::{Shared, Submission};
 use super::{Clock, Handle, Input, Reply, Status, Unavailable};
 use crate::config::Config;
 use crate::log::Logs;
-use crate::types::{Image, Lsn, TimestampMs};
+use crate::types::Image;
 
 /// The machine's end of a handle.
 pub(crate) struct Inbox {
@@ -32,20 +31,7 @@ pub(crate) fn handle(
     let (inbox, queue) = mpsc::channel(queued_max);
     let (image, image_seen) = watch::channel(Arc::new(image));
     let (status, status_seen) = watch::channel(Status::Serving);
-    let shared = Shared {
-        inbox,
-        next_reply: AtomicU64::new(1),
-        image: image_seen,
-        access: watch::channel(Arc::default()).1,
-        status: status_seen,
-        shortage: watch::channel(None).1,
-        config: Arc::new(config),
-        logs,
-        clock,
-        changes: watch::channel(Lsn(0)).1,
-        checkpointed: watch::channel(Lsn(0)).1,
-        upkeep: [(); 2].map(|()| watch::channel(TimestampMs(i64::MAX)).1),
-    };
+    let shared = Shared { status: status_seen, ..Shared::bare(inbox, image_seen, Arc::new(config), logs, clock) };
     (Handle { shared: Arc::new(shared) }, Inbox { queue, image, _status: status })
 }
 

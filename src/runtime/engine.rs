@@ -46,7 +46,7 @@ pub(crate) struct Engine {
     pub(super) shortage: Option<Shortage>,
     /// Whether clients may know another machine of this server, whose data are gone.
     pub(super) is_follower: bool,
-    last_lsn: Lsn,
+    pub(super) last_lsn: Lsn,
     /// The settings the server was started with.
     base_config: Arc<Config>,
     /// What was laid over them to make `env.config`.
@@ -274,11 +274,12 @@ impl Engine {
                 }
             }
             Input::Pause(pause) => step.pause = Some(pause),
+            Input::Remote(input) => self.remote(input, &mut step),
         }
         step
     }
 
-    fn coordinate(&mut self, input: coordinator::Input, asker: Option<ReplyTo>, step: &mut Step) {
+    pub(super) fn coordinate(&mut self, input: coordinator::Input, asker: Option<ReplyTo>, step: &mut Step) {
         let group = Coordinator::scope(&input);
         let decide = |core: &Coordinator, soft: &mut _, env: &mut _| core.decide(soft, env, input);
         if let Some(decision) = guarded(&mut self.coordinator, &mut self.env, group.clone(), asker, step, decide) {
@@ -425,7 +426,7 @@ impl Engine {
     }
 
     /// Lets all cores see the newest catalogue, and the broker's settings as changed in it.
-    fn show_image(&mut self) {
+    pub(super) fn show_image(&mut self) {
         let image = self.catalog.hard.image();
         if !Arc::ptr_eq(&self.broker_configs, &image.broker_configs) {
             self.broker_configs = Arc::clone(&image.broker_configs);

@@ -36,6 +36,7 @@ fn makes_grow(input: &Input) -> bool {
         | Input::Survey { .. }
         | Input::CatchUp { .. }
         | Input::Hasten { .. }
+        | Input::Remote(_)
         | Input::Pause(_) => false,
         Input::EndDeadLetters { append, .. } => append.is_some(),
         Input::Heads(input) => match input {

@@ -209,6 +209,30 @@ impl Slot {
 }
 
 impl Shared {
+    /// Of a machine without ACLs, checkpoints and upkeep, which serves as long as it is there.
+    pub(super) fn bare(
+        inbox: mpsc::Sender<Vec<Submission>>,
+        image: watch::Receiver<Arc<Image>>,
+        config: Arc<Config>,
+        logs: Arc<Logs>,
+        clock: Clock,
+    ) -> Self {
+        Self {
+            inbox,
+            next_reply: AtomicU64::new(1),
+            image,
+            access: watch::channel(Arc::default()).1,
+            status: watch::channel(Status::Serving).1,
+            shortage: watch::channel(None).1,
+            config,
+            logs,
+            clock,
+            changes: watch::channel(Lsn(0)).1,
+            checkpointed: watch::channel(Lsn(0)).1,
+            upkeep: [(); 2].map(|()| watch::channel(TimestampMs(i64::MAX)).1),
+        }
+    }
+
     fn submission(self: &Arc<Self>, busy: &BusyTime, make: impl FnOnce(ReplyTo) -> Input) -> (Submission, Pending) {
         let to = ReplyTo(self.next_reply.fetch_add(1, Ordering::Relaxed));
         let (sender, receiver) = oneshot::channel();

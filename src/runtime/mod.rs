@@ -27,6 +27,7 @@ mod log_thread;
 mod look;
 mod pause;
 mod persist;
+pub(crate) mod remote;
 mod rewrite;
 mod sequencer;
 mod shares;
@@ -103,6 +104,8 @@ pub(crate) enum Input {
     Hasten { to: ReplyTo, timer: Hastened },
     /// Nothing is to be written for a while.
     Pause(pause::Pause),
+    /// Of a gateway.
+    Remote(remote::Input),
 }
 
 /// What an asker gets.
@@ -120,6 +123,8 @@ pub(crate) enum Reply {
     Surveyed(Box<coordinator::survey::Surveyed>),
     /// What was asked for has happened; `false` if there was nothing to be done.
     Done(bool),
+    /// For a gateway.
+    Remote(Box<remote::Output>),
 }
 
 /// What a test has end before its time.

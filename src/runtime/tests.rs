@@ -16,6 +16,7 @@ use super::*;
 use crate::disk::sim::Fault;
 use crate::store::power;
 use lab::{Lab, Photo};
+pub(crate) use sim::node::start_in_tasks;
 use story::Story;
 
 /// Takes the power away at each of some photos, and once more while the machine loads, and looks at what comes back.

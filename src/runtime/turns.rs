@@ -73,6 +73,8 @@ pub(super) struct Turns {
     later: VecDeque<Input>,
     /// Assignments that the last turn asked for.
     assignments: Vec<AssignmentTask>,
+    /// Whether changes are kept for checkpoints.
+    has_store: bool,
     dirty: Dirty,
     dirty_since: Option<TimestampMs>,
     /// The checkpoint that is being made.
@@ -108,6 +110,7 @@ impl Turns {
             assignments: Vec::new(),
             dirty_since: (!dirty.is_empty()).then_some(engine.now()),
             dirty,
+            has_store: true,
             cutting: None,
             journal_bytes_at_cut: 0,
             image_lsn: engine.image().lsn,
@@ -115,6 +118,12 @@ impl Turns {
             counts,
             engine,
         }
+    }
+
+    /// Of a machine whose journal is all that it has.
+    pub(super) fn without_store(engine: Engine, progress: Arc<Progress>, metrics: Arc<Metrics>) -> Self {
+        let policy = CheckpointPolicy::of(&engine.env.config);
+        Self { has_store: false, ..Self::after_load(engine, Dirty::default(), progress, policy, metrics) }
     }
 
     /// Time that is moved by hand has passed for whoever asks after that.
@@ -239,8 +248,10 @@ impl Turns {
 
     fn note(&mut self, step: Step, turn: &mut Turn) -> Vec<Input> {
         if let Some(entry) = step.entry {
-            self.dirty.note(&entry);
-            self.dirty_since.get_or_insert(self.engine.now());
+            if self.has_store {
+                self.dirty.note(&entry);
+                self.dirty_since.get_or_insert(self.engine.now());
+            }
             turn.entries.push(entry);
         }
         turn.visible.extend(step.visible);

@@ -94,8 +94,6 @@ async fn ask<R>(
         |to| Asked { to, version, client_id: "".into(), client_host: "".into(), rights: Rights::default(), request };
     match handle.reserve().await?.ask(|to| Input::Txn(input(asked(to)))).await? {
         Reply::Response(response) => Ok(response),
-        Reply::Heads(_) | Reply::Deliveries(_) | Reply::Explained(_) | Reply::Surveyed(_) | Reply::Done(_) => {
-            Err(Unavailable::Panicked)
-        }
+        _ => Err(Unavailable::Panicked),
     }
 }

@@ -156,9 +156,7 @@ pub(super) async fn facts(handle: &Handle, group: &str) -> Result<Explained, Una
     let group = GroupId::from(group);
     match handle.reserve().await?.ask(|to| Input::Explain { to, group }).await? {
         Reply::Explained(explained) => Ok(*explained),
-        Reply::Response(_) | Reply::Heads(_) | Reply::Deliveries(_) | Reply::Surveyed(_) | Reply::Done(_) => {
-            Err(Unavailable::Panicked)
-        }
+        _ => Err(Unavailable::Panicked),
     }
 }
 

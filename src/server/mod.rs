@@ -27,7 +27,7 @@ mod sampler;
 mod sizes;
 mod stage;
 #[cfg(test)]
-mod testing;
+pub(crate) mod testing;
 mod throttle;
 mod waits;
 mod work;

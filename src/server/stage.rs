@@ -12,6 +12,8 @@ use crate::runtime::{Handle, Loaded, Status};
 pub(crate) enum Stage {
     /// The data directory is being loaded.
     Loading,
+    /// A gateway that is not the active one.
+    Waiting(Arc<Metrics>),
     /// There is a machine, be it that it has failed.
     Running(Running),
     /// It could not be loaded again, for this reason.
@@ -36,14 +38,14 @@ impl Stage {
     pub(crate) fn running(&self) -> Option<&Running> {
         match self {
             Self::Running(running) => Some(running),
-            Self::Loading | Self::Ended(_) => None,
+            Self::Loading | Self::Waiting(_) | Self::Ended(_) => None,
         }
     }
 
     /// Why the server can no longer work, if that is so.
     pub(crate) fn failure(&self) -> Option<String> {
         match self {
-            Self::Loading => None,
+            Self::Loading | Self::Waiting(_) => None,
             Self::Running(running) => match &*running.handle.status().borrow() {
                 Status::Failed(failure) => Some(failure.to_string()),
                 Status::Serving | Status::Stopped => None,

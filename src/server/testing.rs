@@ -15,16 +15,16 @@ use super::handlers::fetch::Sessions;
 use super::handlers::produce::RulesCache;
 use super::memory::Memory;
 use super::work::{Answer, Work};
-use super::{Endpoint, Shared};
+use super::{Endpoint, Shared, dispatch};
 use crate::client::Client;
 use crate::config::Config;
 use crate::disk::sim::SimDisk;
 use crate::log::{FolderFate, LogOptions, LogWriter, SegmentSettings};
 use crate::metrics::Metrics;
-use crate::protocol::Response;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
+use crate::protocol::{Request, Response};
 use crate::runtime::detached::{self, Inbox};
-use crate::runtime::{Clock, Input, Reply};
+use crate::runtime::{Clock, Handle, Input, Reply};
 use crate::types::{Image, Lsn, Offset, TimestampMs, TopicId, TopicImage, TopicPartition};
 
 /// The time at which every test begins.
@@ -42,6 +42,28 @@ pub(super) struct World {
     pub(super) disk: SimDisk,
     writer: LogWriter,
     image: Image,
+}
+
+/// The handlers of a machine, without connections.
+pub(crate) struct Handlers(Context);
+
+impl Handlers {
+    pub(crate) fn new(handle: Handle) -> Self {
+        let metrics = Arc::new(Metrics::new().unwrap());
+        let shared =
+            Shared::new(super::Options { handle, metrics, seed: 1, faults: Arc::default(), roster: Arc::default() });
+        Self(Context::new(Arc::new(shared), endpoint(), "/127.0.0.1".into(), CancellationToken::new()))
+    }
+
+    pub(crate) async fn answer(&self, request: Request, version: i16) -> Response {
+        let context = Context { version, ..self.0.clone() };
+        let work = if dispatch::needs_slot(request.api()) {
+            dispatch::submit(&context, request, context.handle().reserve().await.unwrap())
+        } else {
+            dispatch::start(&context, request)
+        };
+        response_of(work).await
+    }
 }
 
 /// How a world is made.

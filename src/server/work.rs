@@ -73,9 +73,7 @@ impl Work {
 pub(super) fn answer_of(outcome: Result<Reply, Unavailable>) -> Answer {
     match outcome {
         Ok(Reply::Response(response)) => Answer::Response(response),
-        Ok(Reply::Heads(_) | Reply::Deliveries(_) | Reply::Explained(_) | Reply::Surveyed(_) | Reply::Done(_)) => {
-            Answer::Unavailable(Unavailable::Panicked)
-        }
+        Ok(_) => Answer::Unavailable(Unavailable::Panicked),
         Err(unavailable) => Answer::Unavailable(unavailable),
     }
 }

@@ -20,20 +20,35 @@ const TRANSACTIONS: &[&str] = &["commit", "abort", "open", "fencing", "read_comm
 /// What waits while the disk is nearly full, and goes on once there is room.
 const FULL_DISK: &[&str] = &["new_topic", "producer", "transaction", "commit_classic", "commit_consumer"];
 
+const BOTH: &[(&str, &[&str])] = &[("records", RECORDS), ("transactions", TRANSACTIONS)];
+
 /// Has the program tell both stories to one server. `None` is a program that cannot run here.
 fn tell_all(program: fn() -> Option<Command>) {
-    tell(program, &[("records", RECORDS), ("transactions", TRANSACTIONS)]);
+    tell(program, BOTH);
+}
+
+/// Has each family tell both stories to a running server.
+pub fn all_families_at(bootstrap: &str) {
+    tell_at(bootstrap, "java-", || java("4.4.0", "streamkeeper.Client"), BOTH);
+    tell_at(bootstrap, "librdkafka-", || python("with_librdkafka.py"), BOTH);
+    tell_at(bootstrap, "aiokafka-", || python("with_aiokafka.py"), BOTH);
+    tell_at(bootstrap, "franz-go-", go, BOTH);
 }
 
 fn tell(program: fn() -> Option<Command>, stories: &[(&str, &[&str])]) {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let server = Start::on(dir.path()).start();
+    tell_at(server.bootstrap(), "", program, stories);
+}
+
+fn tell_at(bootstrap: &str, prefix: &str, program: fn() -> Option<Command>, stories: &[(&str, &[&str])]) {
     for (story, checks) in stories {
         let Some(mut program) = program() else { return };
-        let output = program.args([*story, server.bootstrap(), *story]).output().expect("the program starts");
+        let output =
+            program.args([*story, bootstrap, &format!("{prefix}{story}")]).output().expect("the program starts");
         eprintln!("{}", String::from_utf8_lossy(&output.stderr));
         let told: Vec<String> = String::from_utf8_lossy(&output.stdout).lines().map(verdict).collect();
-        assert_eq!(told, *checks, "{story}: {}", output.status);
+        assert_eq!(told, *checks, "{prefix}{story}: {}", output.status);
     }
 }
 

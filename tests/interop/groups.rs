@@ -47,12 +47,11 @@ struct Can {
 const EVERYTHING: Can = Can { be_static: true, find_topics: true };
 
 /// Has three members live through everything that happens in a group.
-fn tell(family: &str, protocol: &str, can: Can, program: fn() -> Option<Command>) {
-    let server = Server::start();
+fn tell(bootstrap: &str, family: &str, protocol: &str, can: Can, program: fn() -> Option<Command>) {
     let name = format!("{family}-{protocol}-{}", std::process::id());
     let (orders, late, pattern) = (format!("{name}-orders"), format!("{name}-late"), format!("^{name}-.*"));
     let instance = can.be_static.then_some("till");
-    let mut group = Members::new(program, &server.bootstrap, &name);
+    let mut group = Members::new(program, bootstrap, &name);
     group.create_topic(&orders, 6);
     // Programs take their time to start; when their members join is up to the story.
     let members = [
@@ -151,54 +150,39 @@ fn a_group_moves_to_the_consumer_protocol_and_back_while_records_flow() {
     eprintln!("{} records were read again", group.repeated());
 }
 
-#[test]
-fn java_with_the_classic_protocol() {
-    tell("java", "classic", EVERYTHING, || java("4.4.0", "streamkeeper.Member"));
-}
-
-#[test]
-fn java_with_the_consumer_protocol() {
-    tell("java", "consumer", EVERYTHING, || java("4.4.0", "streamkeeper.Member"));
-}
-
-#[test]
-fn librdkafka_with_the_classic_protocol() {
-    tell("librdkafka", "classic", EVERYTHING, || python("member_librdkafka.py"));
-}
-
-#[test]
-fn librdkafka_with_the_consumer_protocol() {
-    tell("librdkafka", "consumer", EVERYTHING, || python("member_librdkafka.py"));
-}
-
-#[test]
-fn franz_go_with_the_classic_protocol() {
-    tell("franz-go", "classic", EVERYTHING, franz_go);
-}
-
-#[test]
-fn franz_go_with_the_consumer_protocol() {
-    // It leaves without its instance id, which Kafka refuses: a static member's place is kept until its session times out.
-    tell("franz-go", "consumer", Can { be_static: false, ..EVERYTHING }, franz_go);
-}
-
 fn franz_go() -> Option<Command> {
     let mut program = go()?;
     program.arg("member");
     Some(program)
 }
 
-#[test]
-fn aiokafka_with_the_classic_protocol() {
-    tell("aiokafka", "classic", EVERYTHING, || python("member_aiokafka.py"));
+macro_rules! families {
+    ($($test:ident: $family:literal, $protocol:literal, $can:expr, $program:expr;)+) => {
+        $(
+            #[test]
+            fn $test() {
+                tell(&Server::start().bootstrap, $family, $protocol, $can, $program);
+            }
+        )+
+
+        /// The same for each family at a running server that has these protocols.
+        pub fn all_families_at(bootstrap: &str, protocols: &[&str]) {
+            $(if protocols.contains(&$protocol) {
+                tell(bootstrap, $family, $protocol, $can, $program);
+            })+
+        }
+    };
 }
 
-#[test]
-fn kafka_python_with_the_classic_protocol() {
-    tell("kafka-python", "classic", Can { find_topics: false, ..EVERYTHING }, || python("member_kafka_python.py"));
-}
-
-#[test]
-fn kafkajs_with_the_classic_protocol() {
-    tell("kafkajs", "classic", Can { be_static: false, find_topics: false }, || node("member.js"));
+families! {
+    java_with_the_classic_protocol: "java", "classic", EVERYTHING, || java("4.4.0", "streamkeeper.Member");
+    java_with_the_consumer_protocol: "java", "consumer", EVERYTHING, || java("4.4.0", "streamkeeper.Member");
+    librdkafka_with_the_classic_protocol: "librdkafka", "classic", EVERYTHING, || python("member_librdkafka.py");
+    librdkafka_with_the_consumer_protocol: "librdkafka", "consumer", EVERYTHING, || python("member_librdkafka.py");
+    franz_go_with_the_classic_protocol: "franz-go", "classic", EVERYTHING, franz_go;
+    // It leaves without its instance id, which Kafka refuses: a static member's place is kept until its session times out.
+    franz_go_with_the_consumer_protocol: "franz-go", "consumer", Can { be_static: false, ..EVERYTHING }, franz_go;
+    aiokafka_with_the_classic_protocol: "aiokafka", "classic", EVERYTHING, || python("member_aiokafka.py");
+    kafka_python_with_the_classic_protocol: "kafka-python", "classic", Can { find_topics: false, ..EVERYTHING }, || python("member_kafka_python.py");
+    kafkajs_with_the_classic_protocol: "kafkajs", "classic", Can { be_static: false, find_topics: false }, || node("member.js");
 }

@@ -70,6 +70,13 @@ pub fn node(program: &str) -> Option<Command> {
     Some(node)
 }
 
+/// The script that becomes a broker of this release of Apache Kafka.
+pub fn kafka(version: &str) -> Option<Command> {
+    let mut start = Command::new(sources("kafka").join("start"));
+    start.arg(version).env("KAFKA_JARS", target());
+    set_up(&[("java", "-version"), ("mvn", "-version")], || ()).then_some(start)
+}
+
 fn sources(language: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/interop").join(language)
 }

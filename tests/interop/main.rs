@@ -11,6 +11,7 @@ mod backups;
 mod clients;
 mod connect;
 mod first_send;
+mod gateway;
 mod groups;
 mod handover;
 mod installed;

@@ -37,7 +37,12 @@ impl Java {
         panic!("the program ended without saying {word}");
     }
 
-    fn exit_code(mut self) -> Option<i32> {
+    /// Closes its stdin, if that is piped.
+    pub fn close_stdin(&mut self) {
+        self.child.stdin.take();
+    }
+
+    pub fn exit_code(mut self) -> Option<i32> {
         self.child.wait().expect("java ends").code()
     }
 }

@@ -9,6 +9,7 @@
 )]
 
 pub mod brokers;
+pub mod gateway;
 pub mod http;
 pub mod kafka;
 pub mod secured;
@@ -131,6 +132,16 @@ impl Process {
             panic!("not a ready line: {line:?}: {error}")
         });
         Self { child, stdout, line, ready }
+    }
+
+    /// Waits until a gateway says that it is the active one, unless that was its last word.
+    pub fn until_active(&mut self) -> &mut Self {
+        while self.ready["ready"] != true {
+            self.line.clear();
+            self.stdout.read_line(&mut self.line).expect("the gateway prints a line");
+            self.ready = serde_json::from_str(&self.line).expect("the gateway has not ended");
+        }
+        self
     }
 
     /// Where clients connect.

@@ -35,6 +35,8 @@ pub(super) struct Cluster {
     controller: i32,
     links: BTreeMap<i32, Link>,
     coordinators: BTreeMap<String, i32>,
+    /// The broker to turn to last where any will do.
+    last_failed: Option<i32>,
     /// When the call that goes on must be over.
     until: Instant,
 }
@@ -65,8 +67,17 @@ impl Cluster {
             bootstrap,
             nodes: BTreeMap::new(),
             controller: -1,
+            last_failed: None,
             links: BTreeMap::new(),
             coordinators: BTreeMap::new(),
+        }
+    }
+
+    /// The same brokers, without a connection.
+    pub(super) fn twin(&self) -> Self {
+        Self {
+            nodes: self.nodes.clone(),
+            ..Self::new(self.bootstrap.clone(), self.options.clone(), self.security.clone())
         }
     }
 
@@ -129,11 +140,19 @@ impl Cluster {
         build: impl FnOnce(i16) -> R,
     ) -> Result<R::Answer, AdminError> {
         let patience = self.patience();
-        let link = self.link(node_id).await?;
-        let version = link.version::<R>(at_most)?;
-        let answer = link.ask(&build(version), version, patience).await;
+        // Taken out, so that it goes with a call that is given up halfway.
+        let mut link = match self.links.remove(&node_id) {
+            Some(link) => link,
+            None => self.open(node_id).await?,
+        };
+        let answer = match link.version::<R>(at_most) {
+            Ok(version) => link.ask(&build(version), version, patience).await,
+            Err(error) => Err(error),
+        };
         if matches!(answer, Err(AdminError::Connection { .. })) {
-            self.links.remove(&node_id);
+            self.last_failed = Some(node_id);
+        } else {
+            self.links.insert(node_id, link);
         }
         answer
     }
@@ -164,7 +183,10 @@ impl Cluster {
         let mut answers = Vec::new();
         let mut refused = None;
         for (id, (link, answered)) in asked {
-            self.links.extend(link.map(|link| (id, link)));
+            match link {
+                Some(link) => drop(self.links.insert(id, link)),
+                None => self.last_failed = Some(id),
+            }
             match answered {
                 Ok(answered) => answers.extend(answered.into_iter().map(|(about, answer)| (id, about, answer))),
                 Err(error) => refused = Some(error),
@@ -199,14 +221,6 @@ impl Cluster {
         (broken.is_none().then_some(link), Ok(answers))
     }
 
-    async fn link(&mut self, node_id: i32) -> Result<&mut Link, AdminError> {
-        if !self.links.contains_key(&node_id) {
-            let link = self.open(node_id).await?;
-            self.links.insert(node_id, link);
-        }
-        self.links.get_mut(&node_id).ok_or_else(|| gone(node_id))
-    }
-
     async fn open(&self, node_id: i32) -> Result<Link, AdminError> {
         let address = self.nodes.get(&node_id).map(Node::address).ok_or_else(|| gone(node_id))?;
         Link::open(&address, &self.options, &self.security, self.patience()).await
@@ -221,7 +235,8 @@ impl Cluster {
     ) -> Result<R::Answer, AdminError> {
         let mut last = AdminError::NoAddress;
         let others = self.nodes.keys().filter(|id| !self.links.contains_key(id));
-        let ids: Vec<i32> = self.links.keys().chain(others).copied().collect();
+        let mut ids: Vec<i32> = self.links.keys().chain(others).copied().collect();
+        ids.sort_by_key(|id| Some(*id) == self.last_failed);
         for id in ids {
             match self.ask(id, at_most, &build).await {
                 Err(error @ AdminError::Connection { .. }) if !self.patience().is_zero() => last = error,
@@ -360,14 +375,17 @@ impl Cluster {
     fn remember(&mut self, found: &Coordinator) -> Result<(), AdminError> {
         let group_id = found.key.to_string();
         check(found.error_code, found.error_message.as_deref(), || Subject::Group(group_id.clone()))?;
-        let node = Node { id: found.node_id, host: found.host.to_string(), port: found.port, rack: None };
-        let known = self.nodes.get(&found.node_id).map(Node::address);
-        if known != Some(node.address()) {
-            self.links.remove(&found.node_id);
-            self.nodes.insert(found.node_id, node);
-        }
+        self.meet(Node { id: found.node_id, host: found.host.to_string(), port: found.port, rack: None });
         self.coordinators.insert(group_id, found.node_id);
         Ok(())
+    }
+
+    /// Notes where a broker is.
+    pub(super) fn meet(&mut self, node: Node) {
+        if self.nodes.get(&node.id).is_none_or(|known| (&known.host, known.port) != (&node.host, node.port)) {
+            self.links.remove(&node.id);
+            self.nodes.insert(node.id, node);
+        }
     }
 }
 

@@ -45,13 +45,7 @@ impl Admin {
             })
         };
         let request = message!(DescribeConfigsRequest { resources: names.iter().map(resource).collect() });
-        let mut tries = self.cluster.begin();
-        let answer = loop {
-            match self.cluster.ask_any(i16::MAX, |_| request.clone()).await {
-                Err(error) if error.is_retriable() => tries.wait(Some(error)).await?,
-                answered => break answered?,
-            }
-        };
+        let answer = self.ask_any(&request).await?;
         let mut described = ByTopic::new();
         for result in answer.results {
             let name = result.resource_name.to_string();

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions};
-use crate::client::{Client, ClientError, Security, security, within};
+use crate::client::{Client, ClientError, Security, within};
 use crate::protocol::messages::ApiVersionsRequest;
 use crate::protocol::{Exchange, message};
 use crate::security::{Stream, tls};
@@ -49,8 +49,7 @@ impl Link {
         let failed = |error| failed(address, error);
         // Whoever does not answer leaves time for the next.
         let setup = CONNECT_TIMEOUT.min(patience / 2);
-        let mut client =
-            Client::over(within(setup, security::open(address, security.tls.as_ref())).await.map_err(failed)?);
+        let mut client = Client::over(within(setup, security.open(address)).await.map_err(failed)?);
         client.set_client_id(Some(&options.client_id));
         client.set_numbering(options.numbering);
         client.set_timeout(patience);

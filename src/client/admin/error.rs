@@ -136,6 +136,9 @@ const fn is_retriable(code: ErrorCode) -> bool {
             | ErrorCode::CoordinatorNotAvailable
             | ErrorCode::NotCoordinator
             | ErrorCode::NotController
+            | ErrorCode::NotEnoughReplicas
+            | ErrorCode::NotEnoughReplicasAfterAppend
+            | ErrorCode::ConcurrentTransactions
             | ErrorCode::KafkaStorageError
             | ErrorCode::ListenerNotFound
             | ErrorCode::FencedLeaderEpoch

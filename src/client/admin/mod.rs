@@ -20,6 +20,7 @@
 mod cluster;
 mod configs;
 mod connect;
+mod coordinated;
 mod describe;
 mod details;
 mod error;
@@ -31,8 +32,10 @@ mod names;
 mod new_topics;
 mod offsets;
 mod records;
+mod seat;
 mod share_offsets;
 mod topics;
+mod transactions;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -51,8 +54,12 @@ pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
 
 use self::cluster::Cluster;
+pub(crate) use self::coordinated::Route;
+pub(crate) use self::new_topics::creatable;
+pub(crate) use self::seat::{Seat, SeatTerms};
+pub(crate) use self::transactions::TransactionalWriter;
 use super::Security;
-use crate::protocol::Numbering;
+use crate::protocol::{Exchange, Numbering};
 
 /// How to speak with a cluster.
 #[derive(Clone, Debug)]
@@ -136,6 +143,22 @@ impl Admin {
                     tries.wait(Some(error)).await?;
                 }
                 Err(error) => return Err(error),
+            }
+        }
+    }
+
+    /// Another client of the same cluster, which connects when it is used.
+    pub(crate) fn twin(&self) -> Self {
+        Self { cluster: self.cluster.twin(), leaders: BTreeMap::new() }
+    }
+
+    /// Asks any broker, in the newest version that both know, until one answers.
+    pub(crate) async fn ask_any<R: Exchange + Clone>(&mut self, request: &R) -> Result<R::Answer, AdminError> {
+        let mut tries = self.cluster.begin();
+        loop {
+            match self.cluster.ask_any(i16::MAX, |_| request.clone()).await {
+                Err(error) if error.is_retriable() => tries.wait(Some(error)).await?,
+                answered => return answered,
             }
         }
     }

@@ -56,7 +56,8 @@ impl Admin {
     }
 }
 
-fn creatable(topic: &NewTopic, version: i16) -> CreatableTopic {
+/// A topic as this version of `CreateTopics` has it.
+pub(crate) fn creatable(topic: &NewTopic, version: i16) -> CreatableTopic {
     // Older brokers want numbers; these are their usual defaults.
     let default = if version < DEFAULTS_FROM { 1 } else { -1 };
     let config = |(name, value): (&String, &String)| {

@@ -9,7 +9,6 @@ use super::error::{Subject, check};
 use super::leaders::Until;
 use super::topics::TopicDescription;
 use super::{Admin, AdminError, ByPartition, Isolation, TopicPartition};
-use crate::protocol::message;
 use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use crate::protocol::messages::fetch_response::PartitionData;
 use crate::protocol::messages::metadata_request::MetadataRequestTopic;
@@ -18,9 +17,12 @@ use crate::protocol::messages::produce_response::PartitionProduceResponse;
 use crate::protocol::messages::{
     FetchRequest, FetchResponse, InitProducerIdRequest, MetadataRequest, ProduceRequest, ProduceResponse,
 };
+use crate::protocol::{StrBytes, message};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
 
-/// The last version of both that names topics; later ones have ids.
+/// The last version of Produce that adds no partition to a transaction.
+const PRODUCE_VERSION: i16 = 11;
+/// The last version of Fetch that names topics; later ones have ids.
 const BY_NAME: i16 = 12;
 /// Answers when every replica that is in sync has the batch.
 const ACKS_ALL: i16 = -1;
@@ -73,11 +75,20 @@ impl Admin {
     }
 
     /// Appends one batch to each of these partitions. A batch whose answer was lost is sent again, so it needs a producer's
-    /// identity to be there once.
+    /// identity to be there once. Tells their first offsets, or -1.
     pub(crate) async fn append(
         &mut self,
         batches: BTreeMap<TopicPartition, Bytes>,
-    ) -> Result<ByPartition<()>, AdminError> {
+    ) -> Result<ByPartition<i64>, AdminError> {
+        self.append_in(None, batches).await
+    }
+
+    /// As [`Admin::append`], in a transaction that the partitions have been added to.
+    pub(super) async fn append_in(
+        &mut self,
+        transactional_id: Option<&StrBytes>,
+        batches: BTreeMap<TopicPartition, Bytes>,
+    ) -> Result<ByPartition<i64>, AdminError> {
         let timeout_ms = i32::try_from(self.cluster.options.request_timeout.as_millis()).unwrap_or(i32::MAX);
         let build = |batches: &BTreeMap<TopicPartition, Bytes>, _| {
             let mut topics: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
@@ -89,9 +100,14 @@ impl Admin {
             let topics = topics
                 .into_iter()
                 .map(|(name, partitions)| message!(TopicProduceData { name: name.into(), partition_data: partitions }));
-            Ok(message!(ProduceRequest { acks: ACKS_ALL, timeout_ms: timeout_ms, topic_data: topics.collect() }))
+            Ok(message!(ProduceRequest {
+                transactional_id: transactional_id.cloned(),
+                acks: ACKS_ALL,
+                timeout_ms: timeout_ms,
+                topic_data: topics.collect()
+            }))
         };
-        self.ask_leaders(batches, (BY_NAME, Until::All), build, appended).await
+        self.ask_leaders(batches, (PRODUCE_VERSION, Until::All), build, appended).await
     }
 
     /// Reads partitions from these offsets on; waits until there is something, but no longer than `wait`. Partitions may be
@@ -131,7 +147,7 @@ impl Admin {
     }
 }
 
-fn appended(answer: ProduceResponse) -> Vec<(TopicPartition, Result<(), AdminError>)> {
+fn appended(answer: ProduceResponse) -> Vec<(TopicPartition, Result<i64, AdminError>)> {
     let mut appended = Vec::new();
     for topic in answer.responses {
         for one in topic.partition_responses {
@@ -144,7 +160,7 @@ fn appended(answer: ProduceResponse) -> Vec<(TopicPartition, Result<(), AdminErr
                 _ => one.error_code,
             };
             let result = check(code, reason(&one).as_deref(), || Subject::Partition(partition.clone()));
-            appended.push((partition, result));
+            appended.push((partition, result.map(|()| one.base_offset)));
         }
     }
     appended

@@ -122,7 +122,7 @@ impl Producer {
             for (partition, result) in admin.append(batches).await? {
                 let Some(queue) = self.queue(&partition) else { continue };
                 match (result, queue.batches.front().map_or(0, |batch| batch.records.len())) {
-                    (Ok(()), count) => {
+                    (Ok(_), count) => {
                         queue.batches.pop_front();
                         queue.sequence = add_to_sequence(queue.sequence, i32::try_from(count).unwrap_or(i32::MAX));
                     }

@@ -30,7 +30,7 @@ pub(crate) struct StreamsGroup {
     /// Record 17.
     pub(super) metadata: Option<StreamsGroupMetadataValue>,
     /// Record 23.
-    pub(super) topology: Option<StreamsGroupTopologyValue>,
+    pub(in crate::coordinator) topology: Option<StreamsGroupTopologyValue>,
     /// Record 145.
     pub(super) topology_description: Option<StreamsGroupTopologyDescriptionValue>,
     /// Records 19.

@@ -42,3 +42,4 @@ pub(crate) mod tests;
 pub(crate) use group::StreamsGroup;
 pub(crate) use soft::SoftGroup;
 pub(crate) use state::StreamsGroupState;
+pub(crate) use topology::{named_topics, required_topics};

@@ -59,9 +59,6 @@ fn outcome(outcome: Option<Result<Reply, Unavailable>>) -> Result<heads::Reply, 
         Some(Ok(Reply::Heads(heads::Reply::Refused { error, .. }))) => Err(error),
         Some(Ok(Reply::Heads(reply))) => Ok(reply),
         Some(Err(unavailable)) => Err(unavailable.error_code(true)),
-        Some(Ok(
-            Reply::Response(_) | Reply::Deliveries(_) | Reply::Explained(_) | Reply::Surveyed(_) | Reply::Done(_),
-        ))
-        | None => Err(ErrorCode::UnknownServerError),
+        Some(Ok(_)) | None => Err(ErrorCode::UnknownServerError),
     }
 }

@@ -65,6 +65,15 @@ impl Gate {
         self.token.is_some() || self.needs_certificate
     }
 
+    /// Says in the log if other machines get through at this address.
+    pub(crate) fn warn_if_open(&self, address: std::net::SocketAddr) {
+        if !address.ip().to_canonical().is_loopback() && !self.is_guarded() {
+            tracing::warn!(
+                "whoever reaches {address} sees metrics and groups over HTTP; http.token keeps strangers out"
+            );
+        }
+    }
+
     /// Looks for changed files as long as it is polled.
     pub(super) async fn keep_fresh(self: Arc<Self>) {
         while self.tls.is_some() || self.token.is_some() {

@@ -39,6 +39,9 @@ const LAST_ANSWER_TIMEOUT: Duration = Duration::from_mins(10);
 /// The same when the server stops.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
+const NOT_ACTIVE: &str = "waiting: this gateway is not the active one";
+const NO_RECORDS: &str = "a gateway has groups only; topics, records and offsets are in its cluster";
+
 /// What the routes show, and what they reach.
 pub(crate) struct Site {
     stage: watch::Receiver<Stage>,

@@ -8,7 +8,7 @@ use hyper::{Method, Request, StatusCode};
 use percent_encoding::percent_decode_str;
 
 use super::answers::{Answer, Refused, json, of_type, text};
-use super::{Site, control, waits};
+use super::{NOT_ACTIVE, Site, control, waits};
 use crate::metrics::StateNames;
 use crate::runtime::{Handle, Status};
 use crate::server::Stage;
@@ -70,6 +70,7 @@ fn readiness(stage: &Stage) -> Answer {
         return text(StatusCode::SERVICE_UNAVAILABLE, &format!("failed: {failure}\n"));
     }
     match stage.running().map(|running| running.handle.status().borrow().clone()) {
+        None if matches!(stage, Stage::Waiting(_)) => text(StatusCode::SERVICE_UNAVAILABLE, &format!("{NOT_ACTIVE}\n")),
         None => text(StatusCode::SERVICE_UNAVAILABLE, "loading\n"),
         Some(Status::Serving) => text(StatusCode::OK, "ready\n"),
         Some(Status::Stopped | Status::Failed(_)) => text(StatusCode::SERVICE_UNAVAILABLE, "stopping\n"),
@@ -85,9 +86,15 @@ fn metrics(site: &Site, stage: &Stage, query: Option<&str>) -> Answer {
         Some("both") => StateNames::Both,
         Some(_) => return text(StatusCode::BAD_REQUEST, "states is kafka or both\n"),
     };
-    // While it is being loaded, a scrape would see no groups where there are some.
-    let Some(running) = stage.running() else { return readiness(stage) };
-    match running.metrics.text_with(names).map(|text| site.page.sampler.metrics_behind(text, running.handle.config())) {
+    let made = match stage {
+        Stage::Running(running) => {
+            running.metrics.text_with(names).map(|text| site.page.sampler.metrics_behind(text, running.handle.config()))
+        }
+        Stage::Waiting(metrics) => metrics.text_with(names),
+        // A scrape would see no groups where there are some.
+        Stage::Loading | Stage::Ended(_) => return readiness(stage),
+    };
+    match made {
         Ok(body) => of_type("text/plain; version=0.0.4; charset=utf-8", body.into()),
         Err(error) => text(StatusCode::INTERNAL_SERVER_ERROR, &format!("{error}\n")),
     }

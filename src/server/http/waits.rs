@@ -5,9 +5,9 @@ use std::time::Duration;
 use hyper::StatusCode;
 use serde::Serialize;
 
-use super::Site;
 use super::answers::{Answer, Refused, decoded, json, up_to};
 use super::query::{number, read};
+use super::{NO_RECORDS, Site};
 use crate::server::waits::{self, GroupGoal, WaitError, Waiter, Wanted};
 
 /// How long is waited unless it is said, and how long at most.
@@ -48,6 +48,11 @@ pub(super) async fn for_topic(name: &str, query: &str, site: &Site) -> Result<An
 }
 
 async fn answer(wanted: Wanted, timeout_ms: Option<String>, site: &Site) -> Result<Answer, Refused> {
+    if site.page.is_of_gateway
+        && matches!(wanted, Wanted::Records { .. } | Wanted::Group { goal: GroupGoal::CaughtUp, .. })
+    {
+        return Err(Refused::bad(NO_RECORDS));
+    }
     let timeout_ms = timeout_ms.map_or(Ok(TIMEOUT_MS), |text| number("timeout_ms", &text))?;
     let timeout = up_to("timeout_ms", timeout_ms, TIMEOUT_MAX)?;
     let too_many = || Refused::new(StatusCode::SERVICE_UNAVAILABLE, format!("{WAITS_MAX} others wait already"));

@@ -31,10 +31,16 @@ const WATCHED_MAX: usize = 16;
 pub(super) struct Sampler {
     latest: watch::Sender<Option<Arc<Sample>>>,
     trails: Mutex<Trails>,
+    is_without_logs: bool,
     watched: Mutex<VecDeque<GroupId>>,
 }
 
 impl Sampler {
+    /// Of a machine that knows topics by name only.
+    pub(super) fn without_logs() -> Self {
+        Self { is_without_logs: true, ..Self::default() }
+    }
+
     /// Samples one machine after the other, as long as there may be one.
     pub(super) async fn run(&self, mut stage: watch::Receiver<Stage>) {
         loop {
@@ -79,8 +85,9 @@ impl Sampler {
         loop {
             let watched = Vec::from(lock(&self.watched).clone());
             let mut pause = PAUSE_MIN;
+            let image = if self.is_without_logs { Arc::default() } else { running.handle.image() };
             // Without an answer the last sample stays, and its age tells.
-            if let Ok(sample) = Sample::take(&running.handle, self.latest().as_deref(), &watched).await {
+            if let Ok(sample) = Sample::take(&running.handle, &image, self.latest().as_deref(), &watched).await {
                 pause = pause.max(PAUSE_PER_WEIGHT.saturating_mul(sample.weight.try_into().unwrap_or(u32::MAX)));
                 in_place(sample.is_large(), || {
                     self.trails().note(began.elapsed(), &sample, &running.metrics);

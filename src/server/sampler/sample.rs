@@ -9,7 +9,7 @@ use crate::coordinator::survey::{GroupFacts, Position, Survey, Surveyed};
 use crate::log::Logs;
 use crate::runtime::{Handle, Input, Reply, Unavailable};
 use crate::server::blocking::in_place;
-use crate::types::{GroupId, TimestampMs, TopicImage, TopicName, TopicPartition};
+use crate::types::{GroupId, Image, TimestampMs, TopicImage, TopicName, TopicPartition};
 
 /// A look at a log is as much work as so many offsets.
 const PARTITION_WEIGHT: usize = 5;
@@ -87,8 +87,12 @@ pub(in crate::server) async fn survey(handle: &Handle, survey: Survey) -> Result
 
 impl Sample {
     /// Takes one. Partitions are kept of whole groups as far as they fit under the cap, and of those `watched`.
-    pub(super) async fn take(handle: &Handle, last: Option<&Self>, watched: &[GroupId]) -> Result<Self, Unavailable> {
-        let image = handle.image();
+    pub(super) async fn take(
+        handle: &Handle,
+        image: &Image,
+        last: Option<&Self>,
+        watched: &[GroupId],
+    ) -> Result<Self, Unavailable> {
         let counts = image.topics.values().map(|topic| usize::try_from(topic.partition_count).unwrap_or(0));
         let weight = PARTITION_WEIGHT * (image.topics.len() + counts.sum::<usize>());
         let topics = image.topics.iter().map(|(name, topic)| (name.clone(), TopicSample::of(handle.logs(), topic)));

@@ -25,7 +25,7 @@ use crate::protocol::Response;
 use crate::runtime::checkpoint::{self, Checkpointer};
 use crate::runtime::committer::{Committer, Progress, Turn};
 use crate::runtime::engine::{Engine, Identity};
-use crate::runtime::handle::{Outcome, Submission};
+use crate::runtime::handle::{Handle, Outcome, Shared, Submission};
 use crate::runtime::loader::{self, Place, Recovered};
 use crate::runtime::log_thread::LogThread;
 use crate::runtime::space::{Shortage, Space};
@@ -178,6 +178,27 @@ pub(crate) fn load(
         identity: Identity { cluster_id: ClusterId::from("simulated"), node_id: 1 },
     };
     Ok(Loaded { recovered: loader::recover(&options, place, Rng::from_seed(seed))?, options, disk })
+}
+
+/// An empty machine that works in tasks instead of threads, and so in the time of tokio. It makes no checkpoints.
+pub(crate) fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Handle {
+    config.checkpoint_interval_ms = i64::MAX;
+    let (config, Remains { disk, store }) = (Arc::new(config), Remains::nothing());
+    let node = load(&disk, Box::new(store), &config, clock, seed).unwrap().start(0);
+    let Node { mut turns, mut committer, image, logs, clock, .. } = node;
+    let (inbox, mut queued) = mpsc::channel(500);
+    let handle = Handle { shared: Arc::new(Shared::bare(inbox, image, config, logs, clock.clone())) };
+    tokio::spawn(async move {
+        loop {
+            let work = tokio::select! {
+                biased;
+                Some(work) = queued.recv() => work,
+                () = clock.sleep_until(turns.next_deadline().unwrap()) => Vec::new(),
+            };
+            assert!(committer.round(turns.take(&clock, work.into_iter(), Lsn(0))).is_ok());
+        }
+    });
+    handle
 }
 
 fn data_dir() -> PathBuf {

@@ -21,6 +21,7 @@ use serde::Serialize;
 use tokio::sync::Semaphore;
 
 use super::answers::{Answer, Refused, of_type};
+use super::{NO_RECORDS, NOT_ACTIVE};
 use crate::runtime::Unavailable;
 use crate::server::sampler::{Sample, Sampler};
 use crate::server::{Roster, Running, Stage};
@@ -33,6 +34,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 /// What the views are made from.
 pub(crate) struct Page {
     pub(super) sampler: Sampler,
+    /// Then there is nothing to tell of topics, records and lag.
+    pub(super) is_of_gateway: bool,
     access: Access,
     roster: Arc<Roster>,
     recent: Recent,
@@ -43,7 +46,12 @@ pub(crate) struct Page {
 impl Page {
     pub(crate) fn new(access: Access, roster: Arc<Roster>) -> Self {
         let reading = Arc::new(Semaphore::new(1));
-        Self { sampler: Sampler::default(), access, roster, recent: Recent::default(), reading }
+        Self { sampler: Sampler::default(), is_of_gateway: false, access, roster, recent: Recent::default(), reading }
+    }
+
+    /// With groups only.
+    pub(crate) fn of_gateway(access: Access) -> Self {
+        Self { sampler: Sampler::without_logs(), is_of_gateway: true, ..Self::new(access, Arc::default()) }
     }
 
     /// Answers a GET request, if it is for the page.
@@ -69,12 +77,14 @@ impl Page {
         if let Some(failure) = stage.failure() {
             return Err(unavailable(format!("the server has failed: {failure}")));
         }
-        let running = stage.running().ok_or_else(|| unavailable("the server loads its data"))?;
+        let why = if matches!(stage, Stage::Waiting(_)) { NOT_ACTIVE } else { "the server loads its data" };
+        let running = stage.running().ok_or_else(|| unavailable(why))?;
         let Running { handle, .. } = running;
         let query = uri.query().unwrap_or_default();
         match uri.path() {
             "/api/groups" => self.recent.or_make(uri, groups::list(self, handle, query)).await,
             "/api/group" => self.recent.or_make(uri, group::view(self, handle, query)).await,
+            _ if self.is_of_gateway => Err(not_found(NO_RECORDS)),
             "/api/topics" => self.recent.or_make(uri, topics::list(self, query)).await,
             "/api/topic" => self.recent.or_make(uri, topics::view(self, handle, query)).await,
             "/api/records" => records::newest(self, handle, query).await,

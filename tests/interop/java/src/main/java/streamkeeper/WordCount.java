@@ -11,6 +11,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Properties;
 import java.util.TreeMap;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.LongStream;
@@ -39,6 +40,8 @@ import org.apache.kafka.streams.kstream.Produced;
  * the end {@code COUNTS word=count …} as the output topic tells them. Exits with 0 if every acknowledged word was
  * counted at least once and no count went missing; with {@code exactly_once_v2}, if the counts of each word read
  * 1, 2, 3 … n.
+ *
+ * <p>With 0 lines it writes slowly until stdin ends. The setting {@code instances} says how many the application has.
  */
 public final class WordCount {
     private static final String[] WORDS = {"tea", "milk", "sugar", "lemon", "honey", "mint", "ice"};
@@ -82,13 +85,21 @@ public final class WordCount {
     private boolean run(int lines, Properties more) throws Exception {
         createTopics();
         Map<String, Long> expected = new TreeMap<>();
-        KafkaStreams streams = new KafkaStreams(topology(), settings(more));
-        streams.start();
-        awaitRunning(streams);
+        List<KafkaStreams> instances = new ArrayList<>();
+        while (instances.size() < Integer.parseInt(more.getProperty("instances", "1"))) {
+            instances.add(new KafkaStreams(topology(), settings(instances.size(), more)));
+        }
+        instances.forEach(KafkaStreams::start);
+        for (KafkaStreams streams : instances) {
+            awaitRunning(streams);
+        }
         System.out.println("STARTED");
         produce(lines, expected);
         readCounts(expected);
-        streams.close(PATIENCE);
+        for (KafkaStreams streams : instances) {
+            awaitRunning(streams);
+        }
+        instances.forEach(streams -> streams.close(PATIENCE));
         // Once more after the application has ended: nothing wrong may have followed the right counts.
         Map<String, List<Long>> counts = readCounts(expected);
         Map<String, Long> last = new TreeMap<>();
@@ -102,7 +113,7 @@ public final class WordCount {
 
     private void createTopics() throws Exception {
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrap))) {
-            List<NewTopic> topics = List.of(new NewTopic(input, PARTITIONS, (short) 1), new NewTopic(output, PARTITIONS, (short) 1));
+            List<NewTopic> topics = List.of(new NewTopic(input, PARTITIONS, (short) -1), new NewTopic(output, PARTITIONS, (short) -1));
             admin.createTopics(topics).all().get(60, TimeUnit.SECONDS);
         }
     }
@@ -118,7 +129,7 @@ public final class WordCount {
         return builder.build();
     }
 
-    private Properties settings(Properties more) {
+    private Properties settings(int instance, Properties more) {
         Properties settings = new Properties();
         settings.put("application.id", application);
         settings.put("bootstrap.servers", bootstrap);
@@ -126,7 +137,7 @@ public final class WordCount {
         settings.put("processing.guarantee", guarantee);
         // Without a cache each word read gives one count written.
         settings.put("statestore.cache.max.bytes", "0");
-        settings.put("state.dir", stateDir.toString());
+        settings.put("state.dir", stateDir.resolve("instance-" + instance).toString());
         settings.put("num.stream.threads", "2");
         settings.put("commit.interval.ms", "100");
         settings.put("default.key.serde", Serdes.StringSerde.class.getName());
@@ -154,7 +165,8 @@ public final class WordCount {
             "delivery.timeout.ms", 120_000);
         try (KafkaProducer<String, String> producer = new KafkaProducer<>(settings)) {
             List<Future<RecordMetadata>> sent = new ArrayList<>();
-            for (int line = 0; line < lines; line++) {
+            Future<Integer> end = lines > 0 ? null : Executors.newSingleThreadExecutor().submit(() -> System.in.read());
+            for (int line = 0; end == null ? line < lines : !end.isDone(); line++) {
                 String first = WORDS[line % WORDS.length];
                 String second = WORDS[(line * 5 + 3) % WORDS.length];
                 sent.add(producer.send(new ProducerRecord<>(input, Integer.toString(line), first + " " + second)));
@@ -164,7 +176,7 @@ public final class WordCount {
                     producer.flush();
                     System.out.println("HALFWAY");
                 }
-                Thread.sleep(2);
+                Thread.sleep(end == null ? 2 : 100);
             }
             for (Future<RecordMetadata> one : sent) {
                 one.get(120, TimeUnit.SECONDS);

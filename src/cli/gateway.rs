@@ -1,0 +1,195 @@
+//! `streamkeeper gateway`.
+
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use clap::Args;
+use serde_json::json;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use super::print;
+use super::serve::{address, setting, settings_in};
+use super::signals::StopSignals;
+use crate::client::Security;
+use crate::config::{Address, Config, Setting, parse_address};
+use crate::coordinator::Assignors;
+use crate::disk::raise_limit;
+use crate::gateway::{self, Options, Role, System};
+use crate::runtime::{Clock, random_seed};
+use crate::server::Stage;
+use crate::server::http::page::{Access, Page};
+use crate::server::http::{self, Gate, Site};
+
+const NAME_CHARS_MAX: usize = 200;
+
+/// What `gateway` takes.
+#[derive(Args, Debug)]
+pub(super) struct GatewayArguments {
+    /// Gateways of one name have the same groups: one is active, the others wait. In the cluster they use the topic and
+    /// transactional id NAME-journal and the group NAME-gateway.
+    #[arg(long, value_parser = name)]
+    name: String,
+    /// Brokers of the cluster.
+    #[arg(long, required = true, value_name = "HOST:PORT,...", value_delimiter = ',', value_parser = broker)]
+    upstream: Vec<String>,
+    /// How the gateway reaches the cluster and logs in, as for a Java client: security.protocol, ssl.* and sasl.*. Applications
+    /// log in by themselves.
+    #[arg(long, value_name = "FILE.properties")]
+    upstream_config: Option<PathBuf>,
+    /// Where applications bootstrap. Broker N is at PORT + 1 + N; with port 0 all ports are free ones.
+    #[arg(long, value_name = "HOST:PORT", default_value = "127.0.0.1:19092", value_parser = address)]
+    listen: Address,
+    /// The name or address by which applications reach this gateway [default: the host of --listen, or this machine's name].
+    #[arg(long, value_name = "HOST", value_parser = host)]
+    advertised_host: Option<String>,
+    /// Another port for the broker of this id. May be given several times.
+    #[arg(long, value_name = "ID=PORT", value_parser = broker_port)]
+    broker_port: Vec<(i32, u16)>,
+    /// Speak TLS with applications, by the ssl.* settings of --config.
+    #[arg(long)]
+    tls: bool,
+    /// Where the page, /metrics, /healthz and /readyz are served; port 0 takes a free one [default: http.listen, else 127.0.0.1:9464].
+    #[arg(long, value_name = "HOST:PORT", value_parser = address)]
+    http: Option<Address>,
+    /// A file of settings, as for serve: group.streams.*, http.*, ssl.*, max.connections, max.groups.
+    #[arg(long, value_name = "FILE.properties")]
+    config: Option<PathBuf>,
+    /// One setting; may be given several times and wins over the file.
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = setting)]
+    overrides: Vec<(String, String)>,
+}
+
+fn name(text: &str) -> Result<String, String> {
+    let is_legal = text.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char));
+    let fits = is_legal && (1..=NAME_CHARS_MAX).contains(&text.len());
+    fits.then(|| text.to_owned())
+        .ok_or_else(|| format!("a name has 1 to {NAME_CHARS_MAX} of a-z, A-Z, 0-9, '.', '_' and '-'"))
+}
+
+/// As in `bootstrap.servers`, which may have spaces and a protocol.
+fn broker(text: &str) -> Result<String, &'static str> {
+    address(text.split_once("://").map_or(text, |(_, rest)| rest).trim()).map(|address| address.to_string())
+}
+
+fn host(text: &str) -> Result<String, &'static str> {
+    let bare = text.trim_start_matches('[').trim_end_matches(']');
+    let is_name = !bare.contains([':', '/', ' ', ',']) || bare.parse::<std::net::IpAddr>().is_ok();
+    let is_one = !Address { host: bare.to_owned(), port: 0 }.is_everywhere();
+    (is_name && is_one).then(|| bare.to_owned()).ok_or("it is the name or address of one host, without a port")
+}
+
+fn broker_port(text: &str) -> Result<(i32, u16), &'static str> {
+    let parsed = text.split_once('=').and_then(|(id, port)| id.trim().parse().ok().zip(port.trim().parse().ok()));
+    parsed.filter(|(id, port)| *id >= 0 && *port > 0).ok_or("it is not of the form ID=PORT, such as 1001=19093")
+}
+
+/// Waits and serves until a signal.
+pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
+    let (mut ids, mut ports) = (BTreeSet::new(), BTreeSet::from([arguments.listen.port]));
+    if let Some((id, port)) = arguments.broker_port.iter().find(|(id, port)| !ids.insert(*id) || !ports.insert(*port)) {
+        return Err(format!("--broker-port {id}={port}: that broker or that port is named twice").into());
+    }
+    let (config, warnings) = Config::from_sources(&settings_in(arguments.config.as_deref())?, &arguments.overrides)?;
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    if config.has_authorizer() || config.has_secured_listener() {
+        return Err(
+            "a gateway has no listeners or authorizer of its own: use --listen and --tls, and the cluster's ACLs"
+                .into(),
+        );
+    }
+    Assignors::default().check(&config)?;
+    raise_limit();
+    tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(serve(arguments, config))
+}
+
+async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dyn Error>> {
+    let mut signals = StopSignals::new()?;
+    let stop = CancellationToken::new();
+    let (own_security, clients_security) = securities(&settings_in(arguments.upstream_config.as_deref())?)?;
+    let system = Arc::new(if arguments.tls { System::with_tls(&config)? } else { System::default() });
+    let advertised_host = match arguments.advertised_host {
+        Some(host) => host,
+        None if arguments.listen.is_everywhere() => rustix::system::uname().nodename().to_string_lossy().into_owned(),
+        None => arguments.listen.host.clone(),
+    };
+    let (stage, seen) = watch::channel(Stage::Loading);
+    let http = match arguments.http.or_else(|| parse_address(&config.http_listen)) {
+        Some(address) => serve_http(&address, &advertised_host, &config, seen, &stop).await?.to_string(),
+        None => String::new(),
+    };
+    let options = Options {
+        name: arguments.name,
+        upstream: arguments.upstream,
+        own_security,
+        clients_security,
+        listen: arguments.listen,
+        advertised_host,
+        broker_ports: arguments.broker_port.into_iter().collect(),
+        config,
+        clock: Clock::system(),
+        seed: random_seed(),
+        host: system.clone(),
+        stage,
+        tell: Box::new(move |role| say(&role, &http)),
+    };
+    tokio::spawn(async move { system.keep_fresh().await });
+    let running = tokio::spawn(gateway::run(options, stop.clone()));
+    tokio::spawn(async move {
+        signals.received().await;
+        tracing::info!("stopping");
+        stop.cancel();
+    });
+    Ok(running.await??)
+}
+
+/// For the gateway's own connections, and for those of clients: with its certificate they would have its rights.
+fn securities(settings: &[Setting]) -> Result<(Security, Security), String> {
+    let all = settings.iter().map(|setting| (&setting.key, &setting.value));
+    let anonymous = all.clone().filter(|(key, _)| !key.starts_with("ssl.keystore."));
+    let both = Security::from_settings(all).and_then(|own| Ok((own, Security::from_settings(anonymous)?)));
+    both.map_err(|error| format!("--upstream-config: {error}"))
+}
+
+async fn serve_http(
+    address: &Address,
+    own_host: &str,
+    config: &Config,
+    stage: watch::Receiver<Stage>,
+    stop: &CancellationToken,
+) -> Result<SocketAddr, Box<dyn Error>> {
+    let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
+    let listener = TcpListener::bind((host, address.port)).await;
+    let listener = listener
+        .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another with --http"))?;
+    let (bound, gate) = (listener.local_addr()?, Gate::new(config)?);
+    gate.warn_if_open(bound);
+    let access = Access::new(config, bound, gate.is_guarded(), &[], [address.to_string(), own_host.to_owned()].iter());
+    let site = Arc::new(Site::new(stage, None, stop.clone(), Page::of_gateway(access)).behind(gate));
+    tokio::spawn(async move { tokio::join!(http::serve(listener, Arc::clone(&site)), site.sample()) });
+    Ok(bound)
+}
+
+/// One line of JSON on stdout for each change of role: scripts wait for it.
+fn say(role: &Role, http: &str) {
+    let pid = std::process::id();
+    let line = match role {
+        Role::Waiting => {
+            tracing::info!("not active, ports are closed");
+            json!({ "ready": false, "http": http, "pid": pid })
+        }
+        Role::Active { bootstrap, loaded } => {
+            tracing::info!(%bootstrap, groups = loaded.groups, "active");
+            let loaded = json!({ "groups": loaded.groups, "records": loaded.records });
+            json!({ "ready": true, "bootstrap": bootstrap.to_string(), "http": http, "pid": pid, "loaded": loaded })
+        }
+    };
+    // A full disk under stdout is no reason to stop serving.
+    let _ = print(format_args!("{line}\n"));
+}

@@ -1,0 +1,81 @@
+//! Who is active: the gateway that has the seat in group `NAME-gateway`.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::GatewayError;
+use crate::client::admin::{Admin, AdminError, Route, Seat, SeatTerms};
+use crate::protocol::message;
+use crate::protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
+
+/// With the 3 s for which an empty group waits for its first member, the next gateway serves 10 s after a kill.
+const SESSION_TIMEOUT_MS: i32 = 7_000;
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// How often those who wait look.
+const LOOK_INTERVAL: Duration = Duration::from_millis(400);
+const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
+/// The metadata of a holder that has stepped down. If it left instead, the next one would wait those 3 s.
+const VACANT: &[u8] = b"vacant";
+
+pub(super) struct Lease {
+    admin: Admin,
+    group: String,
+    route: Route,
+    terms: SeatTerms,
+}
+
+impl Lease {
+    pub(super) fn new(admin: Admin, name: &str) -> Self {
+        let group = format!("{name}-gateway");
+        let terms = SeatTerms {
+            instance_id: "active".into(),
+            protocol_type: "streamkeeper-gateway".into(),
+            protocol: name.into(),
+            metadata: Bytes::new(),
+            session_timeout_ms: SESSION_TIMEOUT_MS,
+        };
+        Self { admin, route: Route::to_group(&group), group, terms }
+    }
+
+    /// Takes the seat once nobody has it; `wait` is called while somebody does. Of two that take it, the later one has it.
+    pub(super) async fn take(&mut self, wait: &(dyn Fn() + Sync)) -> Result<Seat, GatewayError> {
+        let taking = async {
+            while self.is_held().await? {
+                wait();
+                tokio::time::sleep(LOOK_INTERVAL).await;
+            }
+            self.admin.take_seat(&mut self.route, &self.terms).await
+        };
+        taking.await.map_err(GatewayError::cannot("become the active gateway"))
+    }
+
+    /// Returns when the seat is lost.
+    pub(super) async fn keep(&mut self, seat: &Seat) -> GatewayError {
+        loop {
+            tokio::time::sleep(HEARTBEAT_INTERVAL).await;
+            if let Err(error) = self.admin.keep_seat(&mut self.route, seat).await {
+                return GatewayError::cannot("stay the active gateway")(error);
+            }
+        }
+    }
+
+    /// Lets the next one take over at once. If this fails, that waits for the end of the session.
+    pub(super) async fn hand_over(&mut self, seat: &Seat) {
+        let vacant = SeatTerms { metadata: Bytes::from_static(VACANT), ..self.terms.clone() };
+        let handing = async {
+            self.admin.keep_seat(&mut self.route, seat).await?;
+            self.admin.take_seat(&mut self.route, &vacant).await
+        };
+        let _ = tokio::time::timeout(HAND_OVER_TIMEOUT, handing).await;
+    }
+
+    /// Members that are no gateways do not count: to join them is refused, and that is told.
+    async fn is_held(&mut self) -> Result<bool, AdminError> {
+        let request = message!(DescribeGroupsRequest { groups: vec![self.group.as_str().into()] });
+        let code_of = |answer: &DescribeGroupsResponse| answer.groups.first().map_or(-1, |group| group.error_code);
+        let described = self.admin.ask_coordinator(&mut self.route, (&request, 5), code_of).await?;
+        let of_gateways = described.groups.iter().filter(|group| group.protocol_type == self.terms.protocol_type);
+        Ok(of_gateways.flat_map(|group| &group.members).any(|member| member.member_metadata != VACANT))
+    }
+}

@@ -1,0 +1,192 @@
+//! A member of the streams group. Like a real one it commits on a connection of its own, and does not wait for that for ever.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::io::DuplexStream;
+
+use super::world::{FIRST_PORT, GATEWAYS, GROUP, TOPIC, World};
+use crate::client::Client;
+use crate::gateway::lock;
+use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, TopicInfo, Topology};
+use crate::protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
+use crate::protocol::messages::{
+    EndTxnRequest, FindCoordinatorRequest, InitProducerIdRequest, OffsetCommitRequest, StreamsGroupHeartbeatRequest,
+    TxnOffsetCommitRequest,
+};
+use crate::protocol::{Exchange, message};
+use crate::types::ErrorCode;
+
+/// A connection to the coordinator, made when it is needed.
+pub(super) struct Line {
+    world: Arc<World>,
+    client: Option<Client<DuplexStream>>,
+    pub(super) patience: Duration,
+    /// The gateways that it may turn to.
+    pub(super) gateways: Vec<&'static str>,
+}
+
+impl Line {
+    pub(super) fn new(world: &Arc<World>, patience_s: u64) -> Self {
+        Self {
+            world: Arc::clone(world),
+            client: None,
+            patience: Duration::from_secs(patience_s),
+            gateways: GATEWAYS.into(),
+        }
+    }
+
+    pub(super) async fn ask<R: Exchange>(&mut self, request: &R, version: i16) -> Option<R::Answer> {
+        let mut client = match self.client.take() {
+            Some(client) => client,
+            None => self.find().await?,
+        };
+        client.set_timeout(self.patience);
+        let answer = client.ask(request, version).await.ok()?;
+        self.client = Some(client);
+        Some(answer)
+    }
+
+    async fn find(&mut self) -> Option<Client<DuplexStream>> {
+        self.gateways.rotate_left(1);
+        let mut first = self.gateways.iter().find_map(|host| self.world.connect(host, FIRST_PORT))?;
+        first.set_timeout(Duration::from_secs(1));
+        let found = first.ask(&message!(FindCoordinatorRequest { key: GROUP.into() }), 3).await.ok()?;
+        self.world.connect(&found.host, found.port)
+    }
+
+    /// After an error a client looks for its coordinator again.
+    fn heed(&mut self, code: i16) -> Option<ErrorCode> {
+        self.client.take_if(|_| code != 0);
+        ErrorCode::from_code(code)
+    }
+}
+
+pub(super) struct Member {
+    world: Arc<World>,
+    id: String,
+    pub(super) epoch: i32,
+    /// Its partitions, each with the epoch at which it got it.
+    pub(super) owned: BTreeMap<i32, i32>,
+    pub(super) heartbeats: Line,
+    pub(super) commits: Line,
+}
+
+impl Member {
+    pub(super) fn new(world: &Arc<World>, id: &str) -> Self {
+        let (heartbeats, commits) = (Line::new(world, 5), Line::new(world, 1));
+        Self { world: Arc::clone(world), id: id.to_owned(), epoch: 0, owned: BTreeMap::new(), heartbeats, commits }
+    }
+
+    /// Works, stands still now and then, and at last leaves or dies.
+    pub(super) async fn live(mut self) {
+        let is_transactional = self.world.below(2) == 0;
+        while !self.world.befalls(15) {
+            self.heartbeat().await;
+            self.world.pause_up_to(if self.world.befalls(20) { 15_000 } else { 2_000 }).await;
+            if !self.owned.is_empty() {
+                let code = if is_transactional { self.commit_in_transaction().await } else { self.commit().await };
+                self.world.say(format_args!("{} commits {:?}: {code:?}", self.id, self.owned));
+            }
+        }
+        if self.epoch > 0 && self.world.below(4) > 0 {
+            self.epoch = -1;
+            self.heartbeat().await;
+        }
+        lock(&self.world.ledger).owned.remove(&self.id);
+    }
+
+    pub(super) async fn heartbeat(&mut self) -> Option<ErrorCode> {
+        let subtopology = message!(Subtopology {
+            subtopology_id: "0".into(),
+            source_topics: vec![TOPIC.into()],
+            state_changelog_topics: vec![message!(TopicInfo { name: "counting-changelog".into() })],
+        });
+        let tasks = message!(TaskIds { subtopology_id: "0".into(), partitions: self.owned.keys().copied().collect() });
+        let request = message!(StreamsGroupHeartbeatRequest {
+            group_id: GROUP.into(),
+            member_id: self.id.as_str().into(),
+            member_epoch: self.epoch,
+            process_id: Some(self.id.as_str().into()),
+            rebalance_timeout_ms: 10_000,
+            topology: (self.epoch == 0).then(|| message!(Topology { subtopologies: vec![subtopology] })),
+            active_tasks: Some(if self.owned.is_empty() { Vec::new() } else { vec![tasks] }),
+            standby_tasks: Some(Vec::new()),
+            warmup_tasks: Some(Vec::new()),
+        });
+        let answer = self.heartbeats.ask(&request, 1).await?;
+        let code = self.heartbeats.heed(answer.error_code)?;
+        let mut ledger = lock(&self.world.ledger);
+        match code {
+            ErrorCode::None => self.epoch = answer.member_epoch,
+            ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch => {
+                (self.epoch, self.owned) = (0, BTreeMap::new())
+            }
+            ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::CoordinatorLoadInProgress => {}
+            _ => ledger.faults.push(format!("{} was told {code:?}, which ends an application", self.id)),
+        }
+        if let Some(tasks) = answer.active_tasks.filter(|_| code == ErrorCode::None) {
+            let partitions = tasks.into_iter().flat_map(|task| task.partitions);
+            self.owned =
+                partitions.map(|partition| (partition, *self.owned.get(&partition).unwrap_or(&self.epoch))).collect();
+            for (partition, since) in &self.owned {
+                ledger.is_given(&self.id, *partition, *since);
+            }
+        }
+        self.world.say(format_args!("{} hears {code:?}: epoch {}, {:?}", self.id, self.epoch, self.owned));
+        ledger.owned.insert(self.id.clone(), self.owned.keys().copied().collect());
+        Some(code)
+    }
+
+    pub(super) async fn commit(&mut self) -> Option<ErrorCode> {
+        let partitions = self.owned.iter().map(|(index, since)| {
+            let metadata = Some(format!("{} {since}", self.id).into());
+            message!(OffsetCommitRequestPartition { partition_index: *index, committed_metadata: metadata })
+        });
+        let request = message!(OffsetCommitRequest {
+            group_id: GROUP.into(),
+            member_id: self.id.as_str().into(),
+            generation_id_or_member_epoch: self.epoch,
+            topics: vec![message!(OffsetCommitRequestTopic { name: TOPIC.into(), partitions: partitions.collect() })],
+        });
+        let answer = self.commits.ask(&request, 9).await?;
+        self.commits.heed(answer.topics[0].partitions[0].error_code)
+    }
+
+    async fn commit_in_transaction(&mut self) -> Option<ErrorCode> {
+        let id = self.id.as_str();
+        let init =
+            message!(InitProducerIdRequest { transactional_id: Some(id.into()), transaction_timeout_ms: 10_000 });
+        let producer = self.commits.ask(&init, 4).await?;
+        self.commits.heed(producer.error_code).filter(|code| *code == ErrorCode::None)?;
+        let partitions = self.owned.iter().map(|(index, since)| {
+            let metadata = Some(format!("{id} {since}").into());
+            message!(TxnOffsetCommitRequestPartition { partition_index: *index, committed_metadata: metadata })
+        });
+        let request = message!(TxnOffsetCommitRequest {
+            transactional_id: id.into(),
+            producer_id: producer.producer_id,
+            producer_epoch: producer.producer_epoch,
+            group_id: GROUP.into(),
+            member_id: id.into(),
+            generation_id_or_member_epoch: self.epoch,
+            topics: vec![message!(TxnOffsetCommitRequestTopic {
+                name: TOPIC.into(),
+                partitions: partitions.collect()
+            })],
+        });
+        let code = self.commits.ask(&request, 5).await?.topics[0].partitions[0].error_code;
+        let end = message!(EndTxnRequest {
+            transactional_id: id.into(),
+            producer_id: producer.producer_id,
+            producer_epoch: producer.producer_epoch,
+            committed: code == 0,
+        });
+        self.commits.ask(&end, 5).await?;
+        self.commits.heed(code)
+    }
+}

@@ -1,0 +1,78 @@
+//! What all parts of a run share.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::io::{DuplexStream, duplex};
+use tokio::sync::mpsc;
+use tokio::time::sleep;
+
+use super::cluster::Cluster;
+use super::ledger::Ledger;
+use crate::client::Client;
+use crate::gateway::lock;
+use crate::machine::Rng;
+use crate::runtime::Clock;
+use crate::types::TimestampMs;
+
+pub(super) const GROUP: &str = "counting";
+pub(super) const TOPIC: &str = "words";
+pub(super) const PARTITIONS: i32 = 6;
+pub(super) const GATEWAYS: [&str; 2] = ["east", "west"];
+pub(super) const FIRST_PORT: u16 = 100;
+const START: TimestampMs = TimestampMs(1_700_000_000_000);
+
+pub(super) struct World {
+    pub(super) clock: Clock,
+    pub(super) cluster: Cluster,
+    pub(super) ledger: Mutex<Ledger>,
+    /// The ports of gateways, by `host:port`.
+    pub(super) ports: Mutex<BTreeMap<String, mpsc::Sender<DuplexStream>>>,
+    /// Whether things go wrong.
+    pub(super) is_rough: AtomicBool,
+    rng: Mutex<Rng>,
+    is_printed: bool,
+}
+
+impl World {
+    pub(super) async fn new(seed: u64, is_printed: bool) -> Arc<Self> {
+        let clock = Clock::simulated(START);
+        Arc::new(Self {
+            cluster: Cluster::start(clock.clone(), seed).await,
+            clock,
+            ledger: Mutex::default(),
+            ports: Mutex::default(),
+            is_rough: AtomicBool::new(false),
+            rng: Mutex::new(Rng::from_seed(seed)),
+            is_printed,
+        })
+    }
+
+    pub(super) fn below(&self, bound: u64) -> u64 {
+        lock(&self.rng).below(bound)
+    }
+
+    /// Whether something goes wrong that does so once in `times`.
+    pub(super) fn befalls(&self, times: u64) -> bool {
+        self.is_rough.load(Ordering::Relaxed) && self.below(times) == 0
+    }
+
+    pub(super) async fn pause_up_to(&self, ms: u64) {
+        sleep(Duration::from_millis(self.below(ms))).await;
+    }
+
+    pub(super) fn say(&self, what: std::fmt::Arguments<'_>) {
+        if self.is_printed {
+            println!("{:>7} {what}", self.clock.now().0 - START.0);
+        }
+    }
+
+    /// Connects to a gateway.
+    pub(super) fn connect(&self, host: &str, port: impl Into<i32>) -> Option<Client<DuplexStream>> {
+        let (near, far) = duplex(64 * 1024);
+        lock(&self.ports).get(&format!("{host}:{}", port.into()))?.try_send(far).ok()?;
+        Some(Client::over(near))
+    }
+}
