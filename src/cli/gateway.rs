@@ -94,15 +94,18 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
     if let Some((id, port)) = arguments.broker_port.iter().find(|(id, port)| !ids.insert(*id) || !ports.insert(*port)) {
         return Err(format!("--broker-port {id}={port}: that broker or that port is named twice").into());
     }
-    let (config, warnings) = Config::from_sources(&settings_in(arguments.config.as_deref())?, &arguments.overrides)?;
-    for warning in warnings {
-        tracing::warn!("{warning}");
-    }
+    let (settings, mut overrides) = (settings_in(arguments.config.as_deref())?, arguments.overrides.clone());
+    let (config, _) = Config::from_sources(&settings, &overrides)?;
     if config.has_authorizer() || config.has_secured_listener() {
         return Err(
             "a gateway has no listeners or authorizer of its own: use --listen and --tls, and the cluster's ACLs"
                 .into(),
         );
+    }
+    // Or the settings of TLS would be said to have no effect.
+    overrides.extend(arguments.tls.then(|| ("listeners".to_owned(), format!("SSL://{}", arguments.listen))));
+    for warning in Config::from_sources(&settings, &overrides)?.1 {
+        tracing::warn!("{warning}");
     }
     Assignors::default().check(&config)?;
     raise_limit();

@@ -1,9 +1,10 @@
-//! What a gateway asks of its groups, whose offsets are kept in another cluster. Like a description this changes nothing.
+//! What a gateway asks of its groups, whose offsets are kept in another cluster. Nothing here makes a record.
 
 use std::collections::BTreeSet;
 
-use super::Coordinator;
-use super::streams::required_topics;
+use super::streams::{required_topics, timers};
+use super::{Coordinator, Soft};
+use crate::machine::Env;
 use crate::protocol::StrBytes;
 use crate::types::{ErrorCode, GroupId, Lsn, TopicName};
 
@@ -81,6 +82,13 @@ impl Coordinator {
         };
         let verdict = verdict.map_or(Err(ErrorCode::UnknownMemberId), |verdict| verdict.map_err(|error| error.code));
         (Told::Verdict(verdict), self.lsn_of(group))
+    }
+
+    /// Gives the members of a group their full time again, as after a load.
+    pub(crate) fn excuse(&self, soft: &mut Soft, env: &Env, id: &GroupId) {
+        if let Some(group) = self.streams_group(id) {
+            timers::arm_all(soft, env, id, group);
+        }
     }
 
     fn standing(&self, id: &str) -> Standing {

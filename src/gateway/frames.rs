@@ -65,6 +65,13 @@ impl<R: AsyncRead + Unpin> Frames<R> {
         Ok(())
     }
 
+    /// Returns if the stream ends within what is read ahead. Nothing is lost if this is given up.
+    pub(super) async fn end(&mut self) {
+        if self.fill(READ_BYTES).await.is_ok() {
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Memory grows with what arrives, not with what is announced.
     async fn fill(&mut self, len: usize) -> io::Result<()> {
         while self.input.len() < len {

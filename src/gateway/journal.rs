@@ -27,6 +27,7 @@ const FORMAT_KEY: &str = "format-";
 const MESSAGE_BYTES: usize = 8 * 1024 * 1024;
 /// `max.message.bytes` must leave room for the tasks of a member, which no request bounds.
 const MESSAGE_BYTES_MIN: usize = 1_000_000;
+const REPLICAS: usize = 3;
 /// A batch ends before the record that would make it larger.
 const BATCH_BYTES: usize = 256 * 1024;
 /// How much larger a request can become as a record: an empty list is one byte on the wire and eight here.
@@ -100,7 +101,8 @@ impl Rounds for Journal {
         for item in entries.iter().flat_map(|entry| &entry.items) {
             let gone = match item {
                 Item::Put { key, value } => {
-                    self.keys.insert(key.clone());
+                    // A copy: the key shares its memory with other records.
+                    self.keys.insert(Bytes::copy_from_slice(key));
                     changes.insert(key.clone(), Some(value.clone()));
                     continue;
                 }
@@ -128,10 +130,14 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
     if is_there(admin, topic).await? {
         return Ok(());
     }
-    let replicas = admin.nodes().len().min(3);
+    // Brokers that are down or not yet up count too.
+    admin.await_transactions(topic).await?;
+    let partitions = admin.list_topics().await?.into_values().flat_map(|topic| topic.partitions.into_values());
+    let replicas =
+        partitions.map(|partition| partition.replicas.len()).fold(admin.nodes().len(), usize::max).min(REPLICAS);
     let configs = [
         ("cleanup.policy", "compact".to_owned()),
-        ("min.insync.replicas", if replicas == 3 { "2" } else { "1" }.to_owned()),
+        ("min.insync.replicas", if replicas == REPLICAS { "2" } else { "1" }.to_owned()),
         ("max.message.bytes", MESSAGE_BYTES.to_string()),
         // The newest segment is never compacted, and each takeover reads it.
         ("segment.bytes", (8 * MESSAGE_BYTES).to_string()),
@@ -167,6 +173,15 @@ async fn message_bytes_max(admin: &mut Admin, topic: &str) -> Result<usize, Gate
     let described = admin.describe_topics(&[topic]).await.and_then(all).map_err(unread())?;
     if described.values().any(|topic| topic.partitions.len() != 1) {
         return Err(unfit(topic, "it has more than one partition; choose another --name"));
+    }
+    let replicas: usize =
+        described.values().flat_map(|topic| topic.partitions.values()).map(|one| one.replicas.len()).sum();
+    if replicas < admin.nodes().len().min(REPLICAS) {
+        tracing::warn!(
+            topic,
+            replicas,
+            "the journal has few replicas for this cluster; add some with kafka-reassign-partitions"
+        );
     }
     let configs = admin.topic_configs(&[topic]).await.and_then(all).map_err(unread())?;
     let value = |key: &str| configs.values().flatten().find(|config| config.name == key)?.value.as_deref();

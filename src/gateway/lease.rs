@@ -8,6 +8,7 @@ use super::GatewayError;
 use crate::client::admin::{Admin, AdminError, Route, Seat, SeatTerms};
 use crate::protocol::message;
 use crate::protocol::messages::{DescribeGroupsRequest, DescribeGroupsResponse};
+use crate::types::ErrorCode;
 
 /// With the 3 s for which an empty group waits for its first member, the next gateway serves 10 s after a kill.
 const SESSION_TIMEOUT_MS: i32 = 7_000;
@@ -25,9 +26,13 @@ pub(super) struct Lease {
     terms: SeatTerms,
 }
 
+pub(super) fn group_of(name: &str) -> String {
+    format!("{name}-gateway")
+}
+
 impl Lease {
     pub(super) fn new(admin: Admin, name: &str) -> Self {
-        let group = format!("{name}-gateway");
+        let group = group_of(name);
         let terms = SeatTerms {
             instance_id: "active".into(),
             protocol_type: "streamkeeper-gateway".into(),
@@ -50,14 +55,27 @@ impl Lease {
         taking.await.map_err(GatewayError::cannot("become the active gateway"))
     }
 
-    /// Returns when the seat is lost.
-    pub(super) async fn keep(&mut self, seat: &Seat) -> GatewayError {
+    /// Returns when another one has the seat, or the cluster does not answer at all.
+    pub(super) async fn keep(&mut self, seat: &mut Seat) -> GatewayError {
         loop {
             tokio::time::sleep(HEARTBEAT_INTERVAL).await;
-            if let Err(error) = self.admin.keep_seat(&mut self.route, seat).await {
-                return GatewayError::cannot("stay the active gateway")(error);
+            match self.renew(seat).await {
+                Ok(()) => {}
+                // The group has no coordinator, so nobody else can take over; other brokers may serve clients well.
+                Err(error @ AdminError::TimedOut { .. }) if error.code().is_some() => tracing::warn!("{error}"),
+                Err(error) => return GatewayError::cannot("stay the active gateway")(error),
             }
         }
+    }
+
+    /// A session also ends when its coordinator has stood still.
+    async fn renew(&mut self, seat: &mut Seat) -> Result<(), AdminError> {
+        let Err(error) = self.admin.keep_seat(&mut self.route, seat).await else { return Ok(()) };
+        if error.code() != Some(ErrorCode::UnknownMemberId) || self.is_held().await? {
+            return Err(error);
+        }
+        *seat = self.admin.take_seat(&mut self.route, &self.terms).await?;
+        Ok(())
     }
 
     /// Lets the next one take over at once. If this fails, that waits for the end of the session.

@@ -92,10 +92,10 @@ pub(crate) async fn run(options: Options, stop: CancellationToken) -> Result<(),
     let mut lease = Lease::new(upstream.admin.twin(), &options.name);
     while let Some(taken) = stop.run_until_cancelled(lease.take(&wait)).await {
         let served = match taken {
-            Ok(seat) => {
+            Ok(mut seat) => {
                 let served = tokio::select! {
                     biased;
-                    lost = lease.keep(&seat) => Err(lost),
+                    lost = lease.keep(&mut seat) => Err(lost),
                     served = Box::pin(term::serve(&options, &upstream, &stop)) => served,
                 };
                 if matches!(*options.stage.borrow(), Stage::Running(_)) {

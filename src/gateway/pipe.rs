@@ -19,8 +19,9 @@ use super::frames::{Frames, PREFIX_BYTES, invalid, send};
 use super::handlers::{self, Session};
 use super::rewrite;
 use super::term::Term;
-use crate::protocol::ApiKey;
 use crate::protocol::apis::produce_acks;
+use crate::protocol::messages::MetadataRequest;
+use crate::protocol::{ApiKey, Request};
 use crate::security::Stream;
 
 /// What all requests together may take that are read whole and are not small.
@@ -36,8 +37,10 @@ const HEAD_BYTES: usize = 8;
 const ACKS_WITHIN_BYTES: [usize; 2] = [256, 128 * 1024];
 /// How many requests of a connection may wait for their answers.
 const DUE_MAX: usize = 64;
-/// How long a request that is read whole may take to arrive, and a broker to answer a question of ours.
+/// How long a request that is read whole may take to arrive.
 const PATIENCE: Duration = Duration::from_secs(30);
+/// How long a broker may take for a question of ours. Then a member has most of its session left to find another.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a client may take to read one answer.
 const SEND_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long it has for the end of TLS.
@@ -63,6 +66,8 @@ pub(super) struct Pipe {
     broker: Writer,
     due: mpsc::Sender<Due>,
     closed: CancellationToken,
+    /// The client has hung up. What it has sent before is still handled.
+    pub(super) abandoned: CancellationToken,
 }
 
 impl Pipe {
@@ -75,7 +80,7 @@ impl Pipe {
             send(&mut self.broker, frame).await.ok()?;
             answer.await.ok()
         };
-        let answer = closed.run_until_cancelled(timeout(PATIENCE, asking)).await.and_then(Result::ok).flatten();
+        let answer = closed.run_until_cancelled(timeout(ANSWER_TIMEOUT, asking)).await.and_then(Result::ok).flatten();
         if answer.is_none() {
             closed.cancel();
         }
@@ -104,7 +109,11 @@ pub(super) async fn run(
     let ((from_client, mut to_client), (from_broker, to_broker)) = (split(client), split(broker));
     let (due, dues) = mpsc::channel(DUE_MAX);
     let closed = CancellationToken::new();
-    let session = Session::new(term, ip, Pipe { broker: to_broker, due, closed: closed.clone() });
+    let session = Session::new(
+        term,
+        ip,
+        Pipe { broker: to_broker, due, closed: closed.clone(), abandoned: CancellationToken::new() },
+    );
     let forth = async {
         let ended = requests(term, Frames::new(from_client), session).await;
         closed.cancel();
@@ -125,13 +134,23 @@ pub(super) async fn run(
 }
 
 async fn requests(term: &Term, mut client: Reader, mut session: Session<'_>) -> io::Result<()> {
-    let closed = session.pipe.closed.clone();
+    let (closed, abandoned) = (session.pipe.closed.clone(), session.pipe.abandoned.clone());
     while let Some(next) = closed.run_until_cancelled(pass_until_ours(term, &mut client, &mut session.pipe)).await {
-        let (frame, _memory) = next?;
-        let answer = Box::pin(session.handle(&frame.slice(PREFIX_BYTES..))).await.map_err(invalid)?;
+        let (frame, memory) = next?;
+        let watching = async {
+            client.end().await;
+            abandoned.cancel();
+            std::future::pending().await
+        };
+        let answer = tokio::select! {
+            biased;
+            never = watching => never,
+            answer = Box::pin(session.handle(frame.slice(PREFIX_BYTES..))) => answer.map_err(invalid)?,
+        };
         let pipe = &mut session.pipe;
         let finishing = async {
             if let Some(answer) = answer {
+                drop((frame, memory));
                 return pipe.answer(answer).await;
             }
             pipe.expect(Due::Passed).await?;
@@ -168,7 +187,7 @@ async fn pass_until_ours<'a>(
             }
             Some(ApiKey::Produce) if acks(client, len).await? == 0 => None,
             Some(api) if handlers::may_be_ours(api) && version >= api.served().0 => {
-                return timeout(PATIENCE, read_whole(term, client, len)).await?;
+                return timeout(PATIENCE, read_whole(term, client, pipe, len)).await?;
             }
             Some(api) if rewrite::applies(api, version) => Some(Due::Rewritten(api, version)),
             _ => Some(Due::Passed),
@@ -192,13 +211,19 @@ async fn acks(client: &mut Reader, len: usize) -> io::Result<i16> {
 async fn read_whole<'a>(
     term: &'a Term,
     client: &mut Reader,
+    pipe: &mut Pipe,
     len: usize,
 ) -> io::Result<(Bytes, Option<SemaphorePermit<'a>>)> {
     if len > REQUEST_BYTES_MAX {
         return Err(invalid(format!("a request about groups or configs of {len} bytes; {REQUEST_BYTES_MAX} pass")));
     }
-    let memory =
-        if len > SMALL_BYTES { term.memory.acquire_many(len.try_into().map_err(invalid)?).await.ok() } else { None };
+    if len <= SMALL_BYTES {
+        return Ok((client.whole(len).await?, None));
+    }
+    // Memory is not for those who have not logged in, and a broker tells them nothing.
+    let probe = Request::from(MetadataRequest::default()).encode(4, 0, None).map_err(invalid)?;
+    pipe.exchange(&probe).await.ok_or(io::ErrorKind::BrokenPipe)?;
+    let memory = term.memory.acquire_many(len.try_into().map_err(invalid)?).await.ok();
     Ok((client.whole(len).await?, memory))
 }
 

@@ -10,7 +10,7 @@ use crate::client::Admin;
 /// How many calls may be under way, and so how many connections a broker gets.
 pub(super) const CALLS_MAX: usize = 64;
 /// How many clients [`Pool::shrink`] leaves.
-pub(super) const KEPT: usize = 8;
+const KEPT: usize = 4;
 
 pub(super) struct Pool {
     first: Admin,

@@ -17,12 +17,15 @@ use super::error::is_seat_lost;
 use super::handlers::Refusal;
 use super::lock;
 use super::pool::Pool;
-use crate::client::admin::{AdminError, Route, Seat, SeatTerms};
+use crate::client::admin::{Admin, AdminError, Route, Seat, SeatTerms};
 use crate::coordinator::remote::Standing;
 use crate::metrics::GatewayMetrics;
+use crate::runtime::{Input, remote};
 use crate::types::{ErrorCode, GroupId};
 
 const SESSION_TIMEOUT_MS: i32 = 30_000;
+/// How long a seat is waited for: a client gives its request up after twice that.
+const HOLD_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long the answers to commits are waited for, before the seat is taken anew instead.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -79,8 +82,18 @@ impl Seats {
         Self { pool, coordinator, metrics, terms, places: std::sync::Mutex::default() }
     }
 
-    /// The seat of a group; it is taken if need be.
+    /// The seat of a group that has members; it is taken if need be. Whatever fails, they are told to ask again.
     pub(super) async fn hold(&self, group: &str) -> Result<Arc<Held>, Refusal> {
+        self.hold_for_join(group).await.map_err(|_| ErrorCode::CoordinatorLoadInProgress.into())
+    }
+
+    /// The same for one who joins, and is told if that cannot work.
+    pub(super) async fn hold_for_join(&self, group: &str) -> Result<Arc<Held>, Refusal> {
+        let holding = tokio::time::timeout(HOLD_TIMEOUT, self.find_or_take(group));
+        holding.await.unwrap_or_else(|_| Err(ErrorCode::CoordinatorLoadInProgress.into()))
+    }
+
+    async fn find_or_take(&self, group: &str) -> Result<Arc<Held>, Refusal> {
         let new = || Arc::new(Mutex::new(Place { route: Route::to_group(group), held: None }));
         let place = Arc::clone(lock(&self.places).entry(group.into()).or_insert_with(new));
         let mut place = place.lock().await;
@@ -134,22 +147,54 @@ impl Seats {
         true
     }
 
-    /// Takes, keeps or leaves the seat of a group, as its members need it.
+    /// Takes or leaves the seat of a group, as its members need it.
     pub(super) async fn tend(&self, group: &str) {
-        if self.leave_if_empty(group).await {
-            return;
+        if !self.leave_if_empty(group).await {
+            // A failure is in the log, and it is tried again.
+            let _ = self.hold(group).await;
         }
-        let known = self.place(group);
-        let Ok(held) = self.hold(group).await else { return };
-        let Some(place) = known else { return };
-        let mut route = place.lock().await.route.clone();
-        let kept = self.pool.lend().await.admin.keep_seat(&mut route, &held.seat).await;
-        place.lock().await.route = route;
-        if kept.is_err() {
-            held.spend();
+    }
+
+    /// The seats that want a heartbeat, by the broker that gets it.
+    pub(super) fn by_broker(&self) -> BTreeMap<Option<i32>, Vec<GroupId>> {
+        let mut lanes: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for (group, place) in &*lock(&self.places) {
+            if let Ok(place) = place.try_lock()
+                && place.held.is_some()
+            {
+                lanes.entry(place.route.broker()).or_default().push(group.clone());
+            }
         }
-        drop((held, place));
-        self.leave_if_empty(group).await;
+        lanes
+    }
+
+    /// Sends the heartbeats to one broker. Once that does not answer, the rest look for their coordinators anew instead.
+    pub(super) async fn keep(&self, admin: &mut Admin, groups: Vec<GroupId>) {
+        let mut is_silent = false;
+        for group in groups {
+            let Some(Some((seat, mut route))) =
+                self.peek(&group, |place| Some((place.held.as_ref()?.seat.clone(), place.route.clone())))
+            else {
+                continue;
+            };
+            let kept = if is_silent {
+                Err(None)
+            } else {
+                admin.keep_seat(&mut route, &seat).await.map_err(|error| error.code())
+            };
+            is_silent = kept == Err(None);
+            let is_lost = matches!(kept, Err(Some(code)) if is_seat_lost(code));
+            self.peek(&group, |place| {
+                place.route = if is_silent { Route::to_group(&group) } else { route };
+                if let Some(held) = place.held.as_ref().filter(|held| is_lost && held.seat.member_id == seat.member_id)
+                {
+                    held.spend();
+                }
+            });
+            if kept.is_err_and(|code| code.is_none_or(is_coordinator_away)) {
+                self.coordinator.tell(Input::Remote(remote::Input::Excuse(group))).await;
+            }
+        }
     }
 
     /// The groups that have a seat, or have asked for one lately.
@@ -159,12 +204,24 @@ impl Seats {
 
     /// Whether the member that the cluster sees in a group is ours.
     pub(super) fn has(&self, group: &str) -> bool {
-        self.place(group).is_some_and(|place| place.try_lock().map_or(true, |place| place.held.is_some()))
+        self.place(group).is_some() && self.peek(group, |place| place.held.is_some()) != Some(false)
+    }
+
+    /// `None` also while the seat is being taken or left.
+    fn peek<T>(&self, group: &str, look: impl FnOnce(&mut Place) -> T) -> Option<T> {
+        Some(look(&mut *self.place(group)?.try_lock().ok()?))
     }
 
     fn place(&self, group: &str) -> Option<Arc<Mutex<Place>>> {
         lock(&self.places).get(group).cloned()
     }
+}
+
+fn is_coordinator_away(code: ErrorCode) -> bool {
+    matches!(
+        code,
+        ErrorCode::CoordinatorLoadInProgress | ErrorCode::CoordinatorNotAvailable | ErrorCode::NotCoordinator
+    )
 }
 
 /// What a member is told if there is no seat for its group.

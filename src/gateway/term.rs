@@ -25,6 +25,8 @@ use crate::types::{ErrorCode, TopicName};
 
 /// How long the last rounds may take when the gateway is told to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a look at topics waits for those before it.
+const LOOK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What the connections of a term share.
 pub(super) struct Term {
@@ -55,7 +57,8 @@ impl Term {
 
     /// Lets the machine know these topics as they are now.
     pub(super) async fn look_at(&self, names: &BTreeSet<TopicName>) -> Result<(), ErrorCode> {
-        let mut topics = self.topics.lock().await;
+        let turn = tokio::time::timeout(LOOK_TIMEOUT, self.topics.lock());
+        let mut topics = turn.await.map_err(|_| ErrorCode::CoordinatorLoadInProgress)?;
         let changes = topics.look(names).await.map_err(|error| {
             tracing::warn!(%error, "the cluster does not describe its topics");
             ErrorCode::CoordinatorLoadInProgress

@@ -14,7 +14,6 @@ use crate::types::{ErrorCode, TopicId, TopicName};
 const KEPT_FOR: Duration = Duration::from_mins(2);
 
 pub(super) struct Topics {
-    /// One connection, so that each answer is newer than the one before.
     pub(super) admin: Admin,
     known: BTreeMap<TopicName, Known>,
 }
@@ -32,7 +31,15 @@ impl Topics {
     /// Asks the cluster, and tells what is news. After an error nothing has changed.
     pub(super) async fn look(&mut self, names: &BTreeSet<TopicName>) -> Result<TopicChanges, AdminError> {
         let names: Vec<&str> = names.iter().map(TopicName::as_str).collect();
-        let described = self.admin.describe_topics(&names).await?;
+        let mut described = self.admin.describe_topics(&names).await?;
+        // A group loses its tasks over a missing topic, so a second broker has to say the same.
+        let is_news = |name: &str| self.known.get(name).is_none_or(|known| known.found.is_ok());
+        let is_missing = |name: &str| matches!(described.get(name), Some(Err(AdminError::Refused { .. })));
+        let missing: Vec<&str> = names.into_iter().filter(|name| is_missing(name) && is_news(name)).collect();
+        if !missing.is_empty() {
+            self.admin.doubt();
+            described.extend(self.admin.describe_topics(&missing).await?);
+        }
         let found = described.into_iter().map(|(name, described)| match described {
             Ok(topic) => Ok((name, Ok((id_of(&topic), topic.partitions.len().try_into().unwrap_or(i32::MAX))))),
             Err(AdminError::Refused { code, .. }) => Ok((name, Err(code))),

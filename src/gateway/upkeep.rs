@@ -1,10 +1,11 @@
 //! What the active gateway does by itself.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::StreamExt;
+use futures_util::future::join_all;
 use futures_util::stream::iter;
 use tokio::time::sleep;
 
@@ -19,13 +20,16 @@ use crate::types::{GroupId, Rights};
 
 const TOPICS_INTERVAL: Duration = Duration::from_secs(3);
 const SEATS_INTERVAL: Duration = Duration::from_secs(5);
-/// A cluster forgets a producer that has not written for a day.
-const CONFIRM_INTERVAL: Duration = Duration::from_mins(10);
+/// At a takeover all seats are taken, and most wait for the journal together.
+const SEATS_AT_ONCE: usize = 4 * pool::CALLS_MAX;
+/// A gateway that has lost the journal finds out also when it has nothing to write. Besides, a cluster forgets a silent producer.
+const CONFIRM_INTERVAL: Duration = Duration::from_secs(30);
 /// So many groups are asked for their offsets in one request.
 const EXPIRY_GROUPS: usize = 100;
 
 pub(super) fn start(term: &Arc<Term>) {
     term.spawn(tend_seats(Arc::clone(term)));
+    term.spawn(keep_seats(Arc::clone(term)));
     term.spawn(follow_topics(Arc::clone(term)));
     term.spawn(expire_groups(Arc::clone(term)));
     let coordinator = term.coordinator.clone();
@@ -38,15 +42,30 @@ pub(super) fn start(term: &Arc<Term>) {
 }
 
 async fn tend_seats(term: Arc<Term>) {
-    // At first all seats are taken, and most wait for the journal together.
-    let mut at_once = 4 * pool::CALLS_MAX;
     while let Ok(census) = term.coordinator.census().await {
         let groups: BTreeSet<GroupId> = census.live.into_iter().chain(term.seats.groups()).collect();
         let seats = &term.seats;
-        iter(groups).for_each_concurrent(at_once, |group| async move { seats.tend(&group).await }).await;
-        at_once = pool::KEPT;
+        iter(groups).for_each_concurrent(SEATS_AT_ONCE, |group| async move { seats.tend(&group).await }).await;
         term.pool.shrink();
         sleep(SEATS_INTERVAL).await;
+    }
+}
+
+/// Each broker has a connection for this alone, and each heartbeat one try: trouble at one must not cost the seats at others.
+async fn keep_seats(term: Arc<Term>) {
+    let first = term.pool.lend().await.admin.impatient_twin();
+    let mut admins = BTreeMap::new();
+    loop {
+        sleep(SEATS_INTERVAL).await;
+        let mut lanes = Vec::new();
+        for (broker, groups) in term.seats.by_broker() {
+            let (seats, mut admin) = (&term.seats, admins.remove(&broker).unwrap_or_else(|| first.twin()));
+            lanes.push(async move {
+                seats.keep(&mut admin, groups).await;
+                (broker, admin)
+            });
+        }
+        admins.extend(join_all(lanes).await);
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{GatewayError, Options, journal, ports};
+use super::{GatewayError, Options, journal, lease, ports};
 use crate::client::{Admin, AdminError, AdminOptions};
 use crate::protocol::messages::{ApiVersionsRequest, StreamsGroupDescribeRequest};
 use crate::protocol::{ApiKey, message};
@@ -76,9 +76,12 @@ impl Upstream {
         }
         // Kafka lists the API also while streams groups are switched off.
         if versions.at_most(ApiKey::StreamsGroupDescribe, 0) == 0 {
-            let request = message!(StreamsGroupDescribeRequest { group_ids: vec![options.name.as_str().into()] });
+            let request =
+                message!(StreamsGroupDescribeRequest { group_ids: vec![lease::group_of(&options.name).into()] });
             let described = admin.ask_any(&request).await.map_err(unreached())?.groups;
-            if described.iter().any(|group| group.error_code != ErrorCode::UnsupportedVersion.code()) {
+            // A missing right is told when the group is needed.
+            let refusals = [ErrorCode::UnsupportedVersion, ErrorCode::GroupAuthorizationFailed].map(ErrorCode::code);
+            if described.iter().any(|group| !refusals.contains(&group.error_code)) {
                 return Err(GatewayError::NotNeeded);
             }
         }

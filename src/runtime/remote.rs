@@ -27,7 +27,7 @@ use crate::machine::{Asked, Env, ReplyTo, Rng};
 use crate::metrics::Metrics;
 use crate::protocol::Response;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::types::{ClusterId, Lsn, TopicId, TopicName};
+use crate::types::{ClusterId, GroupId, Lsn, TopicId, TopicName};
 
 /// Where rounds become durable.
 pub(crate) trait Rounds {
@@ -49,6 +49,8 @@ pub(crate) enum Input {
     Topics(TopicChanges),
     /// A heartbeat. The asker makes the internal topics that come with the answer, and tells what became of them.
     Heartbeat(Asked<StreamsGroupHeartbeatRequest>),
+    /// The members of a group cannot be heard while the cluster has no coordinator for it: they get their full time again.
+    Excuse(GroupId),
     /// A question to the groups.
     Question(ReplyTo, Question),
     /// Answered after a round that begins later than this: no other machine had the journal until then.
@@ -67,6 +69,7 @@ impl Engine {
         match input {
             Input::Topics(changes) => self.show_topics(changes),
             Input::Heartbeat(asked) => self.remote_heartbeat(asked, step),
+            Input::Excuse(group) => self.coordinator.hard.excuse(&mut self.coordinator.soft, &self.env, &group),
             Input::Question(to, question) => {
                 let told = guarded(&mut self.coordinator, &mut self.env, None, Some(to), step, |core, _, _| {
                     core.tell(&question)

@@ -37,6 +37,8 @@ pub(super) struct Cluster {
     coordinators: BTreeMap<String, i32>,
     /// The broker to turn to last where any will do.
     last_failed: Option<i32>,
+    /// The one that was turned to last time.
+    last_chosen: Option<i32>,
     /// When the call that goes on must be over.
     until: Instant,
 }
@@ -68,6 +70,7 @@ impl Cluster {
             nodes: BTreeMap::new(),
             controller: -1,
             last_failed: None,
+            last_chosen: None,
             links: BTreeMap::new(),
             coordinators: BTreeMap::new(),
         }
@@ -79,6 +82,11 @@ impl Cluster {
             nodes: self.nodes.clone(),
             ..Self::new(self.bootstrap.clone(), self.options.clone(), self.security.clone())
         }
+    }
+
+    /// Has another broker asked next where any will do: one that is cut off from its controller goes on telling what it knew.
+    pub(super) fn doubt(&mut self) {
+        self.last_failed = self.last_chosen;
     }
 
     /// Begins a call: from now on its time counts.
@@ -238,6 +246,7 @@ impl Cluster {
         let mut ids: Vec<i32> = self.links.keys().chain(others).copied().collect();
         ids.sort_by_key(|id| Some(*id) == self.last_failed);
         for id in ids {
+            self.last_chosen = Some(id);
             match self.ask(id, at_most, &build).await {
                 Err(error @ AdminError::Connection { .. }) if !self.patience().is_zero() => last = error,
                 answered => return answered,

@@ -30,6 +30,11 @@ impl Route {
         Self { key_type: TRANSACTION, ..Self::to_group(id) }
     }
 
+    /// The broker that it leads to, if that is known.
+    pub(crate) fn broker(&self) -> Option<i32> {
+        self.node.as_ref().map(|node| node.id)
+    }
+
     fn subject(&self, api: &'static str) -> Subject {
         if self.key_type == GROUP { Subject::Group(self.key.to_string()) } else { Subject::Request(api) }
     }
@@ -58,8 +63,22 @@ impl Admin {
             };
             if error.code() != Some(ErrorCode::ConcurrentTransactions) {
                 route.node = None;
+                if error.code().is_some() {
+                    self.cluster.doubt();
+                }
             }
             tries.wait(Some(error)).await?;
+        }
+    }
+
+    /// Returns when the cluster can have transactions. A new one cannot before it has the brokers for their replicas.
+    pub(crate) async fn await_transactions(&mut self, id: &str) -> Result<(), AdminError> {
+        let mut tries = self.cluster.begin();
+        loop {
+            match self.follow(&mut Route::to_transaction(id)).await {
+                Err(error) if error.is_retriable() => tries.wait(Some(error)).await?,
+                found => return found.map(drop),
+            }
         }
     }
 

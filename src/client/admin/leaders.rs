@@ -85,6 +85,7 @@ impl Admin {
             match result {
                 Err(error) if error.is_retriable() => {
                     self.leaders.remove(&partition);
+                    self.cluster.doubt();
                     last = Some(error);
                 }
                 result if waiting.remove(&partition).is_some() => drop(done.insert(partition, result)),

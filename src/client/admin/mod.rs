@@ -152,6 +152,18 @@ impl Admin {
         Self { cluster: self.cluster.twin(), leaders: BTreeMap::new() }
     }
 
+    /// The same, but it tries everything once.
+    pub(crate) fn impatient_twin(&self) -> Self {
+        let mut twin = self.twin();
+        twin.cluster.options.retry_backoff = twin.cluster.options.timeout;
+        twin
+    }
+
+    /// Has another broker asked next where any will do.
+    pub(crate) fn doubt(&mut self) {
+        self.cluster.doubt();
+    }
+
     /// Asks any broker, in the newest version that both know, until one answers.
     pub(crate) async fn ask_any<R: Exchange + Clone>(&mut self, request: &R) -> Result<R::Answer, AdminError> {
         let mut tries = self.cluster.begin();

@@ -33,6 +33,8 @@ impl Session<'_> {
             _ => return Err(ErrorCode::InvalidRequest.into()),
         }
         let mut answer = self.ask(&rest, self.version).await?;
+        // Or a gateway that has been replaced would tell old values.
+        self.term.coordinator.confirm().await?;
         for group in groups {
             rest.resources = vec![group];
             answer.results.push(self.describe_group_configs(&rest).await?);

@@ -62,9 +62,8 @@ impl Session<'_> {
     /// In a cluster with `ZooKeeper` only one broker makes topics, and only the gateway's own user can turn to that.
     async fn create_at_controller(&mut self, names: &BTreeSet<TopicName>, topics: &[NewTopic]) -> Result<(), String> {
         let seen = self.see_topics(names, true).await.map_err(ErrorCode::name)?;
-        if seen.iter().filter(|topic| allows(topic.topic_authorized_operations, Operation::Create)).count()
-            < names.len()
-        {
+        let allowed = seen.topics.iter().filter(|topic| allows(topic.topic_authorized_operations, Operation::Create));
+        if allowed.count() < names.len() && !allows(seen.cluster_authorized_operations, Operation::Create) {
             return Err("the application needs CREATE on its internal topics".to_owned());
         }
         match self.term.pool.lend().await.admin.create_topics(topics).await.and_then(all) {

@@ -23,7 +23,7 @@ impl Session<'_> {
         {
             let topics: BTreeSet<TopicName> = named_topics(topology).map(TopicName::from).collect();
             self.check_may_see(&topics).await?;
-            seat = Some(term.seats.hold(group).await?);
+            seat = Some(term.seats.hold_for_join(group).await?);
             term.look_at(&topics).await?;
         }
         let (answer, wanted) = term.coordinator.heartbeat(|to| self.asked(to, request.clone())).await?;

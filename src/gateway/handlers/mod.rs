@@ -112,8 +112,8 @@ impl<'a> Session<'a> {
     }
 
     /// The frame of the answer; `None` if the request is the cluster's.
-    pub(super) async fn handle(&mut self, frame: &Bytes) -> Result<Option<Bytes>, WireError> {
-        let (header, body) = Header::decode(frame, Numbering::default())?;
+    pub(super) async fn handle(&mut self, frame: Bytes) -> Result<Option<Bytes>, WireError> {
+        let (header, body) = Header::decode(&frame, Numbering::default())?;
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
         let request = Request::decode(api, header.version, body)?;
         self.client_id = header.client_id.as_deref().unwrap_or_default().into();

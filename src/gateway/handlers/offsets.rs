@@ -83,6 +83,10 @@ impl Session<'_> {
             let held = term.seats.hold(group).await?;
             let _under_way = held.begin_commit().await;
             term.coordinator.allows(Question::MayCommit(request.claim())).await?;
+            // It may have had a later commit acknowledged on another connection.
+            if self.pipe.abandoned.is_cancelled() {
+                break;
+            }
             let answer = self.ask(&request.under(&held.seat), self.version).await.inspect_err(|_| held.spend())?;
             let errors = C::errors(&answer);
             let is_lost = errors.iter().copied().any(is_seat_lost);

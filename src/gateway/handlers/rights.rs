@@ -8,8 +8,7 @@ use tokio::time::Instant;
 use super::{STRANGE, Session, checked};
 use crate::protocol::messages::describe_groups_response::DescribedGroup;
 use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-use crate::protocol::messages::metadata_response::MetadataResponseTopic;
-use crate::protocol::messages::{DescribeGroupsRequest, MetadataRequest};
+use crate::protocol::messages::{DescribeGroupsRequest, MetadataRequest, MetadataResponse};
 use crate::protocol::{ApiKey, StrBytes, message};
 use crate::types::access::Operation;
 use crate::types::{ErrorCode, TopicName};
@@ -62,7 +61,7 @@ impl Session<'_> {
     pub(super) async fn check_may_see(&mut self, topics: &BTreeSet<TopicName>) -> Result<(), ErrorCode> {
         let refused = ErrorCode::TopicAuthorizationFailed;
         let seen = self.see_topics(topics, false).await?;
-        if seen.iter().any(|topic| topic.error_code == refused.code()) { Err(refused) } else { Ok(()) }
+        if seen.topics.iter().any(|topic| topic.error_code == refused.code()) { Err(refused) } else { Ok(()) }
     }
 
     /// Topics as the cluster shows them to this client.
@@ -70,14 +69,15 @@ impl Session<'_> {
         &mut self,
         topics: &BTreeSet<TopicName>,
         with_rights: bool,
-    ) -> Result<Vec<MetadataResponseTopic>, ErrorCode> {
+    ) -> Result<MetadataResponse, ErrorCode> {
         let version = self.term.versions.at_most(ApiKey::Metadata, METADATA_VERSION);
         let topic = |name: &TopicName| message!(MetadataRequestTopic { name: Some(name.as_str().into()) });
         let request = message!(MetadataRequest {
             topics: Some(topics.iter().map(topic).collect()),
             allow_auto_topic_creation: false,
+            include_cluster_authorized_operations: with_rights && version == METADATA_VERSION,
             include_topic_authorized_operations: with_rights && version == METADATA_VERSION,
         });
-        Ok(self.ask(&request, version).await?.topics)
+        self.ask(&request, version).await
     }
 }

@@ -3,7 +3,7 @@
 //! It holds requests back, loses them and their answers, and moves its work to the other broker. `tests/interop/gateway/questions.rs`
 //! checks that the server answers like Kafka in what a gateway rests on.
 
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -31,6 +31,8 @@ pub(super) struct Cluster {
     pub(super) home: AtomicI32,
     /// The next request of each of these APIs is held back for so long.
     pub(super) delays: Mutex<Vec<(ApiKey, Duration)>>,
+    /// Whether the coordinators of groups load, and answer nothing else.
+    pub(super) is_loading: AtomicBool,
     /// An API that it says it does not have.
     pub(super) lacks: Mutex<Option<ApiKey>>,
 }
@@ -42,7 +44,13 @@ impl Cluster {
         let handlers = Handlers::new(start_in_tasks(config, clock, seed));
         let topic = NewTopic { partition_count: Some(PARTITIONS), ..NewTopic::new(TOPIC) };
         handlers.answer(message!(CreateTopicsRequest { topics: vec![creatable(&topic, 7)] }).into(), 7).await;
-        Self { handlers, home: AtomicI32::new(0), delays: Mutex::default(), lacks: Mutex::default() }
+        Self {
+            handlers,
+            home: AtomicI32::new(0),
+            delays: Mutex::default(),
+            is_loading: AtomicBool::new(false),
+            lacks: Mutex::default(),
+        }
     }
 }
 
@@ -95,6 +103,11 @@ fn refusal(world: &World, broker: i32, api: ApiKey) -> Option<ErrorCode> {
         | ApiKey::DescribeConfigs
         | ApiKey::IncrementalAlterConfigs
         | ApiKey::StreamsGroupDescribe => None,
+        ApiKey::Heartbeat | ApiKey::JoinGroup | ApiKey::DescribeGroups
+            if world.cluster.is_loading.load(Ordering::Relaxed) =>
+        {
+            Some(ErrorCode::CoordinatorLoadInProgress)
+        }
         ApiKey::Produce | ApiKey::Fetch | ApiKey::ListOffsets => is_away.then_some(ErrorCode::NotLeaderOrFollower),
         ApiKey::InitProducerId | ApiKey::AddPartitionsToTxn if world.befalls(4) => {
             Some(ErrorCode::ConcurrentTransactions)
@@ -120,9 +133,10 @@ async fn take(world: Arc<World>, request: Request, version: i16, delay: Duration
                 .flat_map(|topic| &mut topic.partitions)
                 .for_each(|partition| partition.leader_id = home);
         }
-        Response::FindCoordinator(answer) => {
-            (answer.node_id, answer.host, answer.port) = (home, "cluster".into(), home)
-        }
+        Response::FindCoordinator(answer) => match answer.coordinators.first_mut() {
+            Some(one) => (one.node_id, one.host, one.port) = (home, "cluster".into(), home),
+            None => (answer.node_id, answer.host, answer.port) = (home, "cluster".into(), home),
+        },
         Response::ApiVersions(answer) => {
             answer.api_keys.retain(|api| Some(api.api_key) != lock(&world.cluster.lacks).map(ApiKey::code));
         }

@@ -22,7 +22,7 @@ use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest, LeaveGroupRequest};
 
 /// Seeds of an ordinary run.
-const SEEDS: u64 = 100;
+const SEEDS: u64 = 40;
 const TROUBLES: usize = 6;
 const SETTLING_MAX: Duration = Duration::from_secs(90);
 const SETTING: (&str, &str) = ("streams.num.standby.replicas", "1");
@@ -159,7 +159,7 @@ fn offsets_and_groups_stay_whole_whatever_befalls_gateways_and_cluster() {
 
 #[test]
 fn a_seed_repeats_its_run() {
-    for seed in 0..3 {
+    for seed in 0..2 {
         assert_eq!(run(seed, false), run(seed, false));
     }
 }

@@ -1,6 +1,7 @@
 //! Single cases whose order matters, and times, which are exact here.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -82,6 +83,28 @@ async fn a_commit_that_is_held_up_does_not_count_once_its_tasks_have_moved() {
     get_all_tasks(&mut Member::new(&world, "bert")).await;
     sleep(Duration::from_secs(20)).await;
     assert_eq!(lock(&world.ledger).commits, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_commit_that_its_client_has_given_up_is_not_sent_again_behind_a_later_one() {
+    let (world, _machines, mut anna) = begin().await;
+    lock(&world.cluster.delays).push((ApiKey::OffsetCommit, Duration::from_secs(4)));
+    assert_eq!(anna.commit().await, None);
+    oust(&world, GROUP, "streamkeeper").await;
+    anna.commits.patience = Duration::from_secs(10);
+    assert_eq!(anna.commit().await, OK);
+    sleep(Duration::from_secs(20)).await;
+    assert_eq!(lock(&world.ledger).commits, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn members_and_the_active_gateway_outlast_a_cluster_without_coordinators() {
+    let (world, [east, _west], mut anna) = begin().await;
+    world.cluster.is_loading.store(true, Ordering::Relaxed);
+    sleep(Duration::from_secs(100)).await;
+    assert!(east.is_active());
+    world.cluster.is_loading.store(false, Ordering::Relaxed);
+    assert_eq!((anna.heartbeat().await, anna.owned.len()), (OK, 6));
 }
 
 #[tokio::test(start_paused = true)]
