@@ -169,6 +169,7 @@ impl Work<'_> {
     }
 
     fn tell(&mut self, parked: Asker, member_id: &MemberId, told: Told<'_>) {
+        self.expect_heartbeat(member_id);
         let answer = joined(self.group, member_id, told);
         self.group.outbox.push((parked.to, answer));
     }

@@ -773,3 +773,24 @@ fn explanations_say_who_is_waited_for() {
         "#]],
     );
 }
+
+#[test]
+fn a_join_that_is_repeated_after_a_lost_answer_is_a_sign_of_life() {
+    check(
+        "J A v=3
+         wait 9000
+         J A v=3
+         wait 9000
+         S A A:all",
+        &expect![[r#"
+            > J A v=3
+            A: generation 1 range led by A A:x
+            > wait 9000
+            > J A v=3
+            A: generation 1 range led by A A:x
+            > wait 9000
+            > S A A:all
+            A: has "all"
+        "#]],
+    );
+}

@@ -24,6 +24,8 @@ use crate::types::{ErrorCode, Image, TopicId, TopicPartition};
 
 const PROTOCOL_TYPE: &str = "consumer";
 const PROTOCOL: &str = "range";
+/// All that members may read.
+const TOPICS: &[&str] = &["in", "in2"];
 
 /// What it has to do.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +50,7 @@ pub(super) struct ClassicMember {
     owned: BTreeSet<Piece>,
     changes: u64,
     is_revoking: bool,
-    /// The topics that it reads as they were when it joined, with their partitions.
+    /// The topics of the group as they were when it joined, with their partitions.
     seen: BTreeMap<TopicId, i32>,
     /// Whether it got what its predecessor had: nobody has looked since whether that is still all there is.
     has_inherited: bool,
@@ -56,7 +58,7 @@ pub(super) struct ClassicMember {
 
 impl ClassicMember {
     pub(super) fn new(group: &str, number: u64, scene: &mut Scene) -> Self {
-        let topics: [&[&str]; 3] = [&["in"], &["in", "in2"], &["in2"]];
+        let topics: [&[&str]; 3] = [&["in"], TOPICS, &["in2"]];
         let versions = [[9, 5, 4, 5], [9, 5, 4, 5], [5, 3, 3, 3]];
         Self {
             group: group.into(),
@@ -94,7 +96,7 @@ impl ClassicMember {
     }
 
     fn join(&mut self, scene: &Scene) -> Question {
-        self.seen = self.counts(&scene.image);
+        self.seen = counts(TOPICS, &scene.image);
         let metadata = subscription(&self.topics);
         let protocol = message!(JoinGroupRequestProtocol { name: PROTOCOL.into(), metadata: metadata });
         let request = message!(JoinGroupRequest {
@@ -141,11 +143,6 @@ impl ClassicMember {
         Question::new(move |to| Input::Coordinator(coordinator::Input::Heartbeat(asked(to, version, request.clone()))))
     }
 
-    fn counts(&self, image: &Image) -> BTreeMap<TopicId, i32> {
-        let topics = self.topics.iter().filter_map(|name| image.topic(name));
-        topics.map(|topic| (topic.id, topic.partition_count)).collect()
-    }
-
     fn has_joined(&mut self, answer: &JoinGroupResponse, scene: &mut Scene) -> Next {
         scene.sights.sees(if answer.leader.is_empty() {
             "a member with the classic protocol is in a consumer group"
@@ -186,10 +183,14 @@ impl ClassicMember {
     }
 
     /// Whether there is something that only a new assignment can change. The Java client's leader looks at the partitions
-    /// of its topics; one that has come back under its instance id has to be told.
+    /// of all members' topics; one that has come back under its instance id has to be told.
     fn is_outdated(&self, scene: &Scene) -> bool {
-        self.counts(&scene.image) != self.seen || scene.is_calm && self.has_inherited
+        counts(TOPICS, &scene.image) != self.seen || scene.is_calm && self.has_inherited
     }
+}
+
+fn counts(topics: &[&str], image: &Image) -> BTreeMap<TopicId, i32> {
+    topics.iter().filter_map(|name| image.topic(name)).map(|topic| (topic.id, topic.partition_count)).collect()
 }
 
 /// How often it is heard.
@@ -321,7 +322,7 @@ impl Model for ClassicMember {
     }
 
     fn reads(&self, image: &Image) -> Vec<Piece> {
-        let topics = self.counts(image).into_iter();
+        let topics = counts(&self.topics, image).into_iter();
         let partitions = topics
             .flat_map(|(topic_id, count)| (0..count).map(move |partition| TopicPartition { topic_id, partition }));
         pieces(&partitions.collect()).into_iter().collect()
