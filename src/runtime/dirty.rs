@@ -18,7 +18,7 @@ type PartitionProducer = (TopicPartition, ProducerId);
 /// Changes since a checkpoint.
 #[derive(Debug, Default)]
 pub(crate) struct Dirty {
-    values: BTreeMap<Bytes, Option<Bytes>>,
+    values: BTreeMap<Box<[u8]>, Option<Box<[u8]>>>,
     prefixes: BTreeSet<Bytes>,
     /// Where the logs end that were appended to.
     appended: BTreeMap<TopicPartition, Offset>,
@@ -30,41 +30,40 @@ pub(crate) struct Dirty {
 /// What keeping a changed key costs besides its bytes; a rough figure, for the trigger only.
 const KEY_OVERHEAD_BYTES: usize = 96;
 
+fn weight(key: &[u8], value: Option<&[u8]>) -> usize {
+    key.len() + value.map_or(0, <[u8]>::len) + KEY_OVERHEAD_BYTES
+}
+
 impl Dirty {
     /// Notes an entry.
     pub(crate) fn note(&mut self, entry: &Entry) {
         self.last_lsn = entry.lsn;
         for item in &entry.items {
             match item {
-                Item::Put { key, value } => self.set(key.clone(), Some(value.clone())),
-                Item::Delete { key } => self.set(key.clone(), None),
+                Item::Put { key, value } => self.set(key, Some(value)),
+                Item::Delete { key } => self.set(key, None),
                 Item::DeletePrefix { prefix } => self.delete_prefix(prefix),
                 Item::Append { partition, base_offset, batch } => self.append(*partition, Offset(*base_offset), batch),
             }
         }
     }
 
-    fn set(&mut self, key: Bytes, value: Option<Bytes>) {
-        let added = key.len() + value.as_ref().map_or(0, Bytes::len) + KEY_OVERHEAD_BYTES;
-        let key_bytes = key.len();
-        let replaced = self.values.insert(key, value);
-        let freed = replaced.map_or(0, |old| old.map_or(0, |value| value.len()) + key_bytes + KEY_OVERHEAD_BYTES);
-        self.bytes = (self.bytes + added).saturating_sub(freed);
+    /// Copies: an item shares its memory with others, and most keys come again with a value of the same size.
+    fn set(&mut self, key: &[u8], value: Option<&[u8]>) {
+        if let (Some(Some(old)), Some(new)) = (self.values.get_mut(key), value)
+            && old.len() == new.len()
+        {
+            return old.copy_from_slice(new);
+        }
+        let replaced = self.values.insert(key.into(), value.map(Into::into));
+        self.bytes = self.bytes + weight(key, value) - replaced.map_or(0, |old| weight(key, old.as_deref()));
     }
 
     fn delete_prefix(&mut self, prefix: &Bytes) {
-        let under: Vec<Bytes> = self
-            .values
-            .range::<Bytes, _>((Bound::Included(prefix), Bound::Unbounded))
-            .map(|(key, _)| key)
-            .take_while(|key| key.starts_with(prefix))
-            .cloned()
-            .collect();
+        let from = self.values.range::<[u8], _>((Bound::Included(&**prefix), Bound::Unbounded));
+        let under: Vec<_> = from.map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect();
         for key in under {
-            if let Some(value) = self.values.remove(&key) {
-                let freed = key.len() + value.map_or(0, |value| value.len()) + KEY_OVERHEAD_BYTES;
-                self.bytes = self.bytes.saturating_sub(freed);
-            }
+            self.bytes -= self.values.remove(&key).map_or(0, |value| weight(&key, value.as_deref()));
         }
         self.bytes += prefix.len() + KEY_OVERHEAD_BYTES;
         self.prefixes.insert(prefix.clone());
@@ -131,8 +130,8 @@ impl Dirty {
         let records: Vec<_> = ends.chain(producers).collect();
         for record in records {
             match persist::heads_item(self.last_lsn, record) {
-                Item::Put { key, value } => self.set(key, Some(value)),
-                Item::Delete { key } => self.set(key, None),
+                Item::Put { key, value } => self.set(&key, Some(&value)),
+                Item::Delete { key } => self.set(&key, None),
                 Item::DeletePrefix { .. } | Item::Append { .. } => {}
             }
         }
@@ -144,7 +143,7 @@ impl Dirty {
         store.load(&mut |key, value| {
             let mut is_changed = false;
             while let Some((changed, value)) = changed.next_if(|(changed, _)| changed.as_ref() <= key) {
-                is_changed = changed == key;
+                is_changed = **changed == *key;
                 value.as_ref().map_or(Ok(()), |value| visit(changed, value))?;
             }
             if is_changed || self.has_deleted_prefix_of(key) { Ok(()) } else { visit(key, value) }
@@ -156,8 +155,8 @@ impl Dirty {
     pub(crate) fn into_changes(self) -> Vec<Change> {
         let prefixes = self.prefixes.into_iter().map(|prefix| Change::DeletePrefix { prefix });
         let values = self.values.into_iter().map(|(key, value)| match value {
-            Some(value) => Change::Put { key, value },
-            None => Change::Delete { key },
+            Some(value) => Change::Put { key: key.into(), value: value.into() },
+            None => Change::Delete { key: key.into() },
         });
         prefixes.chain(values).collect()
     }

@@ -378,8 +378,8 @@ impl Engine {
         let lsn = self.last_lsn.next();
         for record in records {
             self.coordinator.hard.replay(lsn, record);
-            items.push(persist::coordinator_item(lsn, record));
         }
+        items.extend(persist::coordinator_items(lsn, records));
     }
 
     /// As [`Engine::replay_coordinator`], and says what readers see.

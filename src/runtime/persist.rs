@@ -9,6 +9,7 @@ pub(crate) mod text;
 
 use std::sync::Arc;
 
+use bytes::BytesMut;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -19,6 +20,9 @@ use crate::store::keys::{KeyError, Kind};
 use crate::store::{Key, StoreError};
 use crate::types::{GroupId, Lsn, Offset};
 use crate::{access, catalog, coordinator, deliveries, heads, txn};
+
+/// Key and value of an offset with usual names.
+const ITEM_BYTES_USUAL: usize = 192;
 
 /// A record of any core.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,6 +39,12 @@ pub(crate) enum Record {
     Deliveries(deliveries::Record),
     /// Producer ids.
     Txn(txn::Record),
+}
+
+/// The journal items of a coordinator's records. A commit has dozens, so they lie in one allocation.
+pub(crate) fn coordinator_items(lsn: Lsn, records: &[coordinator::Record]) -> impl Iterator<Item = Item> {
+    let mut room = BytesMut::with_capacity(records.len() * ITEM_BYTES_USUAL);
+    records.iter().map(move |record| coordinator_item(&mut room, lsn, record))
 }
 
 /// The journal item of an ACL, of credentials or of quotas.
@@ -102,14 +112,16 @@ pub(crate) fn deliveries_item(lsn: Lsn, record: &deliveries::Record) -> Item {
 }
 
 fn item<T: Serialize>(lsn: Lsn, key: &Key, value: Option<&T>) -> Item {
-    let key_bytes = key.encode();
-    match value {
-        Some(value) => {
-            let value = envelope::encode(&key_bytes, key.record_type(), key.kind().version, lsn, value);
-            Item::Put { key: key_bytes, value }
-        }
-        None => Item::Delete { key: key_bytes },
-    }
+    item_in(&mut BytesMut::with_capacity(ITEM_BYTES_USUAL), lsn, key, value)
+}
+
+/// `room` is empty before and after; the item takes of its capacity.
+fn item_in<T: Serialize>(room: &mut BytesMut, lsn: Lsn, key: &Key, value: Option<&T>) -> Item {
+    key.encode_to(room);
+    let Some(value) = value else { return Item::Delete { key: room.split().freeze() } };
+    let Kind { record_type, version, .. } = key.kind();
+    let (key, value) = envelope::encode_behind_key(room, record_type, version, lsn, value);
+    Item::Put { key, value }
 }
 
 /// Why something stored cannot be taken as a record.
@@ -213,22 +225,21 @@ impl Stored<'_> {
 
 macro_rules! persist_group_records {
     ($($group_type:ident $name:ident = $type:literal, { $($part:ident: $part_type:ty)? }, $value:ident;)+) => {
-        /// The journal item of a coordinator's record.
-        pub(crate) fn coordinator_item(lsn: Lsn, record: &coordinator::Record) -> Item {
+        fn coordinator_item(room: &mut BytesMut, lsn: Lsn, record: &coordinator::Record) -> Item {
             use coordinator::Record as R;
             match record {
                 R::OffsetCommit { group, topic, partition, value } => {
-                    item(lsn, &Key::OffsetCommit(group.clone(), topic.clone(), *partition), value.as_ref())
+                    item_in(room, lsn, &Key::OffsetCommit(group.clone(), topic.clone(), *partition), value.as_ref())
                 }
                 R::PendingOffset { group, topic, partition, producer_id, value } => {
                     let key = Key::PendingOffset(group.clone(), topic.clone(), *partition, *producer_id);
-                    item(lsn, &key, value.as_ref())
+                    item_in(room, lsn, &key, value.as_ref())
                 }
                 R::GroupDeleted { group } => Item::DeletePrefix { prefix: Key::group_prefix(group) },
                 $(R::$name { group, $($part,)? value } => {
                     const KIND: Kind = Kind::of_type($type);
                     let parts: &[&str] = &[$(&**$part)?];
-                    item(lsn, &Key::Group(KIND, group.clone(), Arc::from(parts.concat())), value.as_ref())
+                    item_in(room, lsn, &Key::Group(KIND, group.clone(), Arc::from(parts.concat())), value.as_ref())
                 })+
             }
         }

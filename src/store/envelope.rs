@@ -9,7 +9,7 @@
 mod tests;
 
 use bincode::Options;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -66,20 +66,31 @@ fn checksum(key: &[u8], envelope: &[u8]) -> u32 {
 
 /// The bytes of a value under this key.
 pub(crate) fn encode<T: Serialize>(key: &[u8], record_type: u8, version: u16, lsn: Lsn, value: &T) -> Bytes {
-    let mut out = Vec::with_capacity(128);
-    out.extend([MAGIC, record_type]);
-    out.extend(version.to_be_bytes());
-    out.extend([BINCODE, 0]);
-    out.extend(lsn.0.to_be_bytes());
-    out.extend([0; 4]);
-    codec().serialize_into(&mut out, value).expect("memory does not fail, and records have nothing of unknown length");
-    let payload_bytes = u32::try_from(out.len() - HEADER_BYTES).expect("a record came in one request, below 4 GiB");
-    if let Some(place) = out.get_mut(HEADER_BYTES - 4..HEADER_BYTES) {
-        place.copy_from_slice(&payload_bytes.to_be_bytes());
-    }
-    let crc = checksum(key, &out);
-    out.extend(crc.to_be_bytes());
-    out.into()
+    encode_behind_key(&mut BytesMut::from(key), record_type, version, lsn, value).1
+}
+
+/// Writes a value behind its key, which is all that `out` has, and takes both out. They share its memory.
+pub(crate) fn encode_behind_key<T: Serialize>(
+    out: &mut BytesMut,
+    record_type: u8,
+    version: u16,
+    lsn: Lsn,
+    value: &T,
+) -> (Bytes, Bytes) {
+    let key_bytes = out.len();
+    let payload_bytes = codec().serialized_size(value).ok().and_then(|bytes| u32::try_from(bytes).ok());
+    let payload_bytes =
+        payload_bytes.expect("records have nothing of unknown length, and came in one request, below 4 GiB");
+    let [v0, v1] = version.to_be_bytes();
+    out.extend_from_slice(&[MAGIC, record_type, v0, v1, BINCODE, 0]);
+    out.extend_from_slice(&lsn.0.to_be_bytes());
+    out.extend_from_slice(&payload_bytes.to_be_bytes());
+    let start = out.len();
+    out.resize(start + payload_bytes as usize, 0);
+    codec().serialize_into(out.split_at_mut(start).1, value).expect("it was measured");
+    let crc = crc32c::crc32c(out);
+    out.extend_from_slice(&crc.to_be_bytes());
+    (out.split_to(key_bytes).freeze(), out.split().freeze())
 }
 
 /// Takes a value apart that lies under this key.

@@ -245,21 +245,27 @@ impl Key {
 
     /// Its bytes.
     pub(crate) fn encode(&self) -> Bytes {
-        let Kind { space, rank, .. } = self.kind();
         let mut out = BytesMut::with_capacity(64);
+        self.encode_to(&mut out);
+        out.freeze()
+    }
+
+    /// Appends the same bytes.
+    pub(crate) fn encode_to(&self, out: &mut BytesMut) {
+        let Kind { space, rank, .. } = self.kind();
         out.extend_from_slice(&[space]);
         match self {
             Self::HeadStart(partition)
             | Self::HeadEnd(partition)
             | Self::LeaderEpoch(partition, _)
             | Self::AbortedTransaction(partition, _)
-            | Self::Producer(partition, _) => put_partition(&mut out, *partition),
+            | Self::Producer(partition, _) => put_partition(out, *partition),
             Self::Group(_, group, _) | Self::OffsetCommit(group, ..) | Self::PendingOffset(group, ..) => {
-                put_escaped(&mut out, group);
+                put_escaped(out, group);
             }
             Self::SharePartition(group, partition) => {
-                put_escaped(&mut out, group);
-                put_partition(&mut out, *partition);
+                put_escaped(out, group);
+                put_partition(out, *partition);
             }
             _ => {}
         }
@@ -273,24 +279,23 @@ impl Key {
             Self::TransactionalId(id) => out.extend_from_slice(id.as_bytes()),
             Self::TransactionPartition(producer_id, partition) => {
                 out.extend_from_slice(&ordered_i64(producer_id.0));
-                put_partition(&mut out, *partition);
+                put_partition(out, *partition);
             }
             Self::LeaderEpoch(_, epoch) => out.extend_from_slice(&ordered_i32(*epoch)),
             Self::AbortedTransaction(_, offset) => out.extend_from_slice(&ordered_i64(offset.0)),
             Self::Producer(_, producer_id) => out.extend_from_slice(&ordered_i64(producer_id.0)),
             Self::Group(_, _, part) => out.extend_from_slice(part.as_bytes()),
             Self::OffsetCommit(_, topic, partition) => {
-                put_escaped(&mut out, topic);
+                put_escaped(out, topic);
                 out.extend_from_slice(&ordered_i32(*partition));
             }
             Self::PendingOffset(_, topic, partition, producer_id) => {
-                put_escaped(&mut out, topic);
+                put_escaped(out, topic);
                 out.extend_from_slice(&ordered_i32(*partition));
                 out.extend_from_slice(&ordered_i64(producer_id.0));
             }
             _ => {}
         }
-        out.freeze()
     }
 
     /// Takes bytes apart. Exactly what [`Key::encode`] writes is accepted.

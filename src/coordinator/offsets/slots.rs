@@ -134,6 +134,12 @@ impl TopicOffsets {
     }
 
     fn position(&self, partition: i32) -> Result<usize, usize> {
+        // Most groups have an offset for every partition.
+        if let Ok(index) = usize::try_from(partition)
+            && self.0.get(index).is_some_and(|slot| slot.partition == partition)
+        {
+            return Ok(index);
+        }
         match self.0.last() {
             // A load and a first commit bring partitions in order.
             Some(last) if last.partition < partition => Err(self.0.len()),
