@@ -15,7 +15,7 @@ config_table! {
         // This server
         /// When an answer may leave: `synced`, once the disk has what it rests on, or `relaxed`, once the operating system has it (a power loss may then take what came after the last checkpoint).
         durability: String = "durability", "synced", Bounds::OneOf(&["synced", "relaxed"]), fixed;
-        /// The size of the journal, in bytes, at which a checkpoint is made; it bounds the time of a recovery.
+        /// The size of the journal, in bytes, at which a checkpoint is made at the latest; it bounds the time of a recovery. From 128 MiB on, one begins at a quarter of it.
         journal_max_bytes: i64 = "journal.max.bytes", "536870912", Bounds::AtLeast(1_048_576), fixed;
         /// How long after a change a checkpoint is made at the latest, in milliseconds; a start has less to do where it is short.
         checkpoint_interval_ms: i64 = "checkpoint.interval.ms", "30000", Bounds::AtLeast(1), fixed;

@@ -30,6 +30,9 @@ use crate::types::TimestampMs;
 /// What the system says of a sector that is lost.
 const EIO: i32 = rustix::io::Errno::IO.raw_os_error();
 
+/// After so many bytes [`DiskFile::begin_writeback`] is worth it.
+pub(crate) const WRITEBACK_BYTES: u64 = 512 * 1024;
+
 /// What to do about an error of a disk, to be put behind it; "" if that is not known.
 pub(crate) fn hint(error: &io::Error) -> &'static str {
     match error.kind() {
@@ -100,6 +103,9 @@ pub(crate) trait DiskFile: Send + Sync {
     fn set_len(&self, len: u64) -> io::Result<()>;
     /// Makes content and length durable.
     fn sync_data(&self) -> io::Result<()>;
+    /// Has the system begin to write what has just been written here, without waiting or a promise. The sync that comes later has
+    /// little left to do then, and does not keep the disk from the journal for long.
+    fn begin_writeback(&self, _position: u64, _len: u64) {}
     /// When its content was last changed.
     fn modified(&self) -> io::Result<TimestampMs>;
     /// Lets it look as if that had been then.

@@ -120,6 +120,16 @@ impl DiskFile for RealFile {
         if self.is_synced { self.file.sync_data() } else { Ok(()) }
     }
 
+    /// Linux starts to write the dirty pages of a range that is not needed, and keeps them cached. A failed write is still told by
+    /// the next sync.
+    #[cfg(target_os = "linux")]
+    fn begin_writeback(&self, position: u64, len: u64) {
+        if self.is_synced {
+            let _ =
+                rustix::fs::fadvise(&self.file, position, std::num::NonZero::new(len), rustix::fs::Advice::DontNeed);
+        }
+    }
+
     fn modified(&self) -> io::Result<TimestampMs> {
         let since_epoch = self.file.metadata()?.modified()?.duration_since(UNIX_EPOCH).unwrap_or_default();
         Ok(TimestampMs(i64::try_from(since_epoch.as_millis()).unwrap_or(i64::MAX)))

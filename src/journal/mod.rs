@@ -26,7 +26,7 @@ use frame::{Builder, Header};
 use recovery::Recovery;
 use witness::Witness;
 
-use crate::disk::{Disk, Finding, Open};
+use crate::disk::{Disk, Finding, Open, WRITEBACK_BYTES};
 use crate::types::{Lsn, TopicPartition};
 
 /// Where a large round is split: a frame holds more only if one entry alone does.
@@ -296,7 +296,12 @@ impl Journal {
         bytes.resize(bytes.len() + self.folder.zeros_ahead(file, frame_bytes), 0);
         file.write(&bytes, file.used)?;
         file.filled = file.filled.max(file.used.saturating_add(u64::try_from(bytes.len()).unwrap_or(0)));
+        let step = file.used / WRITEBACK_BYTES;
         file.used = file.used.saturating_add(frame_bytes);
+        // Only where rounds are not synced one by one.
+        if self.synced < self.last && file.used / WRITEBACK_BYTES > step {
+            file.file.begin_writeback(step * WRITEBACK_BYTES, file.used - step * WRITEBACK_BYTES);
+        }
         file.last = entries.last().map_or(file.last, |entry| entry.lsn);
         self.last = file.last;
         Ok(())

@@ -116,6 +116,7 @@ impl LogWriter {
         let position = segment.facts().bytes;
         let written = file.write_all_at(batch, position);
         written.map_err(|source| LogError::io("write", &segment.log_path(log.folder()))(source))?;
+        self.files.appended(segment.id, position, span.bytes.into());
         segment.note_written(&span, settings.index_interval_bytes);
         self.tail.push(&log, &span, batch);
         if let Some(written) = self.partitions.get_mut(&partition) {

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::error::LogError;
 use super::partition::PartitionLog;
-use crate::disk::{Disk, DiskFile, Open};
+use crate::disk::{Disk, DiskFile, Open, WRITEBACK_BYTES};
 
 /// Files by segment number: those that are open, and those that are not but have to be synced.
 pub(super) struct WriterFiles {
@@ -26,6 +26,8 @@ pub(super) struct WriterFiles {
 struct WriterFile {
     file: DirtyFile,
     is_dirty: bool,
+    /// So many bytes at its end are in memory only.
+    unwritten: u64,
     /// Whether more will be written to it.
     is_growing: bool,
     used: u64,
@@ -95,6 +97,18 @@ impl WriterFiles {
         Ok(file)
     }
 
+    /// So many bytes were appended to it at this place.
+    pub(super) fn appended(&mut self, id: u64, position: u64, bytes: u64) {
+        let Some(WriterFile { file: DirtyFile { open: Some(file), .. }, unwritten, .. }) = self.files.get_mut(&id)
+        else {
+            return;
+        };
+        *unwritten += bytes;
+        if *unwritten >= WRITEBACK_BYTES {
+            file.begin_writeback((position + bytes).saturating_sub(*unwritten), std::mem::take(unwritten));
+        }
+    }
+
     /// Keeps an index, which was written whole, until the next checkpoint.
     pub(super) fn add_index(&mut self, id: u64, file: DirtyFile) {
         self.insert(id, DirtyFile { may_be_gone: true, ..file }, false);
@@ -119,7 +133,7 @@ impl WriterFiles {
     pub(super) fn take_dirty(&mut self) -> Vec<DirtyFile> {
         let dirty = self.files.values().filter(|known| known.is_dirty).map(|known| known.file.clone()).collect();
         self.files.retain(|_, known| known.is_growing && known.file.open.is_some());
-        self.files.values_mut().for_each(|known| known.is_dirty = false);
+        self.files.values_mut().for_each(|known| (known.is_dirty, known.unwritten) = (false, 0));
         self.open_by_use.retain(|_, id| self.files.contains_key(id));
         dirty
     }
@@ -131,7 +145,7 @@ impl WriterFiles {
         }
         self.clock += 1;
         self.open_by_use.insert(self.clock, id);
-        self.files.insert(id, WriterFile { file, is_dirty: true, is_growing, used: self.clock });
+        self.files.insert(id, WriterFile { file, is_dirty: true, unwritten: 0, is_growing, used: self.clock });
     }
 
     fn close_oldest(&mut self) {

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use super::dirty::Dirty;
 use super::engine::{Engine, Identity, aborted};
 use super::log_thread::segment_settings;
+use super::turns::CheckpointPolicy;
 use super::{Loaded, OpenError, OpenFailure, Options, persist};
 use crate::disk::{Descriptors, Disk};
 use crate::heads;
@@ -54,8 +55,8 @@ pub(super) struct Recovered {
     pub(super) loaded: Loaded,
 }
 
-/// The journal's limit is so many files, so that a checkpoint makes room. 64 MiB each unless `journal.max.bytes` is set.
-const JOURNAL_FILES: i64 = 8;
+/// A checkpoint is due after so many files, so that it makes room. 16 MiB each unless `journal.max.bytes` is set.
+const JOURNAL_FILES: u64 = 8;
 
 /// Loads a data directory, making it first if there is none. Journal and logs lie on `disk`.
 pub(super) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<Opened, OpenError> {
@@ -90,7 +91,7 @@ pub(super) fn recover(options: &Options, place: Place, rng: Rng) -> Result<Recov
     };
     let checkpoint = store.checkpoint_lsn()?;
 
-    let file_bytes = u64::try_from(options.config.journal_max_bytes / JOURNAL_FILES).unwrap_or(0);
+    let file_bytes = CheckpointPolicy::of(&options.config).journal_bytes / JOURNAL_FILES;
     let journal_options = journal::Options { disk: Arc::clone(&disk), dir: journal_dir, file_bytes };
     let mut suffix = Suffix::default();
     let (journal, recovered) = Journal::open(&journal_options, checkpoint, &mut |entry| {

@@ -34,6 +34,8 @@ pub(super) struct CheckpointPolicy {
     pub(super) dirty_bytes: usize,
     /// At this many bytes of journal.
     pub(super) journal_bytes: u64,
+    /// With so many behind a checkpoint that is being made, new work waits.
+    journal_bytes_max: u64,
     /// This long after the first change.
     pub(super) interval_ms: i64,
 }
@@ -41,9 +43,12 @@ pub(super) struct CheckpointPolicy {
 impl CheckpointPolicy {
     /// As set; what may wait in memory is not worth a setting.
     pub(super) fn of(config: &Config) -> Self {
+        let set = u64::try_from(config.journal_max_bytes).unwrap_or(u64::MAX);
         Self {
             dirty_bytes: 8 * 1024 * 1024,
-            journal_bytes: u64::try_from(config.journal_max_bytes).unwrap_or(u64::MAX),
+            // The sooner files are used again, the fewer syncs have to write their lengths too.
+            journal_bytes: set.min(128 * 1024 * 1024).max(set / 4),
+            journal_bytes_max: set.saturating_mul(2),
             interval_ms: config.checkpoint_interval_ms,
         }
     }
@@ -187,7 +192,7 @@ impl Turns {
     /// Whether new work has to wait for the checkpoint that is being made, or what waits for the next has no bound.
     pub(super) fn is_overfull(&self) -> bool {
         let is_overfull = self.dirty.bytes() >= self.policy.dirty_bytes.saturating_mul(OVERFULL_FACTOR)
-            || self.journal_bytes_since_cut() >= self.policy.journal_bytes.saturating_mul(2);
+            || self.journal_bytes_since_cut() >= self.policy.journal_bytes_max;
         self.cutting.is_some() && is_overfull
     }
 
