@@ -15,6 +15,7 @@ mod anew;
 mod digest;
 mod folders;
 mod outside;
+mod page;
 mod pages;
 #[cfg(test)]
 mod tests;
@@ -31,13 +32,14 @@ use self::digest::Digest;
 use self::folders::Folder;
 pub(super) use self::folders::sync_all;
 use self::outside::Outside;
+use self::page::Page;
 use self::pages::{Edits, Pages};
 use super::keys::STORE;
 use super::{Change, DataDir, Key, StateStore, StoreError, Visit, envelope};
 use crate::types::Lsn;
 
 /// sled only scans once and is then written to; this is enough for that.
-const CACHE_BYTES: u64 = 32 << 20;
+const CACHE_BYTES: u64 = 2 << 20;
 /// Where the checkpoint's value lies: before the parts of large entries.
 const CHECKPOINT_AT: [u8; 1] = [STORE];
 /// The version of that value, which is the digest.
@@ -103,10 +105,11 @@ impl SledStore {
             match change {
                 Change::Put { key, .. } if *key == checkpoint => {}
                 Change::Put { key, value } => {
-                    self.delete(key, &mut edits, &mut writes);
                     if outside::fits_inside(key, value.len()) {
+                        self.outside.delete(key, &mut writes);
                         edits.insert(key.clone(), Some(value.clone()));
                     } else {
+                        self.delete(key, &mut edits, &mut writes);
                         self.outside.put(key, value, &mut writes);
                     }
                 }
@@ -118,7 +121,7 @@ impl SledStore {
                 }
             }
         }
-        self.pages.edit(&self.dir, &self.db, edits, &mut writes)?;
+        self.pages.edit(&self.dir, &self.db, &edits, &mut writes)?;
         let digest = self.pages.digest().plus(self.outside.digest());
         let value = envelope::encode(&checkpoint, Key::Checkpoint.record_type(), CHECKPOINT_VERSION, lsn, &digest.0);
         writes.insert(Bytes::copy_from_slice(&CHECKPOINT_AT), Some(value));
@@ -165,7 +168,7 @@ impl SledStore {
         let mut outside = self.outside.keys().peekable();
         let mut stored = self.db.range(..&[STORE][..]).values();
         while let Some(page) = guard(&self.dir, || stored.next().transpose())? {
-            for (key, value) in pages::decode(&self.dir, &page)? {
+            for (key, value) in Page::open(&self.dir, &page)?.entries()? {
                 while let Some(key) = outside.next_if(|outside| outside[..] < *key) {
                     visit(key, &self.outside.value(&self.dir, &self.db, key)?)?;
                 }

@@ -84,8 +84,9 @@ fn check_pages(store: &SledStore) -> (usize, usize) {
     let mut pages: Vec<(Vec<u8>, Vec<Vec<u8>>)> = Vec::new();
     for page in store.db.range(..&[STORE][..]) {
         let (bound, page) = page.unwrap();
-        let entries = pages::decode(&store.dir, &page).unwrap();
-        assert!(!entries.is_empty() && (entries.len() == 1 || page.len() <= 2048), "{} bytes", page.len());
+        let opened = Page::open(&store.dir, &page).unwrap();
+        let entries = opened.entries().unwrap();
+        assert!(!entries.is_empty() && (entries.len() == 1 || page.len() <= 4096), "{} bytes", page.len());
         pages.push((bound.to_vec(), entries.iter().map(|(key, _)| key.to_vec()).collect()));
     }
     let keys: Vec<_> = pages.iter().flat_map(|(_, keys)| keys).collect();
@@ -141,11 +142,11 @@ fn pages_split_shrink_and_go() {
 fn a_page_that_has_outgrown_its_place_is_halved() {
     let (_dir, data) = data_dir();
     let mut store = SledStore::open(&data).unwrap();
-    // With both lengths an entry has 128 bytes.
-    let entry = |index: u32| put(&format!("{index:04}"), vec![7; 120]);
+    // With both lengths an entry has 1024 bytes.
+    let entry = |index: u32| put(&format!("{index:04}"), vec![7; 1016]);
     let entry_counts = |store: &SledStore| -> Vec<usize> {
         let pages = store.db.range(..&[STORE][..]).values();
-        pages.map(|page| pages::decode(&store.dir, &page.unwrap()).unwrap().len()).collect()
+        pages.map(|page| Page::open(&store.dir, &page.unwrap()).unwrap().entries().unwrap().len()).collect()
     };
     store.checkpoint(Lsn(1), &(0..16).map(entry).collect::<Vec<_>>()).unwrap();
     assert_eq!(entry_counts(&store), [16]);
