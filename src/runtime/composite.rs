@@ -4,7 +4,7 @@ use super::Reply;
 use super::engine::{Engine, Step, decide, guarded};
 use crate::coordinator::{self, offsets::txn_commit};
 use crate::heads::{self, Marker};
-use crate::machine::{Asked, Decision, ReplyTo};
+use crate::machine::{Asked, Core, Decision, ReplyTo};
 use crate::protocol::messages::TxnOffsetCommitRequest;
 use crate::txn::{self, Claim, Txn, Unjoined};
 use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TransactionalId};
@@ -76,7 +76,9 @@ impl Engine {
     pub(super) fn apply_txn(&mut self, decision: Decision<Txn>, asker: Option<ReplyTo>, step: &mut Step) {
         let mut of_heads = Vec::new();
         let mut of_groups = Vec::new();
-        if let [ended] = &decision.effects[..] {
+        // The markers of a second one would be given the offsets of the first.
+        assert!(decision.effects.len() <= 1, "a decision ends at most one transaction");
+        if let Some(ended) = decision.effects.first() {
             let marker = Marker {
                 producer_id: ended.producer_id,
                 producer_epoch: ended.producer_epoch,
@@ -90,7 +92,11 @@ impl Engine {
             let settled = guarded(&mut self.coordinator, &mut self.env, None, asker, step, |groups, _, env| {
                 groups.end_transaction(&env.image, ended.producer_id, ended.is_commit)
             });
-            let (Some(markers), Some(settled)) = (markers, settled) else { return };
+            let (Some(markers), Some(settled)) = (markers, settled) else {
+                // It stays open, and the decision has taken its timeout away.
+                self.txn.hard.reset(&mut self.txn.soft, &mut self.env, ());
+                return;
+            };
             (of_heads, of_groups) = (markers, settled);
         }
         let mut items = Vec::new();

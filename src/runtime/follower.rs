@@ -3,12 +3,13 @@
 //! Its clients may go on all the same. Nothing that they know is given out again, and they are told what has them begin anew
 //! rather than end.
 
+use super::Input;
 use super::engine::Engine;
 use super::loader::Recovered;
-use super::{Input, catalog, heads};
 use crate::journal::JournalError;
 use crate::protocol::Response;
 use crate::types::{ErrorCode, Lsn, ProducerId};
+use crate::{catalog, heads};
 
 /// What clients may know from the earlier machine.
 #[derive(Clone, Copy, Debug, Default)]

@@ -18,13 +18,16 @@ mod dirty;
 pub(crate) mod dump;
 mod dumps;
 mod engine;
+mod failures;
 mod follower;
 mod gauges;
 mod growth;
 mod handle;
+mod inputs;
 mod loader;
 mod log_thread;
 mod look;
+mod options;
 mod pause;
 mod persist;
 pub(crate) mod remote;
@@ -37,8 +40,6 @@ pub(crate) mod tests;
 mod turns;
 mod upkeep;
 
-use std::fmt;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
@@ -51,191 +52,21 @@ pub(crate) use busy::BusyTime;
 pub use clock::Clock;
 pub(crate) use clock::ClockShift;
 pub(crate) use dumps::dumps_in;
+pub use failures::OpenError;
+use failures::OpenFailure;
+pub(crate) use failures::{Failure, Status};
 pub(crate) use follower::Known;
 pub(crate) use handle::{Handle, Pending, Slot, Unavailable};
+pub(crate) use inputs::{Hastened, Input, Reply};
 pub(crate) use look::{Look, check_journal, check_logs_alone, check_store, has_journal_behind};
+pub use options::Loaded;
+pub(crate) use options::{Durability, Options};
 pub(crate) use persist::text::to_line as record_line;
 pub(crate) use rewrite::rewrite;
 
-use crate::config::Config;
-use crate::coordinator::Assignors;
 use crate::disk::{Disk, RealDisk};
-use crate::journal::JournalError;
-use crate::log::LogError;
-use crate::machine::{Asked, ReplyTo};
-use crate::metrics::Metrics;
-use crate::protocol::Response;
-use crate::protocol::messages::{DescribeShareGroupOffsetsRequest, TxnOffsetCommitRequest};
-use crate::store::{DataDir, StoreError};
-use crate::types::{GroupId, Lsn, MemberId, TopicName, TransactionalId};
-use crate::{access, catalog, coordinator, deliveries, heads, txn};
-
-/// What can be asked of the machine.
-#[derive(Debug)]
-#[allow(clippy::large_enum_variant, reason = "inputs are handed on one by one, never kept")]
-pub(crate) enum Input {
-    /// Groups and offsets.
-    Coordinator(coordinator::Input),
-    /// ACLs, credentials and quotas.
-    Access(access::Input),
-    /// Topics and configs.
-    Catalog(catalog::Input),
-    /// Partition heads.
-    Heads(heads::Input),
-    /// Producer ids and transactions.
-    Txn(txn::Input),
-    /// Deliveries of share groups.
-    Deliveries(deliveries::Input),
-    /// How far share groups have come.
-    DescribeShareGroupOffsets(Asked<DescribeShareGroupOffsetsRequest>),
-    /// Records of a share group go to its dead-letter topic, or cannot.
-    EndDeadLetters { to: ReplyTo, letters: deliveries::DeadLetters, append: Option<heads::Append> },
-    /// An append in a transaction.
-    TransactionalAppend(txn::Claim, heads::Append),
-    /// Offsets in a transaction.
-    TxnOffsetCommit(Asked<TxnOffsetCommitRequest>),
-    /// Why a group is as it is.
-    Explain { to: ReplyTo, group: GroupId },
-    /// Groups in numbers.
-    Survey { to: ReplyTo, survey: coordinator::survey::Survey },
-    /// Answered when nothing is due any more.
-    CatchUp { to: ReplyTo },
-    /// Something is due now, though its time is not over.
-    Hasten { to: ReplyTo, timer: Hastened },
-    /// Nothing is to be written for a while.
-    Pause(pause::Pause),
-    /// Of a gateway.
-    Remote(remote::Input),
-}
-
-/// What an asker gets.
-#[derive(Debug)]
-pub(crate) enum Reply {
-    /// A whole answer, to be sent as it is.
-    Response(Response),
-    /// One partition's part of an answer.
-    Heads(heads::Reply),
-    /// One step of a request of a share group.
-    Deliveries(deliveries::Reply),
-    /// Facts about a group, for people.
-    Explained(Box<coordinator::Explained>),
-    /// Groups in numbers.
-    Surveyed(Box<coordinator::survey::Surveyed>),
-    /// What was asked for has happened; `false` if there was nothing to be done.
-    Done(bool),
-    /// For a gateway.
-    Remote(Box<remote::Output>),
-}
-
-/// What a test has end before its time.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Hastened {
-    /// The session of a member of a group.
-    Session(GroupId, MemberId),
-    /// The time of an open transaction.
-    Transaction(TransactionalId),
-}
-
-/// How the machine is.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Status {
-    /// Loaded and answering.
-    Serving,
-    /// Ended as asked.
-    Stopped,
-    /// A write failed: the process has to end with an error.
-    Failed(Failure),
-}
-
-/// Which write failed and why.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure(String);
-
-impl Failure {
-    fn journal(error: &JournalError) -> Self {
-        Self(format!("journal: {error}"))
-    }
-
-    fn log(error: &LogError) -> Self {
-        Self(format!("partition logs: {error}"))
-    }
-
-    fn log_writer_gone() -> Self {
-        Self("partition logs: the writer has ended".to_owned())
-    }
-
-    fn store(error: &StoreError) -> Self {
-        Self(format!("state store: {error}"))
-    }
-}
-
-impl fmt::Display for Failure {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        out.write_str(&self.0)
-    }
-}
-
-/// When an answer counts as durable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Durability {
-    /// After an fsync.
-    Synced,
-    /// Once the operating system has it; a power loss may take what came after the last checkpoint.
-    Relaxed,
-    /// Once the operating system has it, and nothing is ever synced: the data goes at exit anyway.
-    Ephemeral,
-}
-
-/// What to open and how.
-#[derive(Clone)]
-pub(crate) struct Options {
-    pub(crate) data_dir: PathBuf,
-    pub(crate) durability: Durability,
-    pub(crate) config: Arc<Config>,
-    pub(crate) clock: Clock,
-    pub(crate) seed: u64,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) assignors: Assignors,
-    /// If this machine follows another one of the same server without its data.
-    pub(crate) known: Option<Known>,
-}
-
-/// What a load found.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Loaded {
-    /// Groups of any type.
-    pub groups: usize,
-    /// Keys of the state store, journal included.
-    pub records: usize,
-}
-
-/// Why a data directory cannot be served. The text says what is wrong, where, and what to do.
-#[derive(Debug, thiserror::Error)]
-#[error(transparent)]
-pub struct OpenError(OpenFailure);
-
-#[derive(Debug, thiserror::Error)]
-enum OpenFailure {
-    /// The directory itself, or the state store in it.
-    #[error(transparent)]
-    Store(#[from] StoreError),
-    #[error(transparent)]
-    Journal(#[from] JournalError),
-    #[error(transparent)]
-    Log(#[from] LogError),
-    /// A log is damaged so that it cannot go on.
-    #[error(
-        "{damage}. Without a backup: `streamkeeper repair {} --give-up {topic}-{partition}` goes on without what cannot be read",
-        data_dir.display()
-    )]
-    DamagedLog { damage: LogError, data_dir: PathBuf, topic: TopicName, partition: i32 },
-}
-
-impl<E: Into<OpenFailure>> From<E> for OpenError {
-    fn from(error: E) -> Self {
-        Self(error.into())
-    }
-}
+use crate::store::DataDir;
+use crate::types::Lsn;
 
 /// A running machine.
 pub(crate) struct Runtime {
@@ -465,13 +296,6 @@ impl Runtime {
         let _ = self.sequencer.await;
         let threads = self.threads;
         let _ = tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join()))).await;
-    }
-}
-
-impl Durability {
-    /// As set by `durability`.
-    pub(crate) fn configured(config: &Config) -> Self {
-        if config.durability == "relaxed" { Self::Relaxed } else { Self::Synced }
     }
 }
 

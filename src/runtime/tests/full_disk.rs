@@ -3,10 +3,13 @@
 use super::story::{TOPIC, append, asked, commit, committed, create_topic, partition_of};
 use super::*;
 use crate::disk::Disk;
+use crate::machine::ReplyTo;
+use crate::protocol::Response;
 use crate::protocol::message;
 use crate::protocol::messages::create_topics_request::CreatableTopic;
 use crate::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse};
 use crate::types::{ErrorCode, Offset};
+use crate::{catalog, heads};
 
 async fn ask(handle: &Handle, make: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, Unavailable> {
     handle.reserve().await.unwrap().ask(make).await
