@@ -92,8 +92,15 @@ impl FromStr for NewTopic {
                 _ => return refused(&format!("'{count}' is not a number of partitions")),
             }
         }
+        let mut rest = parts.next().unwrap_or_default();
+        // `KAFKA_CREATE_TOPICS` of other images has REPLICAS[:POLICY] here. One node keeps one copy.
+        let (replicas, policy) = rest.split_once(':').unwrap_or((rest, ""));
         let mut configs: Vec<(&str, String)> = Vec::new();
-        for part in parts.next().unwrap_or_default().split(',').map(str::trim).filter(|part| !part.is_empty()) {
+        if replicas.trim().parse::<std::num::NonZeroU16>().is_ok() {
+            configs.extend((!policy.is_empty()).then(|| ("cleanup.policy", policy.trim().to_owned())));
+            rest = "";
+        }
+        for part in rest.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             match (part.split_once('='), configs.last_mut()) {
                 (Some((key, value)), _) => configs.push((key.trim(), value.trim().to_owned())),
                 // As in cleanup.policy=compact,delete.
@@ -136,6 +143,8 @@ mod tests {
             ("orders", orders()),
             (" orders : 6 ", orders().partitions(6)),
             ("orders:6:", orders().partitions(6)),
+            ("orders:6:1", orders().partitions(6)),
+            ("orders:6:3:compact", orders().partitions(6).config("cleanup.policy", "compact")),
             ("orders::retention.ms=5", orders().config("retention.ms", "5")),
             (
                 "orders:6:cleanup.policy=compact,delete,retention.ms=5,",
@@ -149,7 +158,7 @@ mod tests {
             (":6", "it has no name"),
             ("orders:many", "'many' is not a number of partitions"),
             ("orders:0", "'0' is not a number of partitions"),
-            ("orders:6:1", "'1' is not KEY=VALUE"),
+            ("orders:6:compact", "'compact' is not KEY=VALUE"),
         ] {
             let error = text.parse::<NewTopic>().unwrap_err().to_string();
             assert!(error.starts_with(&format!("'{text}': {why}; a topic is ")), "{error}");
