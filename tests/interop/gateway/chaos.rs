@@ -52,7 +52,7 @@ async fn each_word_is_counted_once_while_gateways_and_brokers_fail() {
     let mut gateways = vec![start(0), start(1)];
     let settings = cluster.folder().join("application.properties");
     let bootstrap = format!("bootstrap.servers=127.0.0.1:{},127.0.0.1:{}", ports[0], ports[1]);
-    fs::write(&settings, bootstrap + "\ninstances=3\nnum.stream.threads=1\ncommit.interval.ms=1000")
+    fs::write(&settings, bootstrap + "\ninstances=3\nnum.stream.threads=1\ncommit.interval.ms=1000\nmetadata.recovery.rebootstrap.trigger.ms=10000\nrequest.timeout.ms=15000")
         .expect("a file can be made");
     java.env("JDK_JAVA_OPTIONS", format!("-Djava.io.tmpdir={}", cluster.folder().display()));
     let mut application =

@@ -101,6 +101,11 @@ func (s story) sendOffset(producer *kgo.Client, offset int64) {
 	var err error
 	request.ProducerID, request.ProducerEpoch, err = producer.ProducerID(s.ctx)
 	must(err)
+	// Brokers before 4.0 want to hear of the group first.
+	add := kmsg.NewPtrAddOffsetsToTxnRequest()
+	add.TransactionalID, add.Group = request.TransactionalID, request.Group
+	add.ProducerID, add.ProducerEpoch = request.ProducerID, request.ProducerEpoch
+	must(kerr.ErrorForCode(get(add.RequestWith(s.ctx, producer)).ErrorCode))
 	answer := get(request.RequestWith(s.ctx, producer))
 	must(kerr.ErrorForCode(answer.Topics[0].Partitions[0].ErrorCode))
 }
