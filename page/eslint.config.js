@@ -1,7 +1,7 @@
 import js from '@eslint/js';
 
 export default [
-  { ignores: ['vendor/*.js', '!vendor/build.js'] },
+  { ignores: ['dist'] },
   js.configs.recommended,
   // What is not defined, tsc finds.
   { rules: { 'no-undef': 'off' } },

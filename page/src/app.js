@@ -1,12 +1,14 @@
 // The frame around the views.
 
-import { render, useEffect, useErrorBoundary, useLayoutEffect, useState } from '../vendor/preact.js';
+import { render } from 'preact';
+import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
 import { html } from './html.js';
 import { pulse } from './live.js';
 import { route } from './route.js';
+import './style.css';
 import { Groups } from './views/groups.js';
 
-/** Views with plots or graphs are loaded when they are opened. @type {Map<string, () => Promise<Function>>} */
+/** Views with plots or graphs set their libraries up when they are opened. @type {Map<string, () => Promise<Function>>} */
 const VIEWS = new Map(
   Object.entries({
     group: async () => (await import('./views/group.js')).Group,
@@ -16,17 +18,12 @@ const VIEWS = new Map(
   }),
 );
 
-const Unloaded = () =>
-  html`<p class="notice bad" role="alert">This view could not be loaded. Reload the page when the server answers.</p>`;
-
 /** @param {ReturnType<typeof route>} props */
 function View({ view, parameters }) {
   const load = VIEWS.get(view);
   const [{ Shown }, show] = useState(/** @type {{ Shown?: Function }} */ (load ? {} : { Shown: Groups }));
   useLayoutEffect(() => {
-    load?.()
-      .catch(() => Unloaded)
-      .then((Shown) => show({ Shown }));
+    load?.().then((Shown) => show({ Shown }));
     document.title = `${parameters.id ?? parameters.name ?? view} · Streamkeeper`;
   }, []);
   useEffect(() => {

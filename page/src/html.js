@@ -1,6 +1,6 @@
 // Templates in which a line break counts as a space, as in HTML. htm drops it, and the formatter breaks lines where it likes.
 
-import { html as htm } from '../vendor/preact.js';
+import { html as htm } from 'htm/preact';
 
 /** htm reads a template once if it gets the same array again. @type {Map<TemplateStringsArray, TemplateStringsArray>} */
 const known = new Map();

@@ -1,6 +1,6 @@
 // Asks the server: one request at a time, and none while the page is hidden or paused.
 
-import { useLayoutEffect, useState } from '../vendor/preact.js';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { html } from './html.js';
 import { time } from './format.js';
 import { query } from './route.js';

@@ -1,8 +1,9 @@
 // A plot of the last minutes, with axes and the value under the pointer.
 
-import { useEffect, useRef, useState } from '../vendor/preact.js';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { html } from './html.js';
-import uPlot from '../vendor/uplot.js';
+import uPlot from 'uplot';
+import 'uplot/dist/uPlot.min.css';
 import { bytes, short } from './format.js';
 
 const STEP_SECONDS = 5;

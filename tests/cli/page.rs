@@ -15,7 +15,7 @@ fn the_page_is_served_under_known_names_only_and_metrics_under_any() {
     let dir = tempfile::tempdir().expect("a temporary folder");
     let server = Start::ephemeral(dir.path()).set("http.allowed.hosts", "Keeper.test").start();
     let status = |path, host| http::send(server.http(), "GET", path, &[("Host", host)], "").expect("it answers").0;
-    for path in ["/", "/src/app.js", "/api/groups"] {
+    for path in ["/", "/dist/app.js", "/api/groups"] {
         assert_eq!(["localhost:1", "[::1]:1", "127.0.0.1", "keeper.test.:80"].map(|host| status(path, host)), [200; 4]);
         assert_eq!(["other.test", "a.keeper.test", "127.0.0.1.test", ""].map(|host| status(path, host)), [403; 4]);
     }

@@ -1,6 +1,6 @@
 // The topology as a picture, with each task in the colour of the instance that runs it.
 
-import { useLayoutEffect, useMemo, useRef, useState } from '../../vendor/preact.js';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { count, number, short } from '../format.js';
 import { card } from '../parts.js';
@@ -199,7 +199,7 @@ function legend({ instances, streams }, chosen) {
         </button>`,
     );
   const hint = streams.takes_descriptions
-    ? 'the application has not described them (Kafka Streams 4.4 does)'
+    ? 'use Kafka Streams 4.4 or later, which describes them'
     : html`start the server with <code>--override group.streams.topology.description.plugin.class=embedded</code>`;
   return html`<footer>
       <div class="choices">${buttons}</div>
@@ -210,5 +210,5 @@ function legend({ instances, streams }, chosen) {
         >
       </div>
     </footer>
-    ${!streams.description && html`<footer><span>Processors and sink topics are not shown: ${hint}.</span></footer>`}`;
+    ${!streams.description && html`<footer><span>To see processors and sink topics too, ${hint}.</span></footer>`}`;
 }

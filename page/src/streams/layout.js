@@ -1,6 +1,6 @@
 // Where the boxes and arrows of a topology lie. Dagre places them: the processors in each subtopology, then the whole.
 
-import { Graph, layout } from '../../vendor/dagre.js';
+import { Graph, layout } from '@dagrejs/dagre';
 /** @import { Part } from './model.js' */
 
 /** @typedef {{ width: number, height: number }} Size */

@@ -1,6 +1,6 @@
 // One group of any type.
 
-import { useMemo } from '../../vendor/preact.js';
+import { useMemo } from 'preact/hooks';
 import { html } from '../html.js';
 import { ago, count, number, ranges, span, time } from '../format.js';
 import { useLive } from '../live.js';

@@ -1,14 +1,17 @@
 // All groups.
 
+import { useEffect, useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { ago, count, number, span } from '../format.js';
 import { useLive } from '../live.js';
-import { groupLink, pager, search, shortage, spark, state, table, tile, trend } from '../parts.js';
+import { groupLink, pager, search, shortage, spark, state, table, tile, topicLink, trend } from '../parts.js';
 import { change } from '../route.js';
 /** @import { Column, ViewProps } from '../parts.js' */
 /** @import { GroupRow } from '../api' */
 
 const OLD_MS = 10000;
+/** In pixels, at least: what stands above the table, and a row. */
+const [TOP, ROW] = [300, 50];
 
 /** @type {Column<GroupRow>[]} */
 const COLUMNS = [
@@ -30,6 +33,9 @@ const COLUMNS = [
 /** @param {ViewProps} props */
 export function Groups({ parameters: { q, type, skip, sort = 'state' } }) {
   const { data, notice } = useLive('groups', { q, type, skip, sort });
+  // Rows below the window are drawn a frame later.
+  const [drawn, draw] = useState(() => Math.max(1, Math.ceil((innerHeight - TOP) / ROW)));
+  useEffect(() => data && draw(Infinity), [!data]);
   if (!data) return notice;
   const { worst, troubled } = data;
   const total = Object.values(data.by_type).reduce((sum, count) => sum + count, 0);
@@ -50,14 +56,15 @@ export function Groups({ parameters: { q, type, skip, sort = 'state' } }) {
       ${tile('Groups', number(total), count(data.members, 'member'))}
       ${tile('Need attention', number(troubled), troubled ? 'not ready, rebalancing or restoring' : 'all are stable or empty', troubled ? 'warn' : '')}
       ${tile('Total lag', number(data.lag), 'records')}
-      ${tile('Partition that lags most', worst ? `${worst.topic}-${worst.partition}` : '–', worst ? html`${number(worst.lag)} behind in ${groupLink(worst.group)}` : 'nothing is behind', 'text')}
+      ${tile('Partition that lags most', worst ? topicLink(worst.topic, `${worst.topic}-${worst.partition}`) : '–', worst ? html`${number(worst.lag)} behind in ${groupLink(worst.group)}` : 'nothing is behind', 'text')}
     </div>
     <section class="card">
       <header>
         <div class="choices">${types}</div>
         ${search('Search groups and their topics')}
       </header>
-      ${table(data.groups.rows, COLUMNS, { label: 'Groups', empty, sort, key: (row) => row.id })} ${pager(data.groups)}
+      ${table(data.groups.rows.slice(0, drawn), COLUMNS, { label: 'Groups', empty, sort, key: (row) => row.id })}
+      ${pager(data.groups)}
     </section>
   `;
 }

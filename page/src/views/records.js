@@ -1,6 +1,6 @@
 // Records of a partition. They are read when somebody asks, and not again by themselves.
 
-import { useEffect, useRef, useState } from '../../vendor/preact.js';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { bytes, number, time } from '../format.js';
 import { useLive } from '../live.js';

@@ -1,4 +1,4 @@
-//! The files of `page/`, as they are there.
+//! The files of `page/` that a browser asks for.
 
 use bytes::Bytes;
 
@@ -10,31 +10,7 @@ macro_rules! files {
     };
 }
 
-const FILES: &[(&str, &str)] = files![
-    "/index.html",
-    "/src/app.js",
-    "/src/format.js",
-    "/src/html.js",
-    "/src/icon.svg",
-    "/src/live.js",
-    "/src/parts.js",
-    "/src/plots.js",
-    "/src/route.js",
-    "/src/streams/graph.js",
-    "/src/streams/layout.js",
-    "/src/streams/model.js",
-    "/src/streams/tables.js",
-    "/src/style.css",
-    "/src/views/group.js",
-    "/src/views/groups.js",
-    "/src/views/records.js",
-    "/src/views/server.js",
-    "/src/views/topics.js",
-    "/vendor/dagre.js",
-    "/vendor/preact.js",
-    "/vendor/uplot.css",
-    "/vendor/uplot.js",
-];
+const FILES: &[(&str, &str)] = files!["/index.html", "/dist/app.css", "/dist/app.js", "/src/icon.svg"];
 
 /// The file at a path.
 pub(super) fn find(path: &str) -> Option<Answer> {
