@@ -2,22 +2,10 @@
 
 use std::fs;
 
-use streamkeeper::protocol::message;
-use streamkeeper::protocol::messages::FetchRequest;
-use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
-
+use crate::logs::fetch;
 use crate::offline::write;
-use crate::support::kafka::{ask, connect, create_topic};
+use crate::support::kafka::{connect, create_topic};
 use crate::support::{Start, http};
-
-/// Reads a topic from its beginning and returns the error.
-async fn fetch(bootstrap: &str, topic: &str) -> i16 {
-    let partition = message!(FetchPartition { partition: 0, fetch_offset: 0, partition_max_bytes: 1_000_000 });
-    let topic = message!(FetchTopic { topic: topic.into(), partitions: vec![partition] });
-    let request = message!(FetchRequest { max_wait_ms: 0, max_bytes: 1_000_000, topics: vec![topic] });
-    let mut answer = ask!(connect(bootstrap).await, Fetch 12, request);
-    answer.responses.remove(0).partitions.remove(0).error_code
-}
 
 #[tokio::test]
 async fn an_error_of_a_partition_is_counted() {
@@ -27,7 +15,7 @@ async fn an_error_of_a_partition_is_counted() {
     for _ in 0..3 {
         write(server.bootstrap(), "orders").await;
     }
-    assert_eq!(fetch(server.bootstrap(), "orders").await, 0);
+    assert_eq!(fetch(&server, 1_000_000).await.error_code, 0);
     server.terminate();
 
     let folders = fs::read_dir(dir.path().join("logs")).expect("it can be listed").flatten();
@@ -39,13 +27,17 @@ async fn an_error_of_a_partition_is_counted() {
         fs::write(&segment, bytes).expect("it can be written");
     }
     let server = Start::on(dir.path()).quiet().start();
-    assert_ne!(fetch(server.bootstrap(), "orders").await, 0);
+    assert_eq!(
+        fetch(&server, 1_000_000).await.error_code,
+        2,
+        "CORRUPT_MESSAGE, which no client tries again in silence"
+    );
     let (_, metrics) = http::get(server.http(), "/metrics").expect("metrics are served");
-    let is_counted = |error: &str| {
-        metrics.contains(&format!("streamkeeper_request_errors_total{{api=\"Fetch\",error=\"{error}\"}} 1\n"))
-    };
-    // An alert waits for each of them.
-    assert!(is_counted("KAFKA_STORAGE_ERROR") || is_counted("CORRUPT_MESSAGE"), "{metrics}");
+    // An alert waits for it.
+    assert!(
+        metrics.contains("streamkeeper_request_errors_total{api=\"Fetch\",error=\"CORRUPT_MESSAGE\"} 1\n"),
+        "{metrics}"
+    );
 }
 
 #[test]

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::process::Command;
 
 use streamkeeper::protocol::message;
-use streamkeeper::protocol::messages::DescribeConfigsRequest;
 use streamkeeper::protocol::messages::describe_configs_request::DescribeConfigsResource;
+use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use streamkeeper::protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
 
 use crate::refusal;
 use crate::support::kafka::{Member, ask, connect, create_topic};
@@ -157,4 +158,30 @@ fn a_command_line_that_cannot_be_read_ends_with_code_2() {
     }
     let output = streamkeeper(&["--version"]).output().expect("the program starts");
     assert_eq!(String::from_utf8_lossy(&output.stdout), format!("streamkeeper {}\n", env!("CARGO_PKG_VERSION")));
+}
+
+#[test]
+fn a_bound_that_is_broken_is_told() {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let told = refusal(&mut Start::on(dir.path()).set("group.streams.session.timeout.ms", "30000").command());
+    assert!(told.ends_with("they are 30000 and 45000"), "{told}");
+}
+
+#[tokio::test]
+async fn a_protocol_that_is_not_listed_is_not_served() {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let server = Start::on(dir.path()).set("group.coordinator.rebalance.protocols", "classic,consumer").start();
+    let mut member = Member::new(server.bootstrap(), 1, Member::joining("counting", "anna", "orders")).await;
+    assert_eq!(member.heartbeat().await.error_code, 35);
+}
+
+#[tokio::test]
+async fn a_setting_without_effect_is_read_back_as_it_was_set() {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let (server, key) = (Start::on(dir.path()).start(), "leader.replication.throttled.rate");
+    let configs = vec![message!(AlterableConfig { name: key.into(), value: Some("123".into()) })];
+    let resources =
+        vec![message!(AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs: configs })];
+    ask!(connect(server.bootstrap()).await, IncrementalAlterConfigs 1, message!(IncrementalAlterConfigsRequest { resources: resources }));
+    assert_eq!(told(&server).await.get(key).map(String::as_str), Some("123"));
 }

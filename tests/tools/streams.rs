@@ -94,6 +94,8 @@ async fn a_stopped_application_shows_how_far_it_came() {
     Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await.leave().await;
     let reset = "kafka-streams-groups --reset-offsets --group app --input-topic tour-in:0 --to-offset 7 --execute";
     assert!(broker.call(reset).ends_with("exit code 0"));
+    let described = broker.call("kafka-streams-groups --describe --group app");
+    assert!(described.contains("tour-in"), "{described}");
     broker.check(&[
         (
             "kafka-streams-groups -describe -group app",
