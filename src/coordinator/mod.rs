@@ -365,10 +365,15 @@ impl Core for Coordinator {
         let group_id = record.group();
         self.last_lsn = self.last_lsn.max(lsn);
         // Nearly all records are offsets of a group that is there, and change no count of groups.
-        if let Record::OffsetCommit { topic, partition, value: Some(value), .. } = record
-            && let Some(group) = self.groups.get_mut(group_id)
-        {
-            return offsets::replay_in(group, &mut self.offset_totals, lsn, (topic, *partition), Some(value));
+        if let Record::OffsetCommit { topic, partition, value: Some(value), .. } = record {
+            // A start reads groups in the order of their ids, so the last one needs no search.
+            let group = match self.groups.last_entry() {
+                Some(last) if last.key() == group_id => Some(last.into_mut()),
+                _ => self.groups.get_mut(group_id),
+            };
+            if let Some(group) = group {
+                return offsets::replay_in(group, &mut self.offset_totals, lsn, (topic, *partition), Some(value));
+            }
         }
         let (label_before, warmups_before) = self.counted(group_id);
         self.apply(lsn, record);
