@@ -77,7 +77,7 @@ impl fmt::Debug for Security {
         out.debug_struct("Security")
             .field("tls", &self.tls.is_some())
             .field("sasl", &self.credentials.is_some())
-            .finish()
+            .finish_non_exhaustive()
     }
 }
 

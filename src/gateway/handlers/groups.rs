@@ -159,8 +159,8 @@ fn topics_of(group: &DescribedStreamsGroup) -> BTreeSet<TopicName> {
     let mut names = BTreeSet::new();
     for subtopology in group.topology.iter().flat_map(|topology| &topology.subtopologies).flatten() {
         let internal = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
-        let named = subtopology.source_topics.iter().chain(&subtopology.repartition_sink_topics);
-        names.extend(named.chain(internal.map(|topic| &topic.name)).map(|name| TopicName::from(name.as_str())));
+        let given = subtopology.source_topics.iter().chain(&subtopology.repartition_sink_topics);
+        names.extend(given.chain(internal.map(|topic| &topic.name)).map(|name| TopicName::from(name.as_str())));
     }
     names
 }

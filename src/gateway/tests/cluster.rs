@@ -133,10 +133,13 @@ async fn take(world: Arc<World>, request: Request, version: i16, delay: Duration
                 .flat_map(|topic| &mut topic.partitions)
                 .for_each(|partition| partition.leader_id = home);
         }
-        Response::FindCoordinator(answer) => match answer.coordinators.first_mut() {
-            Some(one) => (one.node_id, one.host, one.port) = (home, "cluster".into(), home),
-            None => (answer.node_id, answer.host, answer.port) = (home, "cluster".into(), home),
-        },
+        Response::FindCoordinator(answer) => {
+            if let Some(one) = answer.coordinators.first_mut() {
+                (one.node_id, one.host, one.port) = (home, "cluster".into(), home);
+            } else {
+                (answer.node_id, answer.host, answer.port) = (home, "cluster".into(), home);
+            }
+        }
         Response::ApiVersions(answer) => {
             answer.api_keys.retain(|api| Some(api.api_key) != lock(&world.cluster.lacks).map(ApiKey::code));
         }

@@ -66,7 +66,7 @@ impl Machine {
             host: machine.clone(),
             stage,
             tell: Box::new(move |role| {
-                listener.say(format_args!("{host} is active: {}", !matches!(role, Role::Waiting)))
+                listener.say(format_args!("{host} is active: {}", !matches!(role, Role::Waiting)));
             }),
         };
         let own = Arc::clone(&machine);

@@ -124,7 +124,7 @@ impl Member {
         match code {
             ErrorCode::None => self.epoch = answer.member_epoch,
             ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch => {
-                (self.epoch, self.owned) = (0, BTreeMap::new())
+                (self.epoch, self.owned) = (0, BTreeMap::new());
             }
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::CoordinatorLoadInProgress => {}
             _ => ledger.faults.push(format!("{} was told {code:?}, which ends an application", self.id)),

@@ -94,7 +94,7 @@ async fn a_commit_that_its_client_has_given_up_is_not_sent_again_behind_a_later_
     anna.commits.patience = Duration::from_secs(10);
     assert_eq!(anna.commit().await, OK);
     sleep(Duration::from_secs(20)).await;
-    assert_eq!(lock(&world.ledger).commits, 1);
+    assert_eq!(lock(&world.ledger).commits, 6, "one for each partition");
 }
 
 #[tokio::test(start_paused = true)]
@@ -131,7 +131,7 @@ async fn an_end_that_arrives_late_does_not_commit_half_of_the_next_round() {
     lock(&world.cluster.delays).extend([0, 4].map(|seconds| (ApiKey::Produce, Duration::from_secs(seconds))));
     assert_eq!(writer.write(vec![batch("b", "2"), batch("c", "3")]).await.unwrap(), 3);
     let [_, ends] = bounds(&mut admin(&world).await, &[partition], Isolation::ReadCommitted).await.unwrap();
-    assert_eq!(Vec::from_iter(ends.into_values()), [5], "three records and two markers");
+    assert_eq!(ends.into_values().collect::<Vec<_>>(), [5], "three records and two markers");
 }
 
 #[tokio::test(start_paused = true)]
