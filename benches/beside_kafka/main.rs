@@ -146,7 +146,7 @@ async fn main() {
         "idle",
         ["memory MiB"],
         &servers,
-        &Vec::from_iter(servers.iter().map(|server| vec![[server.memory_mebibytes()]])),
+        &servers.iter().map(|server| vec![[server.memory_mebibytes()]]).collect::<Vec<_>>(),
     );
     for workload in all.into_iter().filter(|name| wanted.is_empty() || wanted.iter().any(|word| word == name)) {
         match workload {

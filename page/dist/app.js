@@ -274,7 +274,7 @@ uses `)}
   </div>`}function am({summary:e},t){let{worst:n,unstable_ms:r}=e;return E`<div class="tiles">
     ${t?Me("Instances",J(t.instances.length),Gt(e.members,"member")):Me("Members",J(e.members))}
     ${Me("Last rebalance",lr(e.rebalanced_ms_ago),r!=null&&`not stable for ${Jt(r)}`)}
-    ${Me("Lag",J(e.lag),e.lag==null?"no offsets yet":ko(e.trend))}
+    ${Me("Lag",J(e.lag),e.lag==null?"no offsets are known":ko(e.trend))}
     ${Me("Partition that lags most",n?`${kr(e.id,n.topic)}-${n.partition}`:"\u2013",n&&`${J(n.lag)} behind`,"text")}
   </div>`}function cm({summary:e,explanation:t,partitions:n},r,o){let l=a=>J(t.deliveries?.find(({topic:c,partition:f})=>c===a.topic&&f===a.partition)?.in_flight),i=a=>r?a.map(c=>Er(r.ofMember[c])):a.length>3?Gt(a.length,"member"):a.map(c=>t.members[c].client_id).join(", "),s=Ue(n.rows,[{title:"Partition",sort:"name",cell:a=>Nn(a.topic,`${kr(e.id,a.topic)}-${a.partition}`)},{title:"Read by",cell:a=>a.members.length?i(a.members):E`<span class="quiet">nobody</span>`},{title:e.type==="share"?"Start offset":"Committed",kind:"number wide",cell:a=>J(a.offset)},{title:"End",kind:"number wide",cell:a=>J(a.end)},...t.deliveries?[{title:"In flight",kind:"number wide",cell:l}]:[],{title:"Lag",sort:"lag",kind:"number",cell:a=>E`<b>${J(a.lag)}</b>`},{title:"Trend",kind:"wide tight",cell:a=>cr(a.trail)}],{label:"Partitions",empty:"No partitions.",sort:o,key:a=>`${a.topic}-${a.partition}`});return Se("Offsets and lag",[s,Lt(n)],cn("Search partitions"))}function um({summary:e,explanation:t}){let n=Fr(t.members,"members"),r=l=>t.partitions?.filter(({member:i})=>i===l).map(({topic:i,partitions:s})=>E`<div>${Nn(i)} ${Fs(s)}</div>`),o=Ue(n.rows,[{title:"Client",cell:l=>E`${l.client_id}<small class="line">${l.id}</small>`},{title:"Host",kind:"wide",cell:l=>l.host},{title:e.type==="classic"?"Generation":"Epoch",kind:"number wide",cell:l=>l.epoch},{title:"Partitions",cell:l=>r(l.id)}],{label:"Members",empty:"No members."});return Se("Members",[o,Lt(n,"members")])}function fm({summary:e,explanation:{decisions:t}},n){let r=e.type==="classic"?"generation":"epoch",o=t.map(l=>E`<li>
         <small class="line" title=${ir(l.at_ms)}>${l.ago} ago · ${r} ${l.epoch}</small
@@ -345,8 +345,8 @@ uses `)}
     <div class="tiles">
       ${Me("Groups",J(f),Gt(o.members,"member"))}
       ${Me("Need attention",J(c),c?"not ready, rebalancing or restoring":"all are stable or empty",c?"warn":"")}
-      ${Me("Total lag",J(o.lag),"records")}
-      ${Me("Partition that lags most",a?Nn(a.topic,`${a.topic}-${a.partition}`):"\u2013",a?E`${J(a.lag)} behind in ${zr(a.group)}`:"nothing is behind","text")}
+      ${Me("Total lag",J(o.lag),o.lag==null?"only the cluster knows it":"records")}
+      ${Me("Partition that lags most",a?Nn(a.topic,`${a.topic}-${a.partition}`):"\u2013",a?E`${J(a.lag)} behind in ${zr(a.group)}`:o.lag!=null&&"nothing is behind","text")}
     </div>
     <section class="card">
       <header>

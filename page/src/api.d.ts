@@ -32,7 +32,7 @@ export interface Groups {
   by_type: Record<string, number>;
   members: number;
   troubled: number;
-  lag: number;
+  lag: number | null;
   worst: Worst | null;
   shortage: string | null;
   groups: Listing<GroupRow>;

@@ -66,7 +66,7 @@ function tiles({ summary }, app) {
   return html`<div class="tiles">
     ${app ? tile('Instances', number(app.instances.length), count(summary.members, 'member')) : tile('Members', number(summary.members))}
     ${tile('Last rebalance', ago(summary.rebalanced_ms_ago), unstable_ms != null && `not stable for ${span(unstable_ms)}`)}
-    ${tile('Lag', number(summary.lag), summary.lag == null ? 'no offsets yet' : trend(summary.trend))}
+    ${tile('Lag', number(summary.lag), summary.lag == null ? 'no offsets are known' : trend(summary.trend))}
     ${tile('Partition that lags most', worst ? `${within(summary.id, worst.topic)}-${worst.partition}` : '–', worst && `${number(worst.lag)} behind`, 'text')}
   </div>`;
 }

@@ -55,8 +55,8 @@ export function Groups({ parameters: { q, type, skip, sort = 'state' } }) {
     <div class="tiles">
       ${tile('Groups', number(total), count(data.members, 'member'))}
       ${tile('Need attention', number(troubled), troubled ? 'not ready, rebalancing or restoring' : 'all are stable or empty', troubled ? 'warn' : '')}
-      ${tile('Total lag', number(data.lag), 'records')}
-      ${tile('Partition that lags most', worst ? topicLink(worst.topic, `${worst.topic}-${worst.partition}`) : '–', worst ? html`${number(worst.lag)} behind in ${groupLink(worst.group)}` : 'nothing is behind', 'text')}
+      ${tile('Total lag', number(data.lag), data.lag == null ? 'only the cluster knows it' : 'records')}
+      ${tile('Partition that lags most', worst ? topicLink(worst.topic, `${worst.topic}-${worst.partition}`) : '–', worst ? html`${number(worst.lag)} behind in ${groupLink(worst.group)}` : data.lag != null && 'nothing is behind', 'text')}
     </div>
     <section class="card">
       <header>

@@ -42,7 +42,10 @@ pub(super) fn lines(view: &View, may_cut: bool) -> Vec<Line> {
 
 fn groups(out: &mut Lines, list: &Groups) {
     let (groups, members) = (count(list.by_type.values().sum(), "group"), count(list.members, "member"));
-    out.say(Tone::Plain, &format!("{groups}, {} in need of attention; {members}; lag {}", list.troubled, list.lag));
+    out.say(
+        Tone::Plain,
+        &format!("{groups}, {} in need of attention; {members}; lag {}", list.troubled, or_dash(list.lag)),
+    );
     if let Some(Worst { group, topic, partition, lag }) = &list.worst {
         out.say(Tone::Plain, &format!("Most behind: {topic}-{partition} in {group}, by {lag}"));
     }

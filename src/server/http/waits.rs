@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::answers::{Answer, Refused, decoded, json, up_to};
 use super::query::{number, read};
-use super::{NO_RECORDS, Site};
+use super::{NO_RECORDS, NOT_ACTIVE, Site};
+use crate::server::Stage;
 use crate::server::waits::{self, GroupGoal, WaitError, Waiter, Wanted};
 
 /// How long is waited unless it is said, and how long at most.
@@ -52,6 +53,9 @@ async fn answer(wanted: Wanted, timeout_ms: Option<String>, site: &Site) -> Resu
         && matches!(wanted, Wanted::Records { .. } | Wanted::Group { goal: GroupGoal::CaughtUp, .. })
     {
         return Err(Refused::bad(NO_RECORDS));
+    }
+    if matches!(*site.stage.borrow(), Stage::Waiting(_)) {
+        return Err(Refused::new(StatusCode::SERVICE_UNAVAILABLE, NOT_ACTIVE));
     }
     let timeout_ms = timeout_ms.map_or(Ok(TIMEOUT_MS), |text| number("timeout_ms", &text))?;
     let timeout = up_to("timeout_ms", timeout_ms, TIMEOUT_MAX)?;

@@ -17,6 +17,9 @@ impl Sampler {
             None => out.family(sampled::SAMPLE_AGE).plain(-1),
             Some(sample) => in_place(sample.is_large(), || {
                 out.family(sampled::SAMPLE_AGE).plain(sample.taken.elapsed().as_millis());
+                if !self.is_without_logs {
+                    lag_of_groups(&mut out, &sample);
+                }
                 groups(&mut out, &sample);
                 streams(&mut out, &sample);
                 topics(&mut out, &sample);
@@ -26,12 +29,15 @@ impl Sampler {
     }
 }
 
-fn groups(out: &mut Exposition, sample: &Sample) {
+fn lag_of_groups(out: &mut Exposition, sample: &Sample) {
     by_group(out.family(sampled::GROUP_LAG_SUM), sample, GroupSample::lag);
     let largest = |group: &GroupSample| group.worst().map(|topic| topic.worst.lag);
     let mut series = out.family(sampled::GROUP_LAG_MAX);
     series.plain(sample.groups.iter().filter_map(largest).max().unwrap_or(0));
     by_group(series, sample, largest);
+}
+
+fn groups(out: &mut Exposition, sample: &Sample) {
     by_group(out.family(sampled::UNSTABLE), sample, |group| group.facts.unstable_ms.map(seconds));
     by_topic(out.family(sampled::TOPIC_LAG), sample, |topic| topic.lag);
     by_topic(out.family(sampled::TOPIC_OFFSETS), sample, |topic| topic.offset_sum);

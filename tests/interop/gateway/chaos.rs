@@ -87,9 +87,9 @@ async fn each_word_is_counted_once_while_gateways_and_brokers_fail() {
         cluster.signal(id, signal);
         goes_on(&cluster, &format!("SIG{signal} for a broker")).await;
         if signal == "STOP" {
-            cluster.signal(id, "CONT")
+            cluster.signal(id, "CONT");
         } else {
-            cluster.restart(id)
+            cluster.restart(id);
         }
         cluster.until_whole().await;
     }

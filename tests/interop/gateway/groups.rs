@@ -98,7 +98,7 @@ pub async fn a_group_lives_outlives_its_gateway_and_goes(upstream: &str) {
     })
     .await;
     while_it_has_a_member(&mut tool, &mut cluster, epoch).await;
-    assert!((metric(&first, "streamkeeper_gateway_seats") - 1.0).abs() < f64::EPSILON);
+    only_what_is_known_is_shown(&first, &second);
     let mut describe = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
     describe.args([
         "groups",
@@ -183,4 +183,12 @@ async fn while_it_has_a_member(tool: &mut Asker, cluster: &mut Asker, epoch: i32
     let mut huge = joining(GROUP);
     huge.rack_id = Some("x".repeat(2_000_000).into());
     assert_eq!(ask!(tool.0, StreamsGroupHeartbeat 1, huge).error_code, 42);
+}
+
+fn only_what_is_known_is_shown(active: &Process, waiting: &Process) {
+    let get = |gateway: &Process, path| http::get(gateway.http(), path).expect("it is served");
+    assert!((metric(active, "streamkeeper_gateway_seats") - 1.0).abs() < f64::EPSILON);
+    assert!(!get(active, "/api/groups").1.contains(r#""lag":0"#));
+    assert!(!get(active, "/metrics").1.contains("group_lag_max"));
+    assert!(get(waiting, "/groups/any/wait?for=empty").1.contains("not the active one"));
 }

@@ -33,7 +33,8 @@ pub(crate) struct Groups {
     pub(crate) members: usize,
     /// How many need attention.
     pub(crate) troubled: usize,
-    pub(crate) lag: i64,
+    /// A gateway does not know it.
+    pub(crate) lag: Option<i64>,
     pub(crate) worst: Option<Worst>,
     /// Why records and commits are refused, if they are.
     pub(crate) shortage: Option<String>,
@@ -82,6 +83,7 @@ pub(super) async fn list(page: &Page, handle: &Handle, query: &str) -> Result<By
         let (trails, wall) = (page.sampler.trails(), handle.wall());
         Ok::<_, Refused>(with_sums(window.cut(found, |group| GroupRow::of(group, &trails, wall)), &sample, handle))
     })?;
+    list.lag = list.lag.filter(|_| !page.is_of_gateway);
     let _ = tokio::time::timeout(EXPLAINING_MAX, explain(&mut list.groups.rows, handle)).await;
     in_place(list.groups.rows.len() > 200, || to_json(&list))
 }
@@ -111,7 +113,7 @@ fn with_sums(groups: Listing<GroupRow>, sample: &Sample, handle: &Handle) -> Gro
         by_type: by_type.into_iter().map(|(name, count)| (name.to_owned(), count)).collect(),
         members: sample.groups.iter().map(|group| group.facts.membership.member_count).sum(),
         troubled: sample.groups.iter().filter(|group| is_troubled(group)).count(),
-        lag: sample.groups.iter().filter_map(GroupSample::lag).fold(0, i64::saturating_add),
+        lag: Some(sample.groups.iter().filter_map(GroupSample::lag).fold(0, i64::saturating_add)),
         worst: sample.groups.iter().rev().filter_map(worst).max_by_key(|worst| worst.lag),
         shortage: handle.shortage().map(|shortage| shortage.to_string()),
         groups,

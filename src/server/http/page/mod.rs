@@ -84,7 +84,9 @@ impl Page {
         match uri.path() {
             "/api/groups" => self.recent.or_make(uri, groups::list(self, handle, query)).await,
             "/api/group" => self.recent.or_make(uri, group::view(self, handle, query)).await,
-            _ if self.is_of_gateway => Err(not_found(NO_RECORDS)),
+            "/api/topics" | "/api/topic" | "/api/records" | "/api/server" if self.is_of_gateway => {
+                Err(not_found(NO_RECORDS))
+            }
             "/api/topics" => self.recent.or_make(uri, topics::list(self, query)).await,
             "/api/topic" => self.recent.or_make(uri, topics::view(self, handle, query)).await,
             "/api/records" => records::newest(self, handle, query).await,
