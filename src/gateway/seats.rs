@@ -51,14 +51,29 @@ pub(super) struct Held {
     is_spent: AtomicBool,
 }
 
+/// A commit, from before it is checked until its answer is there.
+pub(super) struct UnderWay<'a> {
+    held: &'a Held,
+    /// Whether the seat is spent when this ends, be it by an error or because nobody waits for it any more.
+    pub(super) spends_seat: bool,
+    _counted: RwLockReadGuard<'a, ()>,
+}
+
+impl Drop for UnderWay<'_> {
+    fn drop(&mut self) {
+        if self.spends_seat {
+            self.held.spend();
+        }
+    }
+}
+
 impl Held {
-    /// To be held from before a commit is checked until its answer is there, or the seat is spent.
-    pub(super) async fn begin_commit(&self) -> RwLockReadGuard<'_, ()> {
-        self.commits.read().await
+    pub(super) async fn begin_commit(&self) -> UnderWay<'_> {
+        UnderWay { held: self, spends_seat: false, _counted: self.commits.read().await }
     }
 
     /// It is lost, or a commit may still come to count under it: whoever needs it next takes it anew.
-    pub(super) fn spend(&self) {
+    fn spend(&self) {
         self.is_spent.store(true, Ordering::Release);
     }
 

@@ -81,18 +81,17 @@ impl Session<'_> {
         self.check_may_read(group).await?;
         for _ in 0..TRIES_MAX {
             let held = term.seats.hold(group).await?;
-            let _under_way = held.begin_commit().await;
+            let mut under_way = held.begin_commit().await;
             term.coordinator.allows(Question::MayCommit(request.claim())).await?;
             // It may have had a later commit acknowledged on another connection.
             if self.pipe.abandoned.is_cancelled() {
                 break;
             }
-            let answer = self.ask(&request.under(&held.seat), self.version).await.inspect_err(|_| held.spend())?;
+            under_way.spends_seat = true;
+            let answer = self.ask(&request.under(&held.seat), self.version).await?;
             let errors = C::errors(&answer);
             let is_lost = errors.iter().copied().any(is_seat_lost);
-            if is_lost || errors.into_iter().any(may_yet_count) {
-                held.spend();
-            }
+            under_way.spends_seat = is_lost || errors.into_iter().any(may_yet_count);
             if !is_lost {
                 return Ok(Some(answer.into()));
             }

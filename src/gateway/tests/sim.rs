@@ -163,3 +163,9 @@ fn a_seed_repeats_its_run() {
         assert_eq!(run(seed, false), run(seed, false));
     }
 }
+
+/// In this run the gateway steps down while a commit is under way and a heartbeat waits for it.
+#[test]
+fn a_commit_that_is_given_up_is_not_taken_for_settled() {
+    assert_eq!(run(427, false).0.faults, [""; 0]);
+}
