@@ -22,7 +22,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard, Weak};
 
 use rustix::io::Errno;
 
@@ -66,6 +66,7 @@ pub(crate) struct SimDisk {
 struct State {
     names: Names,
     files: BTreeMap<NodeId, Pages>,
+    opened: Vec<(NodeId, Weak<SimFile>)>,
     faults: Vec<(Fault, u64)>,
     broken: Broken,
     /// Files that cannot be read.
@@ -94,6 +95,7 @@ impl SimDisk {
         Self::from_state(State {
             names: Names::new(),
             files: BTreeMap::new(),
+            opened: Vec::new(),
             faults: Vec::new(),
             broken: Broken::default(),
             unreadable: BTreeSet::new(),
@@ -232,6 +234,13 @@ impl State {
         self.files.entry(node).or_default()
     }
 
+    /// Those that nobody has open and no crash brings back.
+    fn free_files(&mut self) {
+        self.opened.retain(|(_, file)| file.strong_count() > 0);
+        let kept: BTreeSet<NodeId> = self.names.nodes().chain(self.opened.iter().map(|(node, _)| *node)).collect();
+        self.files.retain(|node, _| kept.contains(node));
+    }
+
     /// Counts a change. `Err` if it is to fail; then `true` says that half of it happens.
     fn change(&mut self, kinds: &[Fault]) -> Result<(), (io::Error, bool)> {
         self.changes += 1;
@@ -335,7 +344,9 @@ impl Disk for SimDisk {
                 node
             }
         };
-        Ok(Arc::new(SimFile { disk: self.clone(), node, may_write: how != Open::Read }))
+        let file = Arc::new(SimFile { disk: self.clone(), node, may_write: how != Open::Read });
+        state.opened.push((node, Arc::downgrade(&file)));
+        Ok(file)
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
@@ -383,7 +394,9 @@ impl Disk for SimDisk {
         state.broken.check_open(dir)?;
         state.broken.check_change(dir)?;
         state.change(&[Fault::SyncDir]).map_err(|(error, _)| error)?;
-        state.names.sync_dir(dir)
+        state.names.sync_dir(dir)?;
+        state.free_files();
+        Ok(())
     }
 
     fn volume(&self, _dir: &Path) -> io::Result<Volume> {

@@ -178,6 +178,12 @@ impl Names {
         Ok(())
     }
 
+    /// All that have a name, or may have one after a power loss.
+    pub(super) fn nodes(&self) -> impl Iterator<Item = NodeId> {
+        let named = self.live.values().chain(self.durable.values()).flat_map(BTreeMap::values).copied();
+        named.chain(self.later.iter().filter_map(|change| Some(change.adds.as_ref()?.1)))
+    }
+
     pub(super) fn after_power_loss(&self, dice: &mut Dice, percent: u64) -> Self {
         let mut durable = self.durable.clone();
         for change in &self.later {
