@@ -29,6 +29,8 @@ struct Member {
     /// How often it was answered.
     answered: u64,
     refused: u64,
+    /// It was refused, and has to compare before it works on.
+    is_in_doubt: bool,
 }
 
 /// What the clients at work and whoever ends the server tell each other.
@@ -146,7 +148,13 @@ impl Crew {
         let (began, mut members) = (Clock::system().now(), Vec::new());
         for kind in kinds {
             let workers = kind.workers(began, dice).into_iter();
-            members.extend(workers.map(|worker| Member { kind: *kind, worker, answered: 0, refused: 0 }));
+            members.extend(workers.map(|worker| Member {
+                kind: *kind,
+                worker,
+                answered: 0,
+                refused: 0,
+                is_in_doubt: false,
+            }));
         }
         Self { members, is_prepared: false }
     }
@@ -240,6 +248,7 @@ impl Member {
             Err(fault) => return Some(fault),
         };
         while let Err(halt) = self.worker.check(&mut broker).await {
+            self.is_in_doubt = true;
             let is_topic_gone = matches!(halt, Halt::Refused(ErrorCode::UnknownTopicOrPartition));
             match wait_or_fail(halt, self.kind.name(), deadline).await {
                 Ok(()) => {}
@@ -250,15 +259,15 @@ impl Member {
                 Err(fault) => return Some(fault),
             }
         }
+        self.is_in_doubt = false;
         None
     }
 
     async fn work(&mut self, address: &str, shift: &Shift) -> Option<Fault> {
         let Ok(mut broker) = Client::connect(address).await else { return None };
-        let mut is_in_doubt = false;
         while shift.orders().go_on {
-            let outcome = if is_in_doubt {
-                self.worker.check(&mut broker).await.map(|()| is_in_doubt = false)
+            let outcome = if self.is_in_doubt {
+                self.worker.check(&mut broker).await.map(|()| self.is_in_doubt = false)
             } else {
                 self.worker.step(&mut broker).await.map(|()| {
                     self.answered += 1;
@@ -271,15 +280,49 @@ impl Member {
                 Err(Halt::Broken(fault)) => return Some(fault),
                 Err(Halt::Refused(code)) => {
                     self.refused += 1;
+                    self.is_in_doubt = true;
                     match shift.orders().refusals {
                         Refusals::Faults => return Some(refusal(self.kind.name(), code)),
                         Refusals::LeaveIt => return None,
                         Refusals::AskAgain => sleep(PAUSE).await,
                     }
-                    is_in_doubt = true;
                 }
             }
         }
         None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::future::BoxFuture;
+
+    use super::*;
+
+    struct Refused {
+        has_stepped: bool,
+    }
+
+    impl Worker for Refused {
+        fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), Halt>> {
+            assert!(!std::mem::replace(&mut self.has_stepped, true), "it works on with a step half done");
+            self.check(broker)
+        }
+
+        fn check<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), Halt>> {
+            Box::pin(async { Err(Halt::Refused(ErrorCode::KafkaStorageError)) })
+        }
+    }
+
+    #[tokio::test]
+    async fn a_doubt_lasts_into_the_next_shift() {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let mut member = Crew::of_all(&mut Dice::new(1)).members.remove(0);
+        member.worker = Box::new(Refused { has_stepped: false });
+        for _ in 0..2 {
+            member.work(&address, &Shift::new()).await;
+        }
+        assert_eq!(member.refused, 2);
     }
 }
