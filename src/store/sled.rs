@@ -145,10 +145,12 @@ impl SledStore {
     }
 
     fn apply(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
+        self.folder.set_in_doubt(true)?;
         self.write(lsn, changes)?;
         guard(&self.dir, || self.db.flush())?;
         self.file.file.sync_data().map_err(StoreError::io("sync", &self.folder.path().join("db")))?;
         self.folder.settle()?;
+        self.folder.set_in_doubt(false)?;
         self.lsn = lsn;
         Ok(())
     }

@@ -8,6 +8,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};
+use std::io::{BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
@@ -17,6 +18,9 @@ use crate::disk::{Volume, bytes_under, volume};
 
 /// An empty file of this name says that the folder of the same number counts.
 const WHOLE: &str = ".whole";
+/// An empty file that is there from the beginning of a checkpoint until it is known to be on disk. After a failed sync the system
+/// shows bytes that it will never write. The file need not be durable: after a loss of power all that is read is on disk.
+const UNSYNCED: &str = "unsynced";
 /// What the name of a folder ends with that was damaged and has been replaced.
 const REPLACED: &str = ".damaged";
 /// What a crash while sled was opening has left; with it no database ever opens again.
@@ -50,6 +54,10 @@ impl Folder {
     pub(super) fn begin(parent: &Path) -> Result<Self, StoreError> {
         let found = Found::look(parent)?;
         let current = found.current(parent)?;
+        let is_in_doubt = parent.join(UNSYNCED).try_exists().map_err(StoreError::io("look for", parent))?;
+        if is_in_doubt {
+            sync_names(parent)?;
+        }
         if current.is_some() {
             found.remove_all_but(parent, current)?;
         }
@@ -66,6 +74,10 @@ impl Folder {
             Some(current) => {
                 let from = parent.join(current.to_string());
                 // What is read must not be lost later: the journal's entries before it count as done.
+                if is_in_doubt {
+                    let file = from.join("db");
+                    write_again(&file).map_err(StoreError::io("write", &file))?;
+                }
                 sync_all(&from)?;
                 copy(&from, &folder.path())?;
             }
@@ -109,6 +121,16 @@ impl Folder {
         self.parent.join(self.number.to_string())
     }
 
+    /// Notes whether a checkpoint may be there without being on disk.
+    pub(super) fn set_in_doubt(&self, is_in_doubt: bool) -> Result<(), StoreError> {
+        let path = self.parent.join(UNSYNCED);
+        if is_in_doubt {
+            File::create(&path).map(drop).map_err(StoreError::io("create", &path))
+        } else {
+            fs::remove_file(&path).map_err(StoreError::io("remove", &path))
+        }
+    }
+
     /// Makes all that is in it durable and the folder the one that counts. The others go.
     pub(super) fn settle(&mut self) -> Result<(), StoreError> {
         if self.counts {
@@ -121,13 +143,26 @@ impl Folder {
         }
         let whole = self.parent.join(format!("{}{WHOLE}", self.number));
         File::create(&whole).map_err(StoreError::io("create", &whole))?;
-        sync_names(&self.parent)?;
         self.counts = true;
+        sync_names(&self.parent)?;
         if self.keeps_old {
             Found::look(&self.parent)?.putaside_all_but(&self.parent, self.number)?;
         }
         Found::look(&self.parent)?.remove_all_but(&self.parent, Some(self.number))
     }
+}
+
+/// Writes the bytes of a file over themselves, so that its next sync covers all of them.
+fn write_again(path: &Path) -> std::io::Result<()> {
+    let (mut from, mut to) =
+        (BufReader::with_capacity(1 << 20, File::open(path)?), File::options().write(true).open(path)?);
+    // Not `io::copy`: a file system may take that for nothing to do.
+    while let bytes @ [_, ..] = from.fill_buf()? {
+        to.write_all(bytes)?;
+        let written = bytes.len();
+        from.consume(written);
+    }
+    Ok(())
 }
 
 impl Drop for Folder {

@@ -392,3 +392,25 @@ fn damage_never_gives_half_a_checkpoint() {
         "{errors} errors, {noticed_by_sum} of them by the sum alone, {older} older checkpoints, {unharmed} without effect"
     );
 }
+
+#[test]
+fn a_checkpoint_whose_sync_has_failed_is_written_again_before_it_counts() {
+    for fails in [false, true] {
+        let dir = tempfile::tempdir().unwrap();
+        let open = || SledStore::open_in(dir.path().to_owned(), super::Folder::begin(dir.path()).unwrap()).unwrap();
+        let mut store = open();
+        store.checkpoint(Lsn(1), &[]).unwrap();
+        if fails {
+            // A pipe cannot be synced.
+            store.file.file = std::os::fd::OwnedFd::from(std::io::pipe().unwrap().1).into();
+        }
+        assert_eq!(store.checkpoint(Lsn(2), &[]).is_err(), fails);
+        let file = std::fs::File::open(store.folder.path().join("db")).unwrap();
+        drop(store);
+        file.lock().unwrap();
+        file.set_modified(std::time::UNIX_EPOCH).unwrap();
+
+        assert_eq!(open().lsn, Lsn(2));
+        assert_eq!(file.metadata().unwrap().modified().unwrap() != std::time::UNIX_EPOCH, fails);
+    }
+}
