@@ -353,8 +353,9 @@ mod public_items;
 const CHANGED_ITEMS: &[&str] = &[
     // There are more kinds, so the list is longer.
     "pub const ALL: [Self; 6]",
-    // What is in it was never to be seen.
+    // What is in them was never to be seen.
     "pub struct Clock(Kind)",
+    "pub struct OpenError(OpenFailure)",
 ];
 
 /// The list is of the released sources: `git worktree add DIR 0b1dd88`, then this test with `STREAMKEEPER_RELEASED=DIR`.

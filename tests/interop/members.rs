@@ -34,6 +34,7 @@ use crate::support::kafka::{ask, connect, create_topic};
 /// A test that waits longer than this for something has failed.
 const PATIENCE: Duration = Duration::from_mins(2);
 const MOMENT: Duration = Duration::from_millis(20);
+const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 
 /// How far a partition has come: offsets of what is next.
@@ -126,8 +127,11 @@ impl Members {
             });
             let topic = message!(TopicProduceData { name: topic.into(), partition_data: vec![data] });
             let request = message!(ProduceRequest { acks: -1, timeout_ms: 10_000, topic_data: vec![topic] });
-            // Kafka creates a topic first and has leaders for its partitions later.
-            while self.produce(request.clone()) == NOT_LEADER_OR_FOLLOWER {}
+            // Kafka creates a topic first and its broker learns of it later.
+            let began = Instant::now();
+            while self.produce(request.clone()) != 0 {
+                assert!(began.elapsed().as_secs() < 60, "{partition} takes no records");
+            }
             self.partitions.get_mut(&partition).expect("it is known").written += count;
         }
         self.written_at = Instant::now();
@@ -136,7 +140,7 @@ impl Members {
     fn produce(&mut self, request: ProduceRequest) -> i16 {
         let answer = self.runtime.block_on(async { ask!(self.writer, Produce 9, request) });
         let error = answer.responses[0].partition_responses[0].error_code;
-        assert!([0, NOT_LEADER_OR_FOLLOWER].contains(&error), "{answer:?}");
+        assert!([0, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER].contains(&error), "{answer:?}");
         error
     }
 

@@ -14,7 +14,9 @@ const PUBLIC: &[&str] = &[
     "lib.rs",
     "protocol",
     "runtime/clock.rs",
+    "runtime/failures.rs",
     "runtime/mod.rs",
+    "runtime/options.rs",
     "torture",
     "types",
 ];

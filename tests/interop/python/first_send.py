@@ -6,6 +6,8 @@ import sys
 
 CLIENT, BOOTSTRAP, TOPIC = sys.argv[1:]
 logging.basicConfig(level=logging.WARNING)
+# It warns of a busy machine.
+logging.getLogger("kafka.net.selector").setLevel(logging.ERROR)
 
 
 async def with_aiokafka():
