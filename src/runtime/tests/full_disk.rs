@@ -49,7 +49,7 @@ async fn on_a_nearly_full_disk_only_what_makes_the_data_grow_is_refused() {
     let lab = Lab::new(1, Durability::Synced).with(Clock::system(), &[("disk.free.min.bytes", "4000000")]);
     let disk = lab.disk();
     disk.set_capacity(16_000_000);
-    let runtime = lab.start(&disk).unwrap();
+    let runtime = lab.start_without_photos(&disk).unwrap();
     let handle = runtime.handle();
     create_topic(handle).await;
     ask(handle, |to| commit(to, 1, &[0])).await.unwrap();
@@ -103,7 +103,7 @@ async fn fill_the_disk_with_journal(checkpoint_interval_ms: &str, dump_interval_
     let lab = Lab::new(1, Durability::Synced).with(Clock::system(), &settings);
     let disk = lab.disk();
     disk.set_capacity(16_000_000);
-    let runtime = lab.start(&disk).unwrap();
+    let runtime = lab.start_without_photos(&disk).unwrap();
     let handle = runtime.handle();
     create_topic(handle).await;
     let mut commits = 0;
@@ -133,7 +133,7 @@ async fn a_disk_that_others_fill_gets_the_room_of_the_journal_while_nobody_asks_
     let lab = Lab::new(1, Durability::Synced).with(Clock::system(), &settings);
     let disk = lab.disk();
     disk.set_capacity(100_000_000);
-    let runtime = lab.start(&disk).unwrap();
+    let runtime = lab.start_without_photos(&disk).unwrap();
     let handle = runtime.handle();
     create_topic(handle).await;
     for number in 1..=1_000 {
@@ -160,7 +160,7 @@ async fn without_a_floor_a_full_disk_is_a_failed_write() {
     let lab = Lab::new(1, Durability::Synced).with(Clock::system(), &[("disk.free.min.bytes", "0")]);
     let disk = lab.disk();
     disk.set_capacity(3_000_000);
-    let runtime = lab.start(&disk).unwrap();
+    let runtime = lab.start_without_photos(&disk).unwrap();
     let handle = runtime.handle().clone();
     create_topic(&handle).await;
     ask(&handle, |to| commit(to, 1, &[0])).await.unwrap();
@@ -171,7 +171,7 @@ async fn without_a_floor_a_full_disk_is_a_failed_write() {
 
     let disk = disk.process_kill();
     disk.set_capacity(u64::MAX);
-    let runtime = lab.start(&disk).unwrap();
+    let runtime = lab.start_without_photos(&disk).unwrap();
     assert_eq!(committed(runtime.handle()).await.unwrap(), [(0, 1)].into());
     runtime.stop().await.unwrap();
 }

@@ -105,6 +105,11 @@ impl Lab {
         Ok(machine.start())
     }
 
+    /// For tests that write much: each photo is a copy of the whole disk.
+    pub(super) fn start_without_photos(&self, disk: &SimDisk) -> Result<Runtime, OpenError> {
+        Ok(LoadedMachine::load(&self.options, Arc::new(disk.clone()))?.start())
+    }
+
     /// Where to say what somebody was told.
     pub(super) fn promises(&self) -> Promises {
         Promises(Arc::clone(&self.shared))
