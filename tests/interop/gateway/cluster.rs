@@ -25,7 +25,8 @@ const SETTINGS: &[&str] = &[
     "group.consumer.min.heartbeat.interval.ms=100",
     "group.consumer.heartbeat.interval.ms=500",
     "group.consumer.min.session.timeout.ms=1000",
-    "group.consumer.session.timeout.ms=6000",
+    // A static member has to be back within it, on a machine that runs several brokers.
+    "group.consumer.session.timeout.ms=15000",
 ];
 /// How many ports a cluster has; those from 10 on are for gateways.
 const PORTS: u16 = 20;

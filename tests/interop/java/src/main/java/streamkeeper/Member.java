@@ -42,7 +42,7 @@ public final class Member {
             "key.deserializer", ByteArrayDeserializer.class,
             "value.deserializer", ByteArrayDeserializer.class));
         if (protocol.equals("classic")) {
-            settings.putAll(Map.of("session.timeout.ms", 6000, "heartbeat.interval.ms", 500));
+            settings.putAll(Map.of("session.timeout.ms", 15000, "heartbeat.interval.ms", 500));
         }
         if (args.length > 5) {
             settings.put("group.instance.id", args[5]);
