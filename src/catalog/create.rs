@@ -81,11 +81,14 @@ impl Catalog {
     pub(super) fn auto_create_topics(&self, env: &mut Env, to: ReplyTo, topics: &[TopicName]) -> Decision<Self> {
         let mut draft = Draft::new(self);
         for name in topics {
-            if names::is_internal(name) || names::CLUSTER_METADATA == name.as_str() {
+            if names::CLUSTER_METADATA == name.as_str() {
                 continue;
             }
-            let wanted =
-                WantedTopic { name: name.clone(), partition_count: -1, replication_factor: -1, configs: Vec::new() };
+            let wanted = if super::is_internal(name) {
+                super::internal::wanted(name)
+            } else {
+                WantedTopic { name: name.clone(), partition_count: -1, replication_factor: -1, configs: Vec::new() }
+            };
             // One that cannot be created stays unknown to whoever asks.
             let _ = draft.create_wanted(env, &wanted);
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use super::names;
+use super::{is_internal, names};
 use crate::config::Config;
 use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use crate::protocol::messages::describe_topic_partitions_response::{
@@ -37,8 +37,8 @@ const CONTROLLERS: i8 = 2;
 
 /// Answers a Metadata request. `host` and `port` are what this listener's clients are told.
 ///
-/// The second result names the topics to create: those that do not exist, where request and settings allow it. This
-/// answer calls them unknown.
+/// The second result names the topics to create: those that do not exist, where request and settings allow it or
+/// they are internal. This answer calls them unknown.
 pub(crate) fn metadata(
     image: &Image,
     config: &Config,
@@ -49,14 +49,14 @@ pub(crate) fn metadata(
     if let Some(refused) = refused(request, version) {
         return (refused, Vec::new());
     }
-    let (topics, unknown) = match &request.topics {
+    let (topics, mut wanted) = match &request.topics {
         None => (all_topics(image), Vec::new()),
         // Version 0 has no other way to ask for all.
         Some(topics) if topics.is_empty() && version == 0 => (all_topics(image), Vec::new()),
         Some(_) => named_topics(image, request),
     };
     let allows_creation = version < 4 || request.allow_auto_topic_creation;
-    let wanted = if allows_creation && config.auto_create_topics_enable { unknown } else { Vec::new() };
+    wanted.retain(|name| is_internal(name) || (allows_creation && config.auto_create_topics_enable));
     let asks = |asked: bool, operations: i32| if asked { operations } else { NOT_ASKED };
     let is_topic_asked = version >= 8 && request.include_topic_authorized_operations;
     let topics = topics.into_iter().map(|mut topic| {
@@ -130,14 +130,13 @@ fn named_topics(image: &Image, request: &MetadataRequest) -> (Vec<MetadataRespon
             continue;
         }
         let error = unknown_topic(name);
-        // Kafka's own topics have their own way of coming into being, and here none.
-        if error == ErrorCode::UnknownTopicOrPartition && !names::is_internal(name) {
+        if error == ErrorCode::UnknownTopicOrPartition {
             wanted.push(TopicName::from(name));
         }
         answers.push(message!(MetadataResponseTopic {
             error_code: error.code(),
             name: Some(name.into()),
-            is_internal: names::is_internal(name),
+            is_internal: is_internal(name),
         }));
     }
     (answers, wanted)
@@ -170,7 +169,7 @@ fn described_topic(topic: &TopicImage, image: &Image) -> MetadataResponseTopic {
     message!(MetadataResponseTopic {
         name: Some(topic.name.as_str().into()),
         topic_id: wire_uuid(topic.id),
-        is_internal: names::is_internal(&topic.name),
+        is_internal: is_internal(&topic.name),
         partitions: (0..topic.partition_count).map(partition).collect(),
     })
 }
@@ -241,7 +240,7 @@ fn partitions_of(
         let unknown = message!(DescribeTopicPartitionsResponseTopic {
             error_code: unknown_topic(name).code(),
             name: Some(name.into()),
-            is_internal: names::is_internal(name),
+            is_internal: is_internal(name),
             topic_authorized_operations: TOPIC_OPERATIONS,
         });
         return (unknown, None);
@@ -264,7 +263,7 @@ fn partitions_of(
     let described = message!(DescribeTopicPartitionsResponseTopic {
         name: Some(name.into()),
         topic_id: wire_uuid(topic.id),
-        is_internal: names::is_internal(name),
+        is_internal: is_internal(name),
         partitions: partitions,
         topic_authorized_operations: TOPIC_OPERATIONS,
     });

@@ -12,6 +12,7 @@ mod delete;
 mod describe;
 mod epoch;
 mod error;
+mod internal;
 mod metadata;
 mod names;
 mod partitions;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 
 pub(crate) use describe::{describe_configs, list_config_resources};
 pub(crate) use error::CatalogError;
+pub(crate) use internal::is_internal;
 pub(crate) use metadata::{describe_cluster, describe_topic_partitions, metadata, unknown_topic};
 pub(crate) use records::{ClusterValue, ConfigValue, Record, TopicValue};
 pub(crate) use replicas::{
@@ -81,7 +83,7 @@ pub(crate) enum Input {
         group: GroupId,
         topics: Vec<WantedTopic>,
     },
-    /// Topics named in a Metadata request that may create them. Existing ones are left alone. The answer says nothing but
+    /// Topics that are made by being asked for. Existing ones are left alone. The answer says nothing but
     /// that the image has them now, as far as they could be created.
     AutoCreateTopics {
         to: ReplyTo,

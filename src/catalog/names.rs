@@ -1,20 +1,12 @@
-//! Topic names: which are legal, which are Kafka's own, and which cannot stand beside each other.
+//! Topic names: which are legal, and which cannot stand beside each other.
 
 use super::CatalogError;
 use crate::types::ErrorCode;
 
 const NAME_BYTES_MAX: usize = 249;
 
-/// Topics that Kafka keeps for itself. Here they are ordinary topics with a mark; nothing is stored in them.
-const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
-
 /// The metadata log of KRaft; no topic may be called so.
 pub(super) const CLUSTER_METADATA: &str = "__cluster_metadata";
-
-/// Whether clients are told that this topic is internal.
-pub(crate) fn is_internal(name: &str) -> bool {
-    INTERNAL.contains(&name)
-}
 
 /// Checks a name as Kafka does (`Topic.validate`).
 pub(super) fn check(name: &str) -> Result<(), CatalogError> {

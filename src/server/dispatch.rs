@@ -123,14 +123,14 @@ routes! {
     }
     edge {
         ApiVersions => |context, request| api_versions::answer(context, &request);
-        Metadata => |context, request| metadata::start(context, &request);
+        Metadata => metadata::start;
         FindCoordinator => |context, request| Work::answer(find_coordinator::answer(context, request));
         SaslHandshake => |_, _| Work::answer(sasl::handshake());
         SaslAuthenticate => |_, _| Work::answer(sasl::authenticate());
         DescribeConfigs => |context, request| Work::answer(catalog::describe_configs(context, &request));
         ListConfigResources => |context, request| Work::answer(catalog::list_config_resources(context, &request));
         DescribeCluster => |context, request| Work::answer(catalog::describe_cluster(context, &request));
-        DescribeTopicPartitions => |context, request| Work::answer(catalog::describe_topic_partitions(context, &request));
+        DescribeTopicPartitions => metadata::describe_partitions;
         ElectLeaders => |context, request| Work::answer(catalog::elect_leaders(context, &request));
         ListPartitionReassignments => |_, _| Work::answer(list_partition_reassignments());
         AlterPartitionReassignments => |context, request| {

@@ -1,7 +1,7 @@
 //! How partitions come to belong to a transaction: added by the client, or by being written to (KIP-890).
 //!
-//! The offsets of a group are a partition of `__consumer_offsets` to a transaction, as in Kafka. There is no such topic
-//! here; its partitions stand under topic id zero.
+//! The offsets of a group are a partition of `__consumer_offsets` to a transaction, as in Kafka. That topic need not
+//! exist here and gets no markers; its partitions stand under topic id zero.
 
 use std::collections::BTreeSet;
 

@@ -2,18 +2,21 @@
 
 use streamkeeper::client::Client;
 use streamkeeper::protocol::messages::create_topics_request::CreatableTopic;
+use streamkeeper::protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use streamkeeper::protocol::messages::delete_topics_request::DeleteTopicState;
 use streamkeeper::protocol::messages::describe_configs_request::DescribeConfigsResource;
+use streamkeeper::protocol::messages::describe_topic_partitions_request::TopicRequest;
 use streamkeeper::protocol::messages::metadata_request::MetadataRequestTopic;
 use streamkeeper::protocol::messages::metadata_response::MetadataResponseTopic;
 use streamkeeper::protocol::messages::{
-    CreateTopicsRequest, DeleteTopicsRequest, DescribeConfigsRequest, MetadataRequest,
+    CreateTopicsRequest, DeleteRecordsRequest, DeleteTopicsRequest, DescribeConfigsRequest,
+    DescribeTopicPartitionsRequest, MetadataRequest,
 };
 use streamkeeper::protocol::{ApiKey, message, topic_id, wire_uuid};
 use streamkeeper::types::TopicId;
 
 use crate::broker::{Broker, versions};
-use crate::support::kafka::ask;
+use crate::support::kafka::{ask, commit_offsets, create_topic, produce};
 
 /// A topic as Metadata shows it.
 async fn look(client: &mut Client, version: i16, name: &str) -> MetadataResponseTopic {
@@ -96,4 +99,29 @@ async fn a_topic_is_deleted_by_name_or_id_and_its_successor_has_another_id() {
         broker.settle().await;
         assert_eq!(look(&mut client, 12, &name).await.error_code, 3, "{version}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn internal_topics_are_there_for_who_asks_and_clients_cannot_change_their_records() {
+    const OFFSETS: &str = "__consumer_offsets";
+    let broker = Broker::start().await;
+    let mut client = broker.connect().await;
+    let name = broker.name("read");
+    create_topic(&mut client, &name, 1).await;
+    commit_offsets(&mut client, &name, &name, &[0]).await;
+
+    let seen = look(&mut client, 12, OFFSETS).await;
+    assert_eq!((seen.error_code, seen.is_internal, seen.partitions.len()), (0, true, 50));
+    assert_eq!(config_of(&mut client, OFFSETS, "cleanup.policy").await, "compact");
+    let topics = ["__transaction_state", "never-made"].map(|name| message!(TopicRequest { name: name.into() }));
+    let request = message!(DescribeTopicPartitionsRequest { topics: topics.to_vec(), response_partition_limit: 100 });
+    let seen = ask!(client, DescribeTopicPartitions 0, request).topics;
+    let seen: Vec<_> = seen.iter().map(|topic| (topic.error_code, topic.is_internal, topic.partitions.len())).collect();
+    assert_eq!(seen, [(0, true, 50), (3, false, 0)]);
+
+    assert_eq!(produce(&mut client, OFFSETS, 0, 1).await, (17, -1));
+    let topic =
+        message!(DeleteRecordsTopic { name: OFFSETS.into(), partitions: vec![DeleteRecordsPartition::default()] });
+    let answer = ask!(client, DeleteRecords 2, message!(DeleteRecordsRequest { topics: vec![topic] }));
+    assert_eq!(answer.topics[0].partitions[0].error_code, 17);
 }

@@ -413,7 +413,7 @@ fn a_topic_named_in_a_metadata_request_is_made_with_the_defaults() {
     assert!(answer.is_some() && effects.is_empty());
     let topics: Vec<(&str, i32)> =
         world.image().topics.values().map(|topic| (topic.name.as_str(), topic.partition_count)).collect();
-    assert_eq!(topics, [("fresh", 3), ("old.one", 1)]);
+    assert_eq!(topics, [("__consumer_offsets", 50), ("fresh", 3), ("old.one", 1)]);
 }
 
 #[test]

@@ -106,14 +106,15 @@ fn unknown_topics_are_to_be_created_where_request_and_settings_allow_it() {
         request
     };
     let (response, wanted) = ask(&world, 13, &request(true));
-    assert_eq!(wanted, [TopicName::from("new")]);
+    let both = ["__consumer_offsets", "new"].map(TopicName::from);
+    assert_eq!(wanted, both);
     assert_eq!(names_and_codes(&response)[3], ("new", 3), "this answer does not have it yet");
     let internal = response.topics.iter().find(|topic| topic.name.as_deref() == Some("__consumer_offsets")).unwrap();
     assert_eq!((internal.error_code, internal.is_internal), (3, true));
-    assert_eq!(ask(&world, 13, &request(false)).1, []);
-    assert_eq!(ask(&world, 3, &request(false)).1, [TopicName::from("new")], "older clients have no say");
+    assert_eq!(ask(&world, 13, &request(false)).1, both[..1]);
+    assert_eq!(ask(&world, 3, &request(false)).1, both, "older clients have no say");
     let world = World::with(&[("auto.create.topics.enable", "false")]);
-    assert_eq!(ask(&world, 13, &request(true)).1, []);
+    assert_eq!(ask(&world, 13, &request(true)).1, both[..1]);
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use super::needs::OFFSET_IDS_SINCE;
 use super::{Gate, topics_of};
+use crate::catalog::is_internal;
 use crate::protocol::messages::metadata_response::MetadataResponseTopic;
 use crate::protocol::messages::{CreateTopicsResponse, MetadataRequest, MetadataResponse};
 use crate::protocol::{Response, StrBytes, message, topic_id};
@@ -131,8 +132,9 @@ impl Gate {
         if named.is_empty() {
             response.topics.retain(|topic| topic.name.as_ref().is_some_and(|name| self.rights.show_topic(name)));
         }
-        let may_create =
-            |name: &str| self.rights.show_topic(name) && self.topic_or_cluster(Create, name, Create).is_ok();
+        let may_create = |name: &str| {
+            self.rights.show_topic(name) && (is_internal(name) || self.topic_or_cluster(Create, name, Create).is_ok())
+        };
         let not_created: BTreeSet<_> = wanted.extract_if(.., |name| !may_create(name)).collect();
         let is_by_id = named.iter().any(|topic| !topic_id(topic.topic_id).is_zero());
         let code = ErrorCode::TopicAuthorizationFailed.code();

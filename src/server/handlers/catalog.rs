@@ -4,8 +4,8 @@ use crate::catalog;
 use crate::protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, DescribeClusterRequest,
     DescribeClusterResponse, DescribeConfigsRequest, DescribeConfigsResponse, DescribeQuorumRequest,
-    DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, ElectLeadersRequest,
-    ElectLeadersResponse, ListConfigResourcesRequest, ListConfigResourcesResponse,
+    DescribeQuorumResponse, ElectLeadersRequest, ElectLeadersResponse, ListConfigResourcesRequest,
+    ListConfigResourcesResponse,
 };
 use crate::server::context::Context;
 
@@ -31,14 +31,6 @@ pub(in crate::server) fn describe_cluster(
     let handle = context.handle();
     let endpoint = &context.endpoint;
     catalog::describe_cluster(&handle.image(), handle.config(), (&*endpoint.host, endpoint.port), request)
-}
-
-pub(in crate::server) fn describe_topic_partitions(
-    context: &Context,
-    request: &DescribeTopicPartitionsRequest,
-) -> DescribeTopicPartitionsResponse {
-    let handle = context.handle();
-    catalog::describe_topic_partitions(&handle.image(), handle.config(), &context.rights(), request)
 }
 
 pub(in crate::server) fn alter_partition_reassignments(

@@ -3,6 +3,7 @@
 use super::per_partition::{Answers, Questions};
 use super::repeated::once_each;
 use super::topics::{self, Named};
+use crate::catalog::is_internal;
 use crate::config::TopicConfig;
 use crate::heads;
 use crate::machine::ReplyTo;
@@ -38,6 +39,9 @@ fn raise(partition: TopicPartition, offset: Offset) -> impl FnOnce(ReplyTo) -> I
 
 fn check(context: &Context, image: &Image, topic: &TopicImage, partition: i32) -> Result<TopicPartition, ErrorCode> {
     let partition = topics::partition_of(topic, partition)?;
+    if is_internal(&topic.name) {
+        return Err(ErrorCode::InvalidTopicException);
+    }
     // Of a topic that is only compacted, the last value of a key must not go.
     let policy = TopicConfig::of(context.handle().config(), image, topic);
     if policy.is_compact() && !policy.is_delete() {

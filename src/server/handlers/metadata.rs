@@ -1,32 +1,50 @@
-//! Metadata: answered from the durable catalogue. Topics that are named and do not exist may be created on the way.
+//! Metadata and `DescribeTopicPartitions`: answered from the durable catalogue. Topics that are named and do not exist may be
+//! created on the way.
 
 use crate::catalog;
-use crate::protocol::messages::{MetadataRequest, MetadataResponse};
+use crate::protocol::Response;
+use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest, MetadataResponse};
 use crate::runtime::Input;
 use crate::server::authorize::Gate;
 use crate::server::context::Context;
 use crate::server::work::{Answer, Work};
-use crate::types::TopicName;
+use crate::types::{ErrorCode, TopicName};
 
 /// Answers a Metadata request. A topic that is only now created is in the answer, so that the first send to it succeeds; of
 /// Kafka it takes a second request, before which clients warn.
-pub(in crate::server) fn start(context: &Context, request: &MetadataRequest) -> Work {
-    let (response, wanted) = answer(context, request);
-    if wanted.is_empty() {
+pub(in crate::server) fn start(context: &Context, request: MetadataRequest) -> Work {
+    creating(context, move |context| answer(context, &request))
+}
+
+/// Answers `DescribeTopicPartitions`, which creates internal topics only.
+pub(in crate::server) fn describe_partitions(context: &Context, request: DescribeTopicPartitionsRequest) -> Work {
+    creating(context, move |context| {
+        let handle = context.handle();
+        let response =
+            catalog::describe_topic_partitions(&handle.image(), handle.config(), &context.rights(), &request);
+        let unknown = ErrorCode::UnknownTopicOrPartition.code();
+        let missing = response.topics.iter().filter(|topic| topic.is_internal && topic.error_code == unknown);
+        let wanted = missing.filter_map(|topic| topic.name.as_deref()).map(TopicName::from).collect();
+        (response, wanted)
+    })
+}
+
+/// The response of `answer`, once the topics that it wants are there.
+fn creating<R: Into<Response>>(
+    context: &Context,
+    answer: impl Fn(&Context) -> (R, Vec<TopicName>) + Send + 'static,
+) -> Work {
+    let (response, topics) = answer(context);
+    if topics.is_empty() {
         return Work::answer(response);
     }
-    let (context, request) = (context.clone(), request.clone());
+    let context = context.clone();
     Work::running(async move {
-        let create = |to| Input::Catalog(catalog::Input::AutoCreateTopics { to, topics: wanted });
-        let created = match context.handle().reserve().await {
-            Ok(slot) => slot.ask(create).await,
-            Err(unavailable) => Err(unavailable),
-        };
-        if created.is_err() {
-            // They are unknown, and the client asks again.
-            return Answer::Response(response.into());
+        if let Ok(slot) = context.handle().reserve().await {
+            // What is not created stays unknown, and the client asks again.
+            let _ = slot.ask(|to| Input::Catalog(catalog::Input::AutoCreateTopics { to, topics })).await;
         }
-        Answer::Response(answer(&context, &request).0.into())
+        Answer::Response(answer(&context).0.into())
     })
 }
 
@@ -44,9 +62,9 @@ fn answer(context: &Context, request: &MetadataRequest) -> (MetadataResponse, Ve
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocol::message;
     use crate::protocol::messages::CreateTopicsResponse;
     use crate::protocol::messages::metadata_request::MetadataRequestTopic;
-    use crate::protocol::{Response, message};
     use crate::runtime::{Reply, Unavailable};
     use crate::server::testing::{World, response_of};
 
@@ -55,7 +73,7 @@ mod tests {
         let topics = ["missing", "orders"].map(|name| message!(MetadataRequestTopic { name: Some(name.into()) }));
         let request =
             message!(MetadataRequest { topics: Some(topics.to_vec()), allow_auto_topic_creation: may_create });
-        start(&world.context(12), &request)
+        start(&world.context(12), request)
     }
 
     /// The error of each topic.

@@ -13,6 +13,7 @@ pub(in crate::server) use rules::RulesCache;
 
 use super::repeated::once_each;
 use super::topics::{self, Named};
+use crate::catalog::is_internal;
 use crate::heads;
 use crate::machine::ReplyTo;
 use crate::protocol::batch::{self, BatchHeader, BatchMeta, Invalid, RecordError};
@@ -35,6 +36,8 @@ const TOPIC_IDS_SINCE: i16 = 13;
 const PARTITIONS_JOIN_SINCE: i16 = 12;
 /// From this version on a client knows that only an abort can help.
 const ABORTABLE_SINCE: i16 = 11;
+/// The client id with which Kafka lets a producer write to an internal topic.
+const WRITER_OF_INTERNAL_TOPICS: &str = "__admin_client";
 /// Checking more than this takes long enough to be in the way of other connections.
 const QUICK_CHECK_BYTES: usize = 64 * 1024;
 
@@ -180,6 +183,10 @@ impl Check<'_> {
         let partition = topics::partition_of(topic, data.index)?;
         if !(-1..=1).contains(&self.acks) {
             return Err(ErrorCode::InvalidRequiredAcks.into());
+        }
+        if is_internal(&topic.name) && &*self.context.client_id != WRITER_OF_INTERNAL_TOPICS {
+            let message = Some(format!("{} is an internal topic; clients cannot write to it.", topic.name));
+            return Err(Refused { message, ..ErrorCode::InvalidTopicException.into() });
         }
         let records = data.records.as_deref().unwrap_or_default();
         let rules = rules.of_partition(data.index, self.context.handle().wall(), self.context.version);
