@@ -1,5 +1,5 @@
-// Makes dist/ from src/ and the libraries of package.json, with their licences: `npm run build`. Each further file would cost
-// a browser some 10 ms before the first view.
+// Makes dist/ from src/ and the libraries of package.json, with their licences: `npm run build`. Each file that the first view
+// needs costs a browser some 10 ms, so all of our own code is one.
 
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
@@ -17,12 +17,18 @@ function notice(name) {
   return `/*! ${name} ${version}\n\n${license === 'Apache-2.0' ? text.slice(text.lastIndexOf('Copyright')) : text}\n*/`;
 }
 
-await build({
-  absWorkingDir: here,
-  entryPoints: ['src/app.js'],
-  outdir: 'dist',
-  banner: { js: ['preact', 'htm', '@dagrejs/dagre', '@dagrejs/graphlib', 'uplot'].map(notice).join('\n') },
-  bundle: true,
-  minify: true,
-  legalComments: 'none',
-});
+/** @type {(file: string, libraries: string[], options: import('esbuild').BuildOptions) => Promise<unknown>} */
+const bundle = (file, libraries, options) =>
+  build({
+    absWorkingDir: here,
+    entryPoints: [file],
+    outdir: 'dist',
+    banner: { js: libraries.map(notice).join('\n') },
+    bundle: true,
+    minify: true,
+    legalComments: 'none',
+    ...options,
+  });
+
+await bundle('src/app.js', ['preact', 'htm'], { external: ['./libraries.js'] });
+await bundle('src/libraries.js', ['@dagrejs/dagre', '@dagrejs/graphlib', 'uplot'], { format: 'esm' });

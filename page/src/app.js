@@ -3,12 +3,13 @@
 import { render } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
 import { html } from './html.js';
+import { loadLibraries } from './late.js';
 import { pulse } from './live.js';
 import { route } from './route.js';
 import './style.css';
 import { Groups } from './views/groups.js';
 
-/** Views with plots or graphs set their libraries up when they are opened. @type {Map<string, () => Promise<Function>>} */
+/** Views with plots or graphs are set up when they are opened. @type {Map<string, () => Promise<Function>>} */
 const VIEWS = new Map(
   Object.entries({
     group: async () => (await import('./views/group.js')).Group,
@@ -18,12 +19,18 @@ const VIEWS = new Map(
   }),
 );
 
+const Unloaded = () =>
+  html`<p class="notice bad" role="alert">The server did not send this view. Load the page again.</p>`;
+
 /** @param {ReturnType<typeof route>} props */
 function View({ view, parameters }) {
   const load = VIEWS.get(view);
   const [{ Shown }, show] = useState(/** @type {{ Shown?: Function }} */ (load ? {} : { Shown: Groups }));
   useLayoutEffect(() => {
-    load?.().then((Shown) => show({ Shown }));
+    if (load)
+      loadLibraries()
+        .then(load, () => Unloaded)
+        .then((Shown) => show({ Shown }));
     document.title = `${parameters.id ?? parameters.name ?? view} · Streamkeeper`;
   }, []);
   useEffect(() => {
@@ -64,15 +71,16 @@ function toggleTheme() {
 function App() {
   const [{ view, parameters }, setRoute] = useState(route);
   useLayoutEffect(() => addEventListener('hashchange', () => setRoute(route())), []);
+  // An image takes a browser long enough to hold up the first frame.
+  const [icon, setIcon] = useState(/** @type {string | null} */ (null));
+  useEffect(() => setIcon('src/icon.svg'), []);
   const tabs = ['Groups', 'Topics', 'Server'].map((title) => {
     const name = title.toLowerCase();
     return html`<a href="#/${name}" aria-current=${name.startsWith(view) ? 'page' : null}>${title}</a>`;
   });
   return html`
     <header class="top">
-      <a class="brand" href="#/groups" aria-label="Streamkeeper"
-        ><img src="src/icon.svg" alt="" /><b>Streamkeeper</b></a
-      >
+      <a class="brand" href="#/groups" aria-label="Streamkeeper"><img src=${icon} alt="" /><b>Streamkeeper</b></a>
       <nav>${tabs}</nav>
       <${Pulse} />
       <button class="theme" aria-label="Dark or light" title="Dark or light" onClick=${toggleTheme} />

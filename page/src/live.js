@@ -1,6 +1,6 @@
 // Asks the server: one request at a time, and none while the page is hidden or paused.
 
-import { useLayoutEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { html } from './html.js';
 import { time } from './format.js';
 import { query } from './route.js';
@@ -24,6 +24,13 @@ async function ask(path) {
   throw new Error((await answer.json().catch(() => ({}))).error ?? `the server answers ${answer.status}`);
 }
 
+/** The list of groups comes with the document, for the first view if that is the list. @type {(path: string) => any} */
+function takeFirst(path) {
+  const json = document.body.dataset.groups;
+  delete document.body.dataset.groups;
+  return json && path === 'api/groups?sort=state' ? { data: JSON.parse(json), at: Date.now() } : {};
+}
+
 /**
  * The newest answer, and a notice while there is none or it is out of date.
  * @template {keyof Answers} View
@@ -34,8 +41,9 @@ async function ask(path) {
 export function useLive(view, parameters = {}, { isOnce = false } = {}) {
   const path = `api/${view}${query(parameters)}`;
   const [{ data, at, error }, set] = useState(
-    /** @type {{ data?: Answers[View], at?: number, error?: string }} */ ({}),
+    () => /** @type {{ data?: Answers[View], at?: number, error?: string }} */ (takeFirst(path)),
   );
+  const isAnswered = useRef(Boolean(data));
   useLayoutEffect(() => {
     let isWanted = true;
     let timer = 0;
@@ -53,7 +61,9 @@ export function useLive(view, parameters = {}, { isOnce = false } = {}) {
       pulse.onAnswer(!news.error);
       later();
     };
-    refresh();
+    if (isAnswered.current) later();
+    else refresh();
+    isAnswered.current = false;
     return () => {
       isWanted = false;
       clearTimeout(timer);

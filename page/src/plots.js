@@ -2,7 +2,7 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { html } from './html.js';
-import uPlot from 'uplot';
+import { libraries } from './late.js';
 import 'uplot/dist/uPlot.min.css';
 import { bytes, short } from './format.js';
 
@@ -15,14 +15,14 @@ const before = (seconds) => (seconds === 0 ? 'now' : seconds % 60 ? `${seconds} 
 /** @param {{ values: number[], label: string, format?: (value: number) => string }} props */
 export function Plot({ values, label, format = short }) {
   const place = useRef(/** @type {HTMLDivElement | null} */ (null));
-  const plot = useRef(/** @type {uPlot | null} */ (null));
+  const plot = useRef(/** @type {import('uplot') | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null | undefined} */ (null));
   useEffect(() => {
     const element = /** @type {HTMLDivElement} */ (place.current);
     // A canvas knows no CSS, so the style sheet lends it the colours of the theme through these properties.
     const style = getComputedStyle(element);
     const axis = { stroke: () => style.color, font: `11px ${style.fontFamily}`, ticks: { show: false } };
-    const made = new uPlot(
+    const made = new libraries.uPlot(
       {
         width: element.clientWidth,
         height: HEIGHT,

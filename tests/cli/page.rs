@@ -5,7 +5,7 @@ use std::net::TcpStream;
 
 use serde_json::json;
 
-use crate::support::kafka::{Transactor, connect, create_topic, produce};
+use crate::support::kafka::{Transactor, commit_offsets, connect, create_topic, produce};
 use crate::support::{Start, http};
 
 const RECORDS: &str = "/api/records?topic=orders&partition=0";
@@ -34,6 +34,17 @@ fn a_browser_is_told_to_run_our_files_only_and_keeps_no_connection() {
     for part in ["default-src 'none'; script-src 'self';", "frame-ancestors 'none'", "nosniff", "connection: close"] {
         assert!(answer.contains(part), "{part}: {answer}");
     }
+}
+
+#[tokio::test]
+async fn the_document_brings_the_list_of_groups_as_text() {
+    let dir = tempfile::tempdir().expect("a temporary folder");
+    let server = Start::ephemeral(dir.path()).start();
+    let mut client = connect(server.bootstrap()).await;
+    create_topic(&mut client, "orders", 1).await;
+    commit_offsets(&mut client, "odd'><b>&lt;", "orders", &[0]).await;
+    let document = http::get_with(server.http(), "/", "odd").await;
+    assert!(document.contains(r#""id":"odd&#39;>&lt;b>&amp;lt;""#) && !document.contains("<b>"), "{document}");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 // Where the boxes and arrows of a topology lie. Dagre places them: the processors in each subtopology, then the whole.
 
-import { Graph, layout } from '@dagrejs/dagre';
+import { libraries } from '../late.js';
 /** @import { Part } from './model.js' */
 
 /** @typedef {{ width: number, height: number }} Size */
@@ -30,10 +30,10 @@ function curve([first, ...points]) {
 
 /** @type {(sizes: Size[], edges: Edge[], options: object) => Drawing} */
 function draw(sizes, edges, options) {
-  const graph = new Graph().setGraph(options);
+  const graph = new libraries.Graph().setGraph(options);
   sizes.forEach((size, place) => graph.setNode(`n${place}`, { ...size }));
   for (const { from, to, kind } of edges) graph.setEdge(`n${from}`, `n${to}`, { kind, weight: kind ? 1 : 2 });
-  layout(graph);
+  libraries.layout(graph);
   const boxes = sizes.map((size, place) => {
     const { x, y } = graph.node(`n${place}`);
     return { ...size, x: x - size.width / 2, y: y - size.height / 2 };

@@ -49,7 +49,7 @@ pub(super) async fn for_topic(name: &str, query: &str, site: &Site) -> Result<An
 }
 
 async fn answer(wanted: Wanted, timeout_ms: Option<String>, site: &Site) -> Result<Answer, Refused> {
-    if site.page.is_of_gateway
+    if site.page.sampler.is_without_logs
         && matches!(wanted, Wanted::Records { .. } | Wanted::Group { goal: GroupGoal::CaughtUp, .. })
     {
         return Err(Refused::bad(NO_RECORDS));

@@ -31,7 +31,8 @@ const WATCHED_MAX: usize = 16;
 pub(super) struct Sampler {
     latest: watch::Sender<Option<Arc<Sample>>>,
     trails: Mutex<Trails>,
-    is_without_logs: bool,
+    /// In a gateway. Then there is nothing to tell of topics, records and lag.
+    pub(super) is_without_logs: bool,
     watched: Mutex<VecDeque<GroupId>>,
 }
 

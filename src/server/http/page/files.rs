@@ -10,14 +10,21 @@ macro_rules! files {
     };
 }
 
-const FILES: &[(&str, &str)] = files!["/index.html", "/dist/app.css", "/dist/app.js", "/src/icon.svg"];
+const FILES: &[(&str, &str)] = files!["/dist/app.css", "/dist/app.js", "/dist/libraries.js", "/src/icon.svg"];
+
+const DOCUMENT: &str = include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/page/index.html"));
+
+/// The page itself, with the JSON of its first view as the value of an attribute.
+pub(super) fn document(groups: &[u8]) -> Answer {
+    let groups = String::from_utf8_lossy(groups).replace('&', "&amp;").replace('\'', "&#39;").replace('<', "&lt;");
+    let text = DOCUMENT.replacen(r#"data-groups="""#, &format!("data-groups='{groups}'"), 1);
+    of_type("text/html; charset=utf-8", text.into())
+}
 
 /// The file at a path.
 pub(super) fn find(path: &str) -> Option<Answer> {
-    let path = if path == "/" { "/index.html" } else { path };
     let (_, text) = FILES.iter().find(|(known, _)| *known == path)?;
     let kind = match path.rsplit_once('.')?.1 {
-        "html" => "text/html; charset=utf-8",
         "css" => "text/css; charset=utf-8",
         "svg" => "image/svg+xml",
         _ => "text/javascript; charset=utf-8",

@@ -83,7 +83,7 @@ pub(super) async fn list(page: &Page, handle: &Handle, query: &str) -> Result<By
         let (trails, wall) = (page.sampler.trails(), handle.wall());
         Ok::<_, Refused>(with_sums(window.cut(found, |group| GroupRow::of(group, &trails, wall)), &sample, handle))
     })?;
-    list.lag = list.lag.filter(|_| !page.is_of_gateway);
+    list.lag = list.lag.filter(|_| !page.sampler.is_without_logs);
     let _ = tokio::time::timeout(EXPLAINING_MAX, explain(&mut list.groups.rows, handle)).await;
     in_place(list.groups.rows.len() > 200, || to_json(&list))
 }

@@ -30,12 +30,12 @@ use recent::Recent;
 
 /// How long a view may wait for the machine, or for others.
 const PATIENCE: Duration = Duration::from_secs(5);
+/// How long the document waits for its first view, before it leaves it to the page to ask.
+const DOCUMENT_PATIENCE: Duration = Duration::from_millis(100);
 
 /// What the views are made from.
 pub(crate) struct Page {
     pub(super) sampler: Sampler,
-    /// Then there is nothing to tell of topics, records and lag.
-    pub(super) is_of_gateway: bool,
     access: Access,
     roster: Arc<Roster>,
     recent: Recent,
@@ -46,23 +46,25 @@ pub(crate) struct Page {
 impl Page {
     pub(crate) fn new(access: Access, roster: Arc<Roster>) -> Self {
         let reading = Arc::new(Semaphore::new(1));
-        Self { sampler: Sampler::default(), is_of_gateway: false, access, roster, recent: Recent::default(), reading }
+        Self { sampler: Sampler::default(), access, roster, recent: Recent::default(), reading }
     }
 
     /// With groups only.
     pub(crate) fn of_gateway(access: Access) -> Self {
-        Self { sampler: Sampler::without_logs(), is_of_gateway: true, ..Self::new(access, Arc::default()) }
+        Self { sampler: Sampler::without_logs(), ..Self::new(access, Arc::default()) }
     }
 
     /// Answers a GET request, if it is for the page.
     pub(super) async fn answer(&self, uri: &Uri, headers: &HeaderMap, stage: &Stage) -> Option<Answer> {
         let file = files::find(uri.path());
-        if file.is_none() && !uri.path().starts_with("/api/") {
+        let is_document = matches!(uri.path(), "/" | "/index.html");
+        if !is_document && file.is_none() && !uri.path().starts_with("/api/") {
             return None;
         }
         let mut answer = match (self.access.check_name(headers), file) {
             (Err(refused), _) => refused.answer(),
             (Ok(()), Some(file)) => file,
+            (Ok(()), None) if is_document => files::document(&self.first_view(stage).await.unwrap_or_default()),
             (Ok(()), None) => match tokio::time::timeout(PATIENCE, self.view(uri, stage)).await {
                 Ok(view) => view.map_or_else(Refused::answer, |json| of_type("application/json", json)),
                 Err(_) => unavailable("no answer in time: the server is very busy, or waits for its disk").answer(),
@@ -71,6 +73,12 @@ impl Page {
         // Open pages would hold all connections otherwise, and keep scrapes and health checks out.
         answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         Some(answer)
+    }
+
+    /// What the page would ask for first, if it is at hand.
+    async fn first_view(&self, stage: &Stage) -> Option<Bytes> {
+        let uri = Uri::from_static("/api/groups?sort=state");
+        tokio::time::timeout(DOCUMENT_PATIENCE, self.view(&uri, stage)).await.ok()?.ok()
     }
 
     async fn view(&self, uri: &Uri, stage: &Stage) -> Result<Bytes, Refused> {
@@ -84,7 +92,7 @@ impl Page {
         match uri.path() {
             "/api/groups" => self.recent.or_make(uri, groups::list(self, handle, query)).await,
             "/api/group" => self.recent.or_make(uri, group::view(self, handle, query)).await,
-            "/api/topics" | "/api/topic" | "/api/records" | "/api/server" if self.is_of_gateway => {
+            "/api/topics" | "/api/topic" | "/api/records" | "/api/server" if self.sampler.is_without_logs => {
                 Err(not_found(NO_RECORDS))
             }
             "/api/topics" => self.recent.or_make(uri, topics::list(self, query)).await,
