@@ -20,6 +20,8 @@ impl PartitionLog {
             let found = self.read(passed.next_offset, limit, upper)?;
             let bytes = without_gaps(&found.bytes);
             if !bytes.is_empty() {
+                // Bytes that are shared would be copied to get their epochs.
+                drop(found.bytes);
                 return Ok(self.with_leader_epochs(ReadBatches { bytes, next_offset: found.next_offset }));
             }
             if found.next_offset == passed.next_offset {
