@@ -30,13 +30,13 @@ class StreamsTest {
     @RegisterExtension
     static final StreamkeeperExtension kafka = new StreamkeeperExtension("words", "shouts");
 
-    private static KafkaStreams application(Path state) {
+    private static KafkaStreams application(String bootstrap, Path state) {
         StreamsBuilder builder = new StreamsBuilder();
         builder.stream("words", Consumed.with(Serdes.String(), Serdes.String()))
                 .mapValues(word -> word.toUpperCase(Locale.ROOT))
                 .to("shouts", Produced.valueSerde(Serdes.String()));
         Properties settings = new Properties();
-        settings.put("bootstrap.servers", kafka.bootstrap());
+        settings.put("bootstrap.servers", bootstrap);
         settings.put("application.id", "shouting");
         settings.put("group.protocol", "streams");
         settings.put("state.dir", state.toString());
@@ -48,11 +48,15 @@ class StreamsTest {
     @RepeatedTest(3)
     @Timeout(120)
     void everyWordIsShouted(@TempDir Path state) {
+        shoutAt(kafka.bootstrap(), state);
+    }
+
+    static void shoutAt(String bootstrap, Path state) {
         Map<String, Object> settings = Map.of(
-                "bootstrap.servers", kafka.bootstrap(), "group.id", "test",
+                "bootstrap.servers", bootstrap, "group.id", "test",
                 "auto.offset.reset", "earliest", "fetch.max.wait.ms", 50);
         List<String> shouts = new ArrayList<>();
-        try (var application = application(state);
+        try (var application = application(bootstrap, state);
                 var producer = new KafkaProducer<>(settings, new StringSerializer(), new StringSerializer());
                 var consumer = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer())) {
             application.start();
