@@ -15,7 +15,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use servers::Server;
 use streamkeeper::protocol::Request;
-use streamkeeper::protocol::errors::{part_errors, top_level_error};
 use support::kafka::{commit_offsets, connect, create_topic};
 use tokio::time::Instant;
 
@@ -29,12 +28,9 @@ const FIGURES: [&str; 5] = ["per s", "MB/s", "p99.9 ms", "slowest ms", "CPU µs 
 /// Sends these requests round and round, one at a time. Tells how long each took in ms, and the bytes both ways.
 async fn repeat(address: &str, requests: &[(Request, i16)], end: Instant) -> (Vec<f64>, usize) {
     let mut client = connect(address).await;
-    let frames: Vec<_> =
-        requests.iter().map(|(request, version)| request.encode(*version, 1, Some("streamkeeper"))).collect();
+    let frames: Vec<_> = requests.iter().map(|(request, version)| workloads::frame(request, *version)).collect();
     let (mut times, mut bytes) = (Vec::new(), 0);
-    for frame in
-        frames.iter().map(|frame| frame.as_ref().expect("it fits")).cycle().take_while(|_| Instant::now() < end)
-    {
+    for frame in frames.iter().cycle().take_while(|_| Instant::now() < end) {
         let sent = Instant::now();
         client.send_raw(frame).await.expect("it is sent");
         let answer = client.read_frame().await.expect("an answer");
@@ -43,9 +39,7 @@ async fn repeat(address: &str, requests: &[(Request, i16)], end: Instant) -> (Ve
         // To decode each would take the processors from the server.
         if times.len() % 97 == 0 {
             let (request, version) = &requests[0];
-            let (_, answer) =
-                streamkeeper::protocol::Response::decode(request.api(), *version, answer).expect("it is one");
-            assert!(top_level_error(&answer) == 0 && part_errors(&answer).iter().all(|code| *code == 0), "{answer:?}");
+            workloads::check(request, *version, answer);
         }
     }
     (times, bytes)

@@ -12,12 +12,12 @@ use streamkeeper::protocol::messages::{FindCoordinatorRequest, OffsetFetchReques
 use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 
+use crate::workloads::SESSIONS;
+
 /// Those of Kafka's own start script.
 const JVM: &str = "-Xms1g -Xmx1g -XX:+UseG1GC -XX:MaxGCPauseMillis=20 -XX:InitiatingHeapOccupancyPercent=35";
 /// Kafka's defaults, where those of the tests differ.
 const DEFAULTS: [&str; 2] = ["offsets.topic.num.partitions=50", "log.cleaner.dedupe.buffer.size=134217728"];
-/// Members that commit send no heartbeats.
-const SESSIONS: [&str; 2] = ["group.streams.max.session.timeout.ms=900000", "group.streams.session.timeout.ms=900000"];
 
 /// Killed when dropped.
 pub struct Server {

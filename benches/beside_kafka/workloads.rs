@@ -2,21 +2,26 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::future::join_all;
 use streamkeeper::Clock;
 use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
+use streamkeeper::protocol::errors::{part_errors, top_level_error};
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use streamkeeper::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
 use streamkeeper::protocol::messages::{
     FetchRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, StreamsGroupHeartbeatRequest,
 };
-use streamkeeper::protocol::{Request, message};
+use streamkeeper::protocol::{Request, Response, message};
 use tokio::time::sleep;
 
 use crate::support::kafka::{Member, commit_offsets, connect, create_topic, produce, produce_request};
 
 pub const ALL: &[&str] = &["heartbeats", "fetch-offsets", "commit-admin", "commit-member", "consume", "produce"];
+/// Members that commit send no heartbeats.
+pub const SESSIONS: [&str; 2] =
+    ["group.streams.max.session.timeout.ms=900000", "group.streams.session.timeout.ms=900000"];
 /// So many different ones: a group each, or a MiB to read.
 const REQUESTS: i32 = 96;
 const PARTITIONS: i32 = 20;
@@ -28,6 +33,16 @@ pub async fn prepare(workload: &str, address: &str) -> Vec<(Request, i16)> {
     create_topic(&mut connect(address).await, workload, PARTITIONS).await;
     await_topic(address, workload, PARTITIONS).await;
     join_all((0..REQUESTS).map(|number| request(workload, address, number))).await
+}
+
+pub fn frame(request: &Request, version: i16) -> Bytes {
+    request.encode(version, 1, Some("streamkeeper")).expect("it fits")
+}
+
+/// An answer with an error would be quick for the wrong reason.
+pub fn check(request: &Request, version: i16, answer: Bytes) {
+    let (_, answer) = Response::decode(request.api(), version, answer).expect("it is one");
+    assert!(top_level_error(&answer) == 0 && part_errors(&answer).iter().all(|code| *code == 0), "{answer:?}");
 }
 
 /// Kafka answers the creation of a topic before it has the logs.
