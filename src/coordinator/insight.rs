@@ -21,10 +21,11 @@ impl Epochs {
     /// Of a group that there is not.
     pub(crate) const NONE: Self = Self { group_type: None, is_empty: true, epoch: 0, assignment_epoch: 0 };
 
-    /// Whether a group may have come from `before` to here. One without members may become another one of a new type.
-    pub(crate) fn may_follow(&self, before: &Self) -> bool {
+    /// Whether a group may have come from `before` to here. One without members may become another one of a new type, or
+    /// of the same type if it `was_classic` in between.
+    pub(crate) fn may_follow(&self, before: &Self, was_classic: bool) -> bool {
         let has_risen = before.epoch <= self.epoch && before.assignment_epoch <= self.assignment_epoch;
-        has_risen || before.is_empty && before.group_type != self.group_type
+        has_risen || before.is_empty && (was_classic || before.group_type != self.group_type)
     }
 }
 

@@ -15,9 +15,10 @@ use super::mood::Mood;
 use super::sights::Sights;
 use super::world::Asker;
 use crate::config::Config;
-use crate::coordinator::Assignors;
+use crate::coordinator::{Assignors, Record};
 use crate::disk::Disk;
 use crate::disk::sim::SimDisk;
+use crate::journal::Item;
 use crate::log::Logs;
 use crate::machine::{ReplyTo, Rng};
 use crate::metrics::Metrics;
@@ -30,7 +31,9 @@ use crate::runtime::loader::{self, Place, Recovered};
 use crate::runtime::log_thread::LogThread;
 use crate::runtime::space::{Shortage, Space};
 use crate::runtime::turns::{CheckpointPolicy, Turns};
-use crate::runtime::{Clock, Durability, Failure, OpenError, Options, Reply, Status, TURNS_QUEUED_MAX, Unavailable};
+use crate::runtime::{
+    Clock, Durability, Failure, OpenError, Options, Reply, Status, TURNS_QUEUED_MAX, Unavailable, persist,
+};
 use crate::store::{Change, MemStore, StateStore, StoreError, Visit};
 use crate::types::{ClusterId, ErrorCode, GroupId, Image, Lsn, MemberId, TimestampMs};
 
@@ -63,6 +66,7 @@ pub(super) struct Node {
     askers: Vec<Waiting>,
     /// What has become known of members.
     heard: Vec<Heard>,
+    classic: Vec<GroupId>,
     last_asker: u64,
     /// Something has happened that the sequencer looks at.
     woken_at: Option<i64>,
@@ -201,6 +205,14 @@ pub(crate) fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Han
     handle
 }
 
+fn classic_group(item: &Item) -> Option<GroupId> {
+    let Item::Put { key, .. } = item else { return None };
+    match persist::read(key, None).ok()?.1 {
+        persist::Record::Coordinator(Record::GroupMetadata { group, .. }) => Some(group),
+        _ => None,
+    }
+}
+
 fn data_dir() -> PathBuf {
     PathBuf::from("/data")
 }
@@ -282,6 +294,7 @@ impl Loaded {
             inbox: Vec::new(),
             askers: Vec::new(),
             heard: Vec::new(),
+            classic: Vec::new(),
             last_asker: 0,
             woken_at: None,
             round_at: None,
@@ -360,6 +373,11 @@ impl Node {
         std::mem::take(&mut self.heard)
     }
 
+    /// The groups that were stored as classic ones since the last call, if only for a part of a turn.
+    pub(super) fn classic(&mut self) -> Vec<GroupId> {
+        std::mem::take(&mut self.classic)
+    }
+
     /// When it next does something.
     pub(super) fn next_at(&self) -> i64 {
         let turn = if self.to_committer.capacity() == 0 || self.turns.is_overfull() {
@@ -410,6 +428,7 @@ impl Node {
         silent.retain(|(group, member)| self.has_member(group, member));
         let turn = self.turns.take(&self.clock, self.inbox.drain(..), checkpointed);
         self.note_silence(silent);
+        self.classic.extend(turn.entries.iter().flat_map(|entry| &entry.items).filter_map(classic_group));
         for waiting in &mut self.askers {
             waiting.taken_at.get_or_insert(self.now);
         }

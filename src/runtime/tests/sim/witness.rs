@@ -11,7 +11,7 @@ use super::sights::Sights;
 use crate::coordinator::Coordinator;
 use crate::coordinator::insight::Epochs;
 use crate::runtime::engine::Engine;
-use crate::types::Lsn;
+use crate::types::{GroupId, Lsn};
 
 pub(super) struct Witness {
     groups: Vec<String>,
@@ -45,8 +45,8 @@ impl Witness {
         self.groups.iter().map(|group| coordinator.epochs(group)).collect()
     }
 
-    /// The server has taken a turn.
-    pub(super) fn sees_turn(&mut self, engine: &Engine) {
+    /// The server has taken a turn, in which these groups were `classic` ones at some point.
+    pub(super) fn sees_turn(&mut self, classic: &[GroupId], engine: &Engine) {
         let last = self.epochs.last().expect("there is a first one");
         if engine.last_lsn() == last.0 {
             return;
@@ -56,7 +56,9 @@ impl Witness {
         if epochs == last.1 {
             return;
         }
-        let rose = last.1.iter().zip(&epochs).all(|(before, after)| after.may_follow(before));
+        let were_classic = self.groups.iter().map(|group| classic.iter().any(|other| other.as_str() == group));
+        let mut steps = last.1.iter().zip(&epochs).zip(were_classic);
+        let rose = steps.all(|((before, after), was_classic)| after.may_follow(before, was_classic));
         assert!(rose, "epochs fell: {:?} became {epochs:?}", last.1);
         self.epochs.push((engine.last_lsn(), epochs));
     }

@@ -246,7 +246,7 @@ impl World {
         for heard in node.heard() {
             self.witness.hears(heard, &mut self.scene.sights);
         }
-        self.witness.sees_turn(node.engine());
+        self.witness.sees_turn(&node.classic(), node.engine());
         let last_lsn = node.engine().last_lsn();
         self.scene.image = node.image();
         self.note((what, last_lsn));
