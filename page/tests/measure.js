@@ -38,20 +38,34 @@ async function timed(work) {
 
 /** @typedef {Awaited<ReturnType<typeof import('./world.js').start>>} World */
 
-/** From the start of the navigation until the frame with the rows has been drawn. @param {World} world */
+/** When the browser has painted the first row, and when that is on the screen, from the start of the navigation. */
+const TIMING = `window.drawn = new Promise((done) => {
+  new PerformanceObserver((list) => list.getEntries().forEach(({ paintTime, startTime }) => done({ paintTime, startTime })))
+    .observe({ type: 'element' });
+  new MutationObserver(() => document.querySelector('tbody small')?.setAttribute('elementtiming', 'row'))
+    .observe(document, { childList: true, subtree: true });
+})`;
+
+/** In turns with a page of one word, which shows what the browser takes by itself. @param {World} world */
 async function firstView({ page, url }) {
-  await page.addInitScript(`window.drawn = new Promise((done) => new MutationObserver(() => {
-    if (document.querySelector('tbody tr')) requestAnimationFrame(() => setTimeout(() => done(performance.now())));
-  }).observe(document, { childList: true, subtree: true }))`);
-  const times = [];
-  for (let round = 0; round < 11; round++) {
+  await page.addInitScript(TIMING);
+  const views = Object.entries({
+    'first view': url,
+    'a page of one word': 'data:text/html,<!doctype html><p elementtiming="word">word',
+  });
+  const times = views.map(() => /** @type {{ paintTime: number, startTime: number }[]} */ ([]));
+  for (let round = 0; round < 11 * views.length; round++) {
     await page.goto('about:blank');
     await setTimeout(600);
-    await page.goto(url);
-    times.push(Number(await page.evaluate('drawn')));
+    await page.goto(views[round % views.length][1]);
+    times[round % views.length].push(await page.evaluate('drawn'));
   }
   await page.goto('about:blank');
-  console.log(`first view: ${quantiles(times, [50, 100])}`);
+  views.forEach(([name], index) => {
+    const painted = times[index].map((time) => time.paintTime);
+    const shown = times[index].map((time) => time.startTime);
+    console.log(`${name}: painted ${quantiles(painted, [50, 100])}; on the screen ${quantiles(shown, [50, 100])}`);
+  });
 }
 
 /** @param {World} world */
