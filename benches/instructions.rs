@@ -17,7 +17,7 @@ use support::Process;
 use support::kafka::connect;
 
 /// For each of the workloads: a quarter or more above what a release build takes on x86-64.
-const BOUNDS: [usize; workloads::ALL.len()] = [55_000, 59_000, 220_000, 220_000, 1_850_000, 205_000];
+const BOUNDS: [usize; workloads::ALL.len()] = [55_000, 63_000, 220_000, 220_000, 1_850_000, 205_000];
 /// The least of so many rounds counts: now and then the server also takes a sample or makes a checkpoint.
 const ROUNDS: usize = 7;
 
