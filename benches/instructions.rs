@@ -39,6 +39,8 @@ async fn count(program: &str, workload: &str) -> usize {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let server = Process::wait_for(
         Command::new("valgrind")
+            // Threads run one at a time here. Without this, one that spins on a lock of sled keeps its turn for minutes.
+            .arg("--fair-sched=yes")
             .args(["--quiet", "--tool=callgrind", &format!("--callgrind-out-file={profile}"), program])
             .args(["serve", "--dev", "--http=127.0.0.1:0", "--listen=127.0.0.1:0"])
             .args(workloads::SESSIONS.map(|setting| format!("--override={setting}")))
