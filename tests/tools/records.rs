@@ -52,6 +52,7 @@ async fn records_come_back_as_they_were_written() {
         ("--last 4", "null\n1\n2\n3\n"),
         ("--last 4 --max-messages 2", "null\n1\n"),
         ("--partition 1 --from 1 --max-messages 1", "2\n"),
+        ("--partition 1 --from-beginning", "1\n2\n3\n"),
         ("--from 1m", "1\n2\n3\n"),
         ("--from 2020-09-13T12:26:48Z --max-messages 1", "null\n"),
         ("--from end", ""),

@@ -64,7 +64,14 @@ pub(super) fn own(options: &Options, now: TimestampMs) -> Result<Plan, ToolError
     if topics.is_empty() {
         return Err(usage("Which topic? As in: streamkeeper consume orders"));
     }
-    for (one, other) in [("from", "last"), ("group", "partition"), ("group", "last"), ("json", "key-separator")] {
+    for (one, other) in [
+        ("from", "last"),
+        ("from-beginning", "from"),
+        ("from-beginning", "last"),
+        ("group", "partition"),
+        ("group", "last"),
+        ("json", "key-separator"),
+    ] {
         if options.has(one) && options.has(other) {
             return Err(usage(&format!("Option \"[{one}]\" can't be used with option \"[{other}]\"")));
         }

@@ -139,6 +139,7 @@ It ends when all has been read that was there.",
                     "Where to begin: beginning, end, an offset, a time such as 2026-01-31T12:00:00Z, or an age such as 30m or \
                      2d. The beginning if it is not given.",
                 ),
+                Choice::flag("from-beginning", "The same as --from beginning."),
                 Choice::with("last", Takes::One("count"), "So many records before the end, by time."),
                 Choice::flag("follow", "Go on with what comes, until Ctrl-C."),
                 Choice::with("max-messages", Takes::One("count"), "End after so many records."),
