@@ -15,6 +15,7 @@ use crate::protocol::messages::create_topics_request::{CreatableReplicaAssignmen
 use crate::protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use crate::protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
 use crate::protocol::{message, wire_uuid};
+use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, GroupId, Image, TopicId, TopicName};
 
 type Configs = BTreeMap<String, String>;
@@ -84,7 +85,7 @@ impl Catalog {
             if names::CLUSTER_METADATA == name.as_str() {
                 continue;
             }
-            let wanted = if super::is_internal(name) {
+            let wanted = if is_internal(name) {
                 super::internal::wanted(name)
             } else {
                 WantedTopic { name: name.clone(), partition_count: -1, replication_factor: -1, configs: Vec::new() }

@@ -15,8 +15,3 @@ pub(super) fn wanted(name: &TopicName) -> WantedTopic {
     let configs = vec![("cleanup.policy".to_owned(), policy.to_owned())];
     WantedTopic { name: name.clone(), partition_count: PARTITIONS, replication_factor: 1, configs }
 }
-
-/// Whether this is one of them.
-pub(crate) fn is_internal(name: &str) -> bool {
-    matches!(name, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
-}

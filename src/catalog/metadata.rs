@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
-use super::{is_internal, names};
+use super::names;
 use crate::config::Config;
 use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use crate::protocol::messages::describe_topic_partitions_response::{
@@ -21,6 +21,7 @@ use crate::protocol::messages::{
 };
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::types::access::ResourceType;
+use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, Image, Rights, TopicId, TopicImage, TopicName};
 
 /// The operations on a topic, as bits: all that are defined for one.

@@ -25,7 +25,6 @@ use std::sync::Arc;
 
 pub(crate) use describe::{describe_configs, list_config_resources};
 pub(crate) use error::CatalogError;
-pub(crate) use internal::is_internal;
 pub(crate) use metadata::{describe_cluster, describe_topic_partitions, metadata, unknown_topic};
 pub(crate) use records::{ClusterValue, ConfigValue, Record, TopicValue};
 pub(crate) use replicas::{

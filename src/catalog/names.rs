@@ -1,26 +1,14 @@
 //! Topic names: which are legal, and which cannot stand beside each other.
 
 use super::CatalogError;
-use crate::types::ErrorCode;
-
-const NAME_BYTES_MAX: usize = 249;
+use crate::types::{ErrorCode, topic_names};
 
 /// The metadata log of KRaft; no topic may be called so.
 pub(super) const CLUSTER_METADATA: &str = "__cluster_metadata";
 
 /// Checks a name as Kafka does (`Topic.validate`).
 pub(super) fn check(name: &str) -> Result<(), CatalogError> {
-    let reason = if name.is_empty() {
-        "the empty string is not allowed".to_owned()
-    } else if name == "." || name == ".." {
-        format!("'{name}' is not allowed")
-    } else if name.len() > NAME_BYTES_MAX {
-        format!("the length of '{name}' is longer than the max allowed length {NAME_BYTES_MAX}")
-    } else if !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-')) {
-        format!("'{name}' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'")
-    } else {
-        return Ok(());
-    };
+    let Some(reason) = topic_names::fault(name) else { return Ok(()) };
     Err(CatalogError::new(ErrorCode::InvalidTopicException, format!("Topic name is invalid: {reason}")))
 }
 

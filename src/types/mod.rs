@@ -11,6 +11,7 @@ mod image;
 mod numbers;
 pub(crate) mod opaque;
 mod share;
+pub(crate) mod topic_names;
 
 pub(crate) use access::{AccessImage, Principal, Rights, ScramCredential, ScramMechanism};
 pub use error_code::ErrorCode;

@@ -124,4 +124,6 @@ async fn internal_topics_are_there_for_who_asks_and_clients_cannot_change_their_
         message!(DeleteRecordsTopic { name: OFFSETS.into(), partitions: vec![DeleteRecordsPartition::default()] });
     let answer = ask!(client, DeleteRecords 2, message!(DeleteRecordsRequest { topics: vec![topic] }));
     assert_eq!(answer.topics[0].partitions[0].error_code, 17);
+    client.set_client_id(Some("__admin_client"));
+    assert_eq!(produce(&mut client, "__transaction_state", 0, 1).await.0, 87, "it may write, but not without a key");
 }

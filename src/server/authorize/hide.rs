@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use super::needs::OFFSET_IDS_SINCE;
 use super::{Gate, topics_of};
-use crate::catalog::is_internal;
 use crate::protocol::messages::metadata_response::MetadataResponseTopic;
 use crate::protocol::messages::{CreateTopicsResponse, MetadataRequest, MetadataResponse};
 use crate::protocol::{Response, StrBytes, message, topic_id};
 use crate::types::access::Operation::{Create, Describe, DescribeConfigs};
 use crate::types::access::{CLUSTER_NAME, ResourceType};
+use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, TopicName};
 
 const HIDDEN_TOPICS: &str = "The described group uses topics that the client is not authorized to describe.";

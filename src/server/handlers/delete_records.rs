@@ -3,7 +3,6 @@
 use super::per_partition::{Answers, Questions};
 use super::repeated::once_each;
 use super::topics::{self, Named};
-use crate::catalog::is_internal;
 use crate::config::TopicConfig;
 use crate::heads;
 use crate::machine::ReplyTo;
@@ -13,6 +12,7 @@ use crate::protocol::{Response, message};
 use crate::runtime::{Input, Slot};
 use crate::server::context::Context;
 use crate::server::work::Work;
+use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, Image, Offset, TopicImage, TopicPartition};
 
 pub(in crate::server) fn submit(context: &Context, request: DeleteRecordsRequest, slot: Slot) -> Work {

@@ -13,7 +13,6 @@ pub(in crate::server) use rules::RulesCache;
 
 use super::repeated::once_each;
 use super::topics::{self, Named};
-use crate::catalog::is_internal;
 use crate::heads;
 use crate::machine::ReplyTo;
 use crate::protocol::batch::{self, BatchHeader, BatchMeta, Invalid, RecordError};
@@ -27,6 +26,7 @@ use crate::server::blocking;
 use crate::server::context::Context;
 use crate::server::work::{Answer, Work};
 use crate::txn::{Claim, Unjoined};
+use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, Image, TopicId, TopicPartition, TransactionalId};
 use rules::TopicRules;
 

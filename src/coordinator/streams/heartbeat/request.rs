@@ -9,12 +9,7 @@ use crate::coordinator::streams::member::NO_REBALANCE_TIMEOUT;
 use crate::coordinator::streams::topology;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
-use crate::types::ErrorCode;
-
-/// Topics of the broker itself.
-const INTERNAL_TOPICS: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
-/// The longest topic name.
-const TOPIC_NAME_LEN_MAX: usize = 249;
+use crate::types::{ErrorCode, topic_names};
 
 /// Checks a heartbeat without looking at any group. A join needs a topology unless the member tells the id of one.
 pub(super) fn check(request: &StreamsGroupHeartbeatRequest, tells_topology_id: bool) -> Result<(), GroupError> {
@@ -34,14 +29,14 @@ pub(super) fn check(request: &StreamsGroupHeartbeatRequest, tells_topology_id: b
 
 /// Refuses names that no topic of a client can have.
 pub(in crate::coordinator::streams) fn check_topic_names(topology: &Topology) -> Result<(), GroupError> {
-    let internal = names_that(topology, |name| INTERNAL_TOPICS.contains(&name));
+    let internal = names_that(topology, topic_names::is_internal);
     if !internal.is_empty() {
         return bad_topology(format!(
             "Use of Kafka internal topics {} in a Kafka Streams topology is prohibited.",
             internal.join(",")
         ));
     }
-    let illegal = names_that(topology, |name| !is_legal_topic_name(name));
+    let illegal = names_that(topology, |name| topic_names::fault(name).is_some());
     if !illegal.is_empty() {
         return bad_topology(format!("Topic names {} are not valid topic names.", illegal.join(",")));
     }
@@ -52,11 +47,6 @@ pub(in crate::coordinator::streams) fn check_topic_names(topology: &Topology) ->
 fn names_that(topology: &Topology, is_bad: impl Fn(&str) -> bool) -> Vec<&str> {
     let mut seen = BTreeSet::new();
     topology::named_topics(topology).filter(|name| is_bad(name) && seen.insert(*name)).collect()
-}
-
-fn is_legal_topic_name(name: &str) -> bool {
-    let is_legal_byte = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b'-');
-    !matches!(name, "" | "." | "..") && name.len() <= TOPIC_NAME_LEN_MAX && name.bytes().all(is_legal_byte)
 }
 
 fn check_ids(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> {
