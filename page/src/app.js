@@ -6,6 +6,7 @@ import { html } from './html.js';
 import { loadLibraries } from './late.js';
 import { pulse } from './live.js';
 import { route } from './route.js';
+import { useIsShown } from './shown.js';
 import './style.css';
 import { Groups } from './views/groups.js';
 
@@ -72,8 +73,7 @@ function App() {
   const [{ view, parameters }, setRoute] = useState(route);
   useLayoutEffect(() => addEventListener('hashchange', () => setRoute(route())), []);
   // An image takes a browser long enough to hold up the first frame.
-  const [icon, setIcon] = useState(/** @type {string | null} */ (null));
-  useEffect(() => setIcon('src/icon.svg'), []);
+  const icon = useIsShown() ? 'src/icon.svg' : null;
   const tabs = ['Groups', 'Topics', 'Server'].map((title) => {
     const name = title.toLowerCase();
     return html`<a href="#/${name}" aria-current=${name.startsWith(view) ? 'page' : null}>${title}</a>`;

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { get } from 'node:http';
+import { createServer, get } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads';
 
@@ -12,6 +12,8 @@ const TOPICS = 100;
 const PARTITIONS = 100;
 const ROUNDS = 4;
 const ROUND_MS = 6000;
+/** Before and after a navigation, so that steering the browser takes nothing from it. */
+const QUIET_MS = 800;
 
 /** @type {(url: string) => Promise<void>} */
 async function read(url) {
@@ -46,26 +48,36 @@ const TIMING = `window.drawn = new Promise((done) => {
     .observe(document, { childList: true, subtree: true });
 })`;
 
-/** In turns with a page of one word, which shows what the browser takes by itself. @param {World} world */
+/**
+ * In a new tab, whose process has yet to load fonts and scripts, and then once more in that tab. A page of one word takes
+ * turns with ours, and shows what the browser needs by itself.
+ * @param {World} world
+ */
 async function firstView({ page, url }) {
-  await page.addInitScript(TIMING);
-  const views = Object.entries({
-    'first view': url,
-    'a page of one word': 'data:text/html,<!doctype html><p elementtiming="word">word',
-  });
-  const times = views.map(() => /** @type {{ paintTime: number, startTime: number }[]} */ ([]));
+  const word = createServer((_, answer) => answer.end('<!doctype html><p elementtiming="word">word'));
+  await once(word.listen(0, '127.0.0.1'), 'listening');
+  const { port } = /** @type {import('node:net').AddressInfo} */ (word.address());
+  const views = Object.entries({ 'first view': url, 'a page of one word': `http://127.0.0.1:${port}/` });
+  /** @type {Record<string, { paintTime: number, startTime: number }[]>} */
+  const times = {};
   for (let round = 0; round < 11 * views.length; round++) {
-    await page.goto('about:blank');
-    await setTimeout(600);
-    await page.goto(views[round % views.length][1]);
-    times[round % views.length].push(await page.evaluate('drawn'));
+    const [name, address] = views[round % views.length];
+    const tab = await page.context().newPage();
+    await tab.addInitScript(TIMING);
+    for (const where of ['in a new tab', 'again in that tab']) {
+      await setTimeout(QUIET_MS);
+      await tab.goto(address);
+      await setTimeout(QUIET_MS);
+      (times[`${name}, ${where}`] ??= []).push(await tab.evaluate('drawn'));
+      await tab.goto('about:blank');
+    }
+    await tab.close();
   }
-  await page.goto('about:blank');
-  views.forEach(([name], index) => {
-    const painted = times[index].map((time) => time.paintTime);
-    const shown = times[index].map((time) => time.startTime);
+  word.close();
+  for (const [name, all] of Object.entries(times)) {
+    const [painted, shown] = [all.map((time) => time.paintTime), all.map((time) => time.startTime)];
     console.log(`${name}: painted ${quantiles(painted, [50, 100])}; on the screen ${quantiles(shown, [50, 100])}`);
-  });
+  }
 }
 
 /** @param {World} world */

@@ -170,6 +170,21 @@ test('one of a thousand groups is found with the keyboard alone', async () => {
   await sees(page, rows('Partitions'), /^clicks-0/);
 });
 
+test('rows below the window follow the first frame', async () => {
+  await page.goto('about:blank');
+  await page.goto(url);
+  await until(async () => assert.equal(await page.locator(rows('Groups')).count(), 50));
+});
+
+test('a view whose libraries do not come says so, and is there after a reload', async () => {
+  await page.route('**/libraries.js', (route) => route.abort(), { times: 1 });
+  await follow('Server');
+  await sees(page, '[role=alert]', /did not send this view/);
+  await page.reload();
+  await sees(page, 'h1', /^Server$/);
+  assert.match(faults.splice(0).join('\n'), /^Failed to load resource.*$/);
+});
+
 test('what is left of a server that has gone is said to be old', async () => {
   wire.socket.destroy();
   server.kill();

@@ -33,7 +33,7 @@ export async function start(settings) {
   const { bootstrap, http } = /** @type {Record<string, string>} */ (JSON.parse(line));
   const url = `http://${http}/`;
   const wire = new Wire(bootstrap);
-  const page = await browser.newPage({ viewport: WINDOWS.wide });
+  const page = await (await browser.newContext({ viewport: WINDOWS.wide })).newPage();
   page.setDefaultTimeout(PATIENCE_MS);
   /** Errors in the console, and requests to elsewhere. @type {string[]} */
   const faults = [];

@@ -1,11 +1,11 @@
 // All groups.
 
-import { useEffect, useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { ago, count, number, span } from '../format.js';
 import { useLive } from '../live.js';
 import { groupLink, pager, search, shortage, spark, state, table, tile, topicLink, trend } from '../parts.js';
 import { change } from '../route.js';
+import { useIsShown } from '../shown.js';
 /** @import { Column, ViewProps } from '../parts.js' */
 /** @import { GroupRow } from '../api' */
 
@@ -33,9 +33,8 @@ const COLUMNS = [
 /** @param {ViewProps} props */
 export function Groups({ parameters: { q, type, skip, sort = 'state' } }) {
   const { data, notice } = useLive('groups', { q, type, skip, sort });
-  // Rows below the window are drawn a frame later.
-  const [drawn, draw] = useState(() => Math.max(1, Math.ceil((innerHeight - TOP) / ROW)));
-  useEffect(() => data && draw(Infinity), [!data]);
+  // Rows below the window come later. Asking for its inner height would cost a layout.
+  const drawn = useIsShown() ? Infinity : Math.max(1, Math.ceil((outerHeight - TOP) / ROW));
   if (!data) return notice;
   const { worst, troubled } = data;
   const total = Object.values(data.by_type).reduce((sum, count) => sum + count, 0);
