@@ -26,7 +26,8 @@ pub enum GroupGoal {
     Stable,
     /// It has no members. A group that does not exist has none.
     Empty,
-    /// It has committed offsets, and nothing is left to read in the partitions that it has committed or its members own.
+    /// It has committed offsets, and nothing is left to read in the partitions that it has committed or its members own,
+    /// its own changelogs apart.
     CaughtUp,
 }
 
@@ -93,7 +94,7 @@ async fn lag(handle: &Handle, group: &str, explained: &Explained) -> Result<Opti
     let image = handle.image();
     let places: BTreeSet<Place> = committed.keys().cloned().chain(owned(explained, &image)).collect();
     let mut behind = Vec::new();
-    for (topic, partition) in places {
+    for (topic, partition) in places.into_iter().filter(|(topic, _)| !is_changelog_of(group, topic)) {
         let Some(topic_id) = image.topic(&topic).map(|topic| topic.id) else { continue };
         let Some(log) = handle.logs().get(TopicPartition { topic_id, partition }) else { continue };
         let offset = committed.get(&(topic.clone(), partition)).copied().flatten();
@@ -105,6 +106,12 @@ async fn lag(handle: &Handle, group: &str, explained: &Explained) -> Result<Opti
         }
     }
     Ok((!behind.is_empty()).then(|| format!("{group} has not read all of {}", named("partition", &behind))))
+}
+
+/// Members with Faust or Quix Streams own the partitions of their changelogs, to write them. Nothing is committed there.
+fn is_changelog_of(group: &str, topic: &str) -> bool {
+    let of_faust = topic.starts_with(&format!("{group}-")) && topic.ends_with("-changelog");
+    of_faust || topic.starts_with(&format!("changelog__{group}--"))
 }
 
 /// The offsets of a group; `None` for one that an open transaction may change.
@@ -160,5 +167,19 @@ fn named(thing: &str, all: &[String]) -> String {
     match all.len().saturating_sub(NAMED_MAX) {
         0 => format!("{thing}{plural} {names}"),
         more => format!("{thing}{plural} {names} and {more} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_changelog_of_another_group_is_a_topic_like_any() {
+        for changelog in ["count-totals-changelog", "changelog__count--words--default"] {
+            assert!(is_changelog_of("count", changelog));
+            assert!(!is_changelog_of("coun", changelog) && !is_changelog_of("audit", changelog));
+        }
+        assert!(!is_changelog_of("count", "count-words-repartition"));
     }
 }
