@@ -1,24 +1,18 @@
 //! Kafka Connect in distributed mode. Its workers share connectors and tasks as members of a classic group, and keep settings,
 //! offsets and states in compacted topics.
 
-#![allow(clippy::disallowed_methods, reason = "the workers are processes of their own, in real time")]
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, OpenOptions};
 use std::io::Write;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::Child;
-use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
 use crate::installed::java;
+use crate::patience::wait;
 use crate::support::{Start, http};
-
-/// A test that waits longer than this for something has failed.
-const PATIENCE: Duration = Duration::from_mins(2);
-const MOMENT: Duration = Duration::from_millis(50);
 
 /// Each task that reads files writes its lines and how far it is in one transaction.
 const SETTINGS: &str = "
@@ -39,17 +33,6 @@ session.timeout.ms=6000
 heartbeat.interval.ms=500
 scheduled.rebalance.max.delay.ms=500
 ";
-
-fn wait<T>(what: &str, mut is_so: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
-    loop {
-        if let Some(found) = is_so() {
-            return found;
-        }
-        assert!(Instant::now() < deadline, "not within {PATIENCE:?}: {what}");
-        std::thread::sleep(MOMENT);
-    }
-}
 
 /// A worker process. Killed when dropped.
 struct Worker {

@@ -30,7 +30,18 @@ pub fn java(client: &str, main_class: &str) -> Option<Command> {
 /// A Python program of ours, with the pinned packages.
 pub fn python(program: &str) -> Option<Command> {
     static IS_BUILT: OnceLock<bool> = OnceLock::new();
-    let (module, environment) = (sources("python"), target().join("python"));
+    python_of("python", &IS_BUILT, program)
+}
+
+/// A stream application in Python, with the packages that are pinned for those.
+pub fn service(program: &str) -> Option<Command> {
+    static IS_BUILT: OnceLock<bool> = OnceLock::new();
+    python_of("services", &IS_BUILT, program)
+}
+
+/// Each folder has an environment of its own.
+fn python_of(folder: &str, is_built: &OnceLock<bool>, program: &str) -> Option<Command> {
+    let (module, environment) = (sources(folder), target().join(folder));
     let build = || {
         if !environment.join("bin/python").exists() {
             run(Command::new("python3").args(["-m", "venv"]).arg(&environment));
@@ -39,7 +50,7 @@ pub fn python(program: &str) -> Option<Command> {
         let python = environment.join("bin/python");
         run(Command::new(python).args(["-m", "pip", "install", "-q", "-r"]).arg(requirements));
     };
-    if !*IS_BUILT.get_or_init(|| set_up(&[("python3", "--version")], build)) {
+    if !*is_built.get_or_init(|| set_up(&[("python3", "--version")], build)) {
         return None;
     }
     let mut python = Command::new(environment.join("bin/python"));

@@ -17,5 +17,7 @@ mod handover;
 mod installed;
 mod logins;
 mod members;
+mod patience;
 mod queue;
+mod services;
 mod streams;
