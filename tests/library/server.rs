@@ -1,8 +1,11 @@
 //! Whole servers in this process.
 
 use std::net::TcpStream;
+use std::pin::pin;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+use streamkeeper::client::Client;
 use streamkeeper::protocol::messages::{DescribedStreamsGroup, ListGroupsRequest, StreamsGroupDescribeRequest};
 use streamkeeper::protocol::{ApiKey, message};
 use streamkeeper::types::ErrorCode;
@@ -141,4 +144,21 @@ async fn a_start_that_fails_leaves_no_port_taken() {
         tokio::task::yield_now().await;
     }
     start().ephemeral().start().await.expect("the port is free").stop().await.expect("no write has failed");
+}
+
+#[tokio::test]
+async fn a_client_that_comes_before_the_server_is_ready_waits_and_finds_its_topics() {
+    let free = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free").local_addr().expect("it is bound");
+    let builder = Server::builder().ephemeral().listen(free.to_string()).topic(NewTopic::new("orders").partitions(6));
+    let mut starting = pin!(builder.start());
+    // The start goes on only as far as it is polled: here until its port is open.
+    let mut early = loop {
+        assert!(starting.as_mut().now_or_never().is_none(), "it is not ready yet");
+        if let Ok(client) = Client::connect(free).await {
+            break client;
+        }
+    };
+    let (written, server) = tokio::join!(biased; produce(&mut early, "orders", 5, 1), starting);
+    assert_eq!(written, (0, 0));
+    server.expect("it starts").stop().await.expect("no write has failed");
 }
