@@ -19,6 +19,15 @@ use crate::support::Process;
 use crate::support::gateway::{command, coordinator, metric};
 
 const GROUP: &str = "chaos";
+/// Kafka 3.9 now and then answers an `EndTxn` that comes late with `UNKNOWN_SERVER_ERROR`. A gateway only passes that on.
+const SETTINGS: &str = "
+instances=3
+num.stream.threads=1
+commit.interval.ms=1000
+metadata.recovery.rebootstrap.trigger.ms=10000
+request.timeout.ms=15000
+replace.thread.after=Unhandled error in EndTxnResponse
+";
 
 /// Returns when the application has gone on, and prints how long that took.
 async fn goes_on(cluster: &Cluster, after: &str) {
@@ -52,8 +61,7 @@ async fn each_word_is_counted_once_while_gateways_and_brokers_fail() {
     let mut gateways = vec![start(0), start(1)];
     let settings = cluster.folder().join("application.properties");
     let bootstrap = format!("bootstrap.servers=127.0.0.1:{},127.0.0.1:{}", ports[0], ports[1]);
-    fs::write(&settings, bootstrap + "\ninstances=3\nnum.stream.threads=1\ncommit.interval.ms=1000\nmetadata.recovery.rebootstrap.trigger.ms=10000\nrequest.timeout.ms=15000")
-        .expect("a file can be made");
+    fs::write(&settings, bootstrap + SETTINGS).expect("a file can be made");
     java.env("JDK_JAVA_OPTIONS", format!("-Djava.io.tmpdir={}", cluster.folder().display()));
     let mut application =
         Java::start(java.args([&upstream, GROUP, "exactly_once_v2", "0"]).arg(settings).stdin(Stdio::piped()));

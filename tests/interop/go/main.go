@@ -117,6 +117,10 @@ func (s story) createTopic(partitions int) {
 	admin := s.admin()
 	defer admin.Close()
 	get(admin.CreateTopic(s.ctx, int32(partitions), 1, nil, s.topic))
+	// Kafka creates a topic first and its broker learns of it later. The context ends the wait.
+	for !get(admin.ListTopics(s.ctx)).Has(s.topic) {
+		time.Sleep(50 * time.Millisecond)
+	}
 	equal(partitions, len(get(admin.ListTopics(s.ctx, s.topic))[s.topic].Partitions))
 }
 

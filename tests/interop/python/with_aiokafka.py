@@ -20,8 +20,10 @@ async def create_topic(partitions):
     await admin.start()
     answer = await admin.create_topics([NewTopic(TOPIC, partitions, 1)])
     equal([(TOPIC, 0, None)], [tuple(one) for one in answer.topic_errors])
-    [described] = await admin.describe_topics([TOPIC])
-    equal(partitions, len(described["partitions"]))
+    # Kafka creates a topic first and its broker learns of it later.
+    while not (found := (await admin.describe_topics([TOPIC]))[0]["partitions"]):
+        await asyncio.sleep(0.05)
+    equal(partitions, len(found))
     await admin.close()
 
 
@@ -108,7 +110,10 @@ async def write(writer, transaction):
 
 async def committed_offset():
     async with consumer() as reader:
-        return await reader.committed(PARTITIONS[0])
+        # This client cannot ask for stable offsets, and Kafka ends a transaction after its answer.
+        while (offset := await reader.committed(PARTITIONS[0])) is None:
+            await asyncio.sleep(0.05)
+        return offset
 
 
 async def end_offset(isolation):

@@ -15,7 +15,11 @@ GROUP = f"{TOPIC}-group"
 def create_topic(partitions):
     admin = AdminClient({"bootstrap.servers": BOOTSTRAP})
     admin.create_topics([NewTopic(TOPIC, partitions, 1)])[TOPIC].result(PATIENCE_S)
-    equal(partitions, len(admin.list_topics(TOPIC, PATIENCE_S).topics[TOPIC].partitions))
+    # Kafka creates a topic first and its broker learns of it later.
+    deadline = time.monotonic() + PATIENCE_S
+    while TOPIC not in (topics := admin.list_topics(timeout=PATIENCE_S).topics) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    equal(partitions, len(topics[TOPIC].partitions))
 
 
 def producer(**settings):

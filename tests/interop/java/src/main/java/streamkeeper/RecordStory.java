@@ -64,6 +64,11 @@ final class RecordStory {
         try (Admin admin = Admin.create(Map.of("bootstrap.servers", bootstrap))) {
             NewTopic wanted = new NewTopic(topic, CODECS.size(), (short) 1).configs(Map.of("retention.ms", "3600000"));
             admin.createTopics(List.of(wanted)).all().get(60, TimeUnit.SECONDS);
+            // Kafka creates a topic first and its broker learns of it later.
+            long deadline = System.nanoTime() + PATIENCE.toNanos();
+            while (!admin.listTopics().names().get().contains(topic) && System.nanoTime() < deadline) {
+                Thread.sleep(50);
+            }
             int partitions = admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().size();
             equal(CODECS.size(), partitions);
         }

@@ -30,6 +30,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.apache.kafka.streams.KafkaStreams;
 import org.apache.kafka.streams.StreamsBuilder;
+import org.apache.kafka.streams.errors.StreamsUncaughtExceptionHandler.StreamThreadExceptionResponse;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.Produced;
 
@@ -42,6 +43,7 @@ import org.apache.kafka.streams.kstream.Produced;
  * 1, 2, 3 … n.
  *
  * <p>With 0 lines it writes slowly until stdin ends. The setting {@code instances} says how many the application has.
+ * An error ends its instance, unless the setting {@code replace.thread.after} is a part of its message.
  */
 public final class WordCount {
     private static final String[] WORDS = {"tea", "milk", "sugar", "lemon", "honey", "mint", "ice"};
@@ -89,7 +91,13 @@ public final class WordCount {
         while (instances.size() < Integer.parseInt(more.getProperty("instances", "1"))) {
             instances.add(new KafkaStreams(topology(), settings(instances.size(), more)));
         }
-        instances.forEach(KafkaStreams::start);
+        String tolerated = more.getProperty("replace.thread.after");
+        for (KafkaStreams streams : instances) {
+            streams.setUncaughtExceptionHandler(error -> tolerated != null && says(error, tolerated)
+                ? StreamThreadExceptionResponse.REPLACE_THREAD
+                : StreamThreadExceptionResponse.SHUTDOWN_CLIENT);
+            streams.start();
+        }
         for (KafkaStreams streams : instances) {
             awaitRunning(streams);
         }
@@ -109,6 +117,10 @@ public final class WordCount {
             System.out.println("EXPECTED " + expected);
         }
         return guarantee.equals("exactly_once_v2") ? areExact(counts, expected) : hasAll(counts, expected);
+    }
+
+    private static boolean says(Throwable error, String words) {
+        return error != null && (String.valueOf(error.getMessage()).contains(words) || says(error.getCause(), words));
     }
 
     private void createTopics() throws Exception {
