@@ -48,6 +48,7 @@ pub mod protocol;
 pub mod torture;
 pub mod types;
 
+mod backup;
 mod embed;
 mod gateway;
 mod http;

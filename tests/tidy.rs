@@ -31,6 +31,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("storage::store", 3),
     ("assignor", 4),
     ("runtime", 4),
+    ("backup", 5),
     ("cli::offline", 5),
     ("cli::tools", 5),
     ("server", 5),

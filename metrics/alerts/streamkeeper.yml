@@ -162,6 +162,17 @@ groups:
             If the KV store is corrupted now, it can only be restored from a backup. Check the server log for the cause.
             The next dump is attempted after dump.interval.ms.
 
+      - alert: StreamkeeperBackupOld
+        # Allows for daily backups. Remove "> 0" to be alerted about a server that has never been backed up too.
+        expr: time() - (streamkeeper_last_backup_timestamp_seconds > 0) > 30 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The last backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
+          description: >-
+            Check the output of the job that runs `streamkeeper backup`. With the Debian package, run
+            `journalctl -u streamkeeper-backup`.
+
       - alert: StreamkeeperJournalGrows
         expr: streamkeeper_journal_live_bytes > 2 * 512 * 1024 * 1024
         for: 5m

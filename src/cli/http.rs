@@ -1,4 +1,4 @@
-//! The HTTP client used by `explain`, `top` and `health`.
+//! The HTTP client used by `explain`, `top`, `health` and `backup`.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -7,16 +7,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use http_body_util::Full;
+use http_body_util::{BodyExt, Empty, Limited};
 use hyper::body::Bytes;
+use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper::header::{AUTHORIZATION, HOST};
-use hyper::{Request, StatusCode};
+use hyper::{Method, Request, StatusCode};
+use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::client::http::AnyError;
-use crate::client::{self, security};
+use crate::client::security;
 use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties};
 use crate::http::ui::TOOL_HEADER;
 use crate::security::{Settings, tls};
@@ -59,6 +61,12 @@ impl FromStr for Endpoint {
     }
 }
 
+impl Endpoint {
+    pub(super) fn is_https(&self) -> bool {
+        self.is_https
+    }
+}
+
 impl From<Address> for Endpoint {
     fn from(address: Address) -> Self {
         Self { address, is_https: false }
@@ -79,6 +87,7 @@ pub(super) struct AuthArguments {
 }
 
 /// The token and TLS configuration for requests.
+#[derive(Clone)]
 pub(super) struct Credentials {
     token: Option<String>,
     tls: Option<Arc<ClientConfig>>,
@@ -87,6 +96,10 @@ pub(super) struct Credentials {
 }
 
 impl AuthArguments {
+    pub(super) fn is_set(&self) -> bool {
+        self.command_config.is_some()
+    }
+
     pub(super) fn read(&self) -> Result<Credentials, ConfigError> {
         let read = |path: &PathBuf| {
             parse_properties(&path.display().to_string(), &Settings::default().read_text("--command-config", path)?)
@@ -110,6 +123,14 @@ impl Credentials {
             tls: settings.is_on("http.ssl.enable")?.then(|| tls::client_from_server_settings(&settings)).transpose()?,
             settings,
         })
+    }
+
+    pub(super) fn with_token(self, token: String) -> Self {
+        Self { token: Some(token), ..self }
+    }
+
+    pub(super) fn has_tls(&self) -> bool {
+        self.tls.is_some()
     }
 
     fn tls_for(&self, endpoint: &Endpoint) -> Result<Option<Arc<ClientConfig>>, ConfigError> {
@@ -147,45 +168,109 @@ pub(super) fn get(
     path: &str,
     timeout: Duration,
 ) -> Result<(StatusCode, Bytes), RequestFailed> {
-    let failed = |reason: String| RequestFailed::new(address, &reason);
-    let tls = credentials.tls_for(address);
-    let tls = tls.map_err(|error| RequestFailed { address: address.clone(), reason: error.to_string() })?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.map_err(|error| failed(error.to_string()))?;
-    let result = runtime.block_on(async { tokio::time::timeout(timeout, send(address, tls, credentials, path)).await });
-    let response = result.map_err(|_| failed("timed out".to_owned()))?;
-    let reason = match response {
-        Ok((StatusCode::UNAUTHORIZED, _)) if credentials.token.is_some() => "the token is invalid".to_owned(),
-        Ok((StatusCode::UNAUTHORIZED, _)) => {
-            format!("the server requires a token; set it in {TOKEN_VARIABLE} or --command-config")
-        }
-        Ok((StatusCode::FORBIDDEN, body)) => String::from_utf8_lossy(&body).trim().to_owned(),
-        Ok(response) => return Ok(response),
-        Err(error) if error.downcast_ref().is_some_and(hyper::Error::is_parse) => {
-            "the response is not HTTP; if the server uses TLS, use an https:// URL or set http.ssl.enable=true \
-             in --command-config"
-                .to_owned()
-        }
-        Err(error) => {
-            let cause = error.downcast_ref().or_else(|| error.source()?.downcast_ref());
-            cause.and_then(tls::describe_failure).ok_or_else(|| failed(error.to_string()))?
-        }
-    };
-    Err(RequestFailed { address: address.clone(), reason })
+    Connection::new(address, credentials.clone(), RESPONSE_BYTES_MAX)?.request(&Method::GET, path, timeout)
 }
 
-async fn send(
-    address: &Endpoint,
+/// A blocking client that keeps its connection open between requests.
+pub(super) struct Connection {
+    runtime: tokio::runtime::Runtime,
+    server: Server,
+}
+
+struct Server {
+    address: Endpoint,
+    token: Option<String>,
     tls: Option<Arc<ClientConfig>>,
-    credentials: &Credentials,
-    path: &str,
-) -> Result<(StatusCode, Bytes), AnyError> {
-    let stream = security::open(&address.to_string(), tls.as_ref()).await?;
-    let mut request = Request::get(path).header(HOST, address.to_string()).header(TOOL_HEADER, "1");
-    if let Some(token) = &credentials.token {
-        request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
+    response_bytes_max: usize,
+    /// The open connection, if the last request succeeded.
+    sender: Option<SendRequest<Empty<Bytes>>>,
+}
+
+impl Connection {
+    /// Does not connect yet.
+    pub(super) fn new(
+        address: &Endpoint,
+        credentials: Credentials,
+        response_bytes_max: usize,
+    ) -> Result<Self, RequestFailed> {
+        let failed = |reason: String| RequestFailed { address: address.clone(), reason };
+        let tls = credentials.tls_for(address).map_err(|error| failed(error.to_string()))?;
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let server =
+            Server { address: address.clone(), token: credentials.token, tls, response_bytes_max, sender: None };
+        Ok(Self { runtime: runtime.map_err(|error| failed(error.to_string()))?, server })
     }
-    client::http::send(stream, request.body(Full::default())?, RESPONSE_BYTES_MAX).await
+
+    /// Sends a request without a body, and returns the response's status and body. The server may have closed a reused
+    /// connection, so the request may be sent twice.
+    pub(super) fn request(
+        &mut self,
+        method: &Method,
+        path: &str,
+        timeout: Duration,
+    ) -> Result<(StatusCode, Bytes), RequestFailed> {
+        let server = &mut self.server;
+        let exchange = async {
+            let is_reused = server.sender.is_some();
+            match server.send(method, path).await {
+                Err(_) if is_reused => server.send(method, path).await,
+                result => result,
+            }
+        };
+        let result = self.runtime.block_on(async { tokio::time::timeout(timeout, exchange).await });
+        let Server { address, token, .. } = &self.server;
+        let failed = |reason: String| RequestFailed::new(address, &reason);
+        let reason = match result.map_err(|_| failed("timed out".to_owned()))? {
+            Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => "the token is invalid".to_owned(),
+            Ok((StatusCode::UNAUTHORIZED, _)) => {
+                format!("the server requires a token; set it in {TOKEN_VARIABLE} or --command-config")
+            }
+            Ok((StatusCode::FORBIDDEN, body)) => String::from_utf8_lossy(&body).trim().to_owned(),
+            Ok(response) => return Ok(response),
+            Err(error) if error.downcast_ref().is_some_and(hyper::Error::is_parse) => {
+                "the response is not HTTP; if the server uses TLS, use an https:// URL or set http.ssl.enable=true \
+                 in --command-config"
+                    .to_owned()
+            }
+            Err(error) => {
+                let cause = error.downcast_ref().or_else(|| error.source()?.downcast_ref());
+                cause.and_then(tls::describe_failure).ok_or_else(|| failed(error.to_string()))?
+            }
+        };
+        Err(RequestFailed { address: address.clone(), reason })
+    }
+}
+
+impl Server {
+    async fn send(&mut self, method: &Method, path: &str) -> Result<(StatusCode, Bytes), AnyError> {
+        let address = self.address.to_string();
+        let mut request = Request::builder().method(method).uri(path).header(HOST, &address).header(TOOL_HEADER, "1");
+        if let Some(token) = &self.token {
+            request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
+        }
+        let (mut sender, driver) = if let Some(sender) = self.sender.take() {
+            (sender, None)
+        } else {
+            let (sender, connection) =
+                handshake(TokioIo::new(security::open(&address, self.tls.as_ref()).await?)).await?;
+            (sender, Some(tokio::spawn(connection)))
+        };
+        let response = async {
+            sender.ready().await?;
+            let (head, body) = sender.send_request(request.body(Empty::new())?).await?.into_parts();
+            Ok((head.status, Limited::new(body, self.response_bytes_max).collect().await?.to_bytes()))
+        };
+        let response: Result<_, AnyError> = response.await;
+        match (response, driver) {
+            (Ok(response), _) => {
+                self.sender = Some(sender);
+                Ok(response)
+            }
+            // If the connection failed before it took the request, only the connection has the cause.
+            (Err(error), Some(driver)) if driver.is_finished() => Err(driver.await?.err().map_or(error, Into::into)),
+            (Err(error), _) => Err(error),
+        }
+    }
 }
 
 /// Parses a response that will be printed as text. Escapes its strings, because many of them are names chosen by Kafka

@@ -3,6 +3,7 @@
 //! Data goes to stdout and everything else to stderr. An error is one sentence that states what failed, where, and how
 //! to fix it. The exit code is 1 for a failure and 2 for a usage error.
 
+mod backup;
 mod explain;
 mod gateway;
 mod health;
@@ -78,6 +79,8 @@ enum Command {
     Top(top::TopArguments),
     /// Check whether a broker or gateway is ready. Exits with 0 if it is, otherwise with 1 and the reason.
     Health(health::HealthArguments),
+    /// Back up a running broker, incrementally to a directory or in full to a tar stream.
+    Backup(backup::BackupArguments),
     #[command(flatten)]
     Offline(offline::command::OfflineCommand),
     /// Crash a broker repeatedly and verify that it loses no acknowledged data.
@@ -100,6 +103,7 @@ pub fn main() -> ExitCode {
         Command::Explain(arguments) => explain::run(&arguments).map_err(|error| error.to_string()),
         Command::Top(arguments) => top::run(arguments).map_err(|error| error.to_string()),
         Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),
+        Command::Backup(arguments) => backup::run(&arguments).map_err(|error| error.to_string()),
         Command::Offline(command) => offline::command::run(&command).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
         Command::Topics { arguments } => return tools::run_topics(&arguments),

@@ -9,7 +9,7 @@ use clap::builder::PossibleValuesParser;
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::print;
-use crate::torture::{Mode, Plan, Report, Role, TortureError, run_with};
+use crate::torture::{Mode, Plan, Report, Role, Scenario, TortureError, run_with};
 
 /// Arguments of `torture`.
 #[derive(Args, Debug)]
@@ -18,8 +18,9 @@ pub(super) struct TortureArguments {
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     rounds: u64,
     /// The fault to inject: kill the process, simulate a power loss, fill the disk, or kill the process while it opens
-    /// its data directory.
-    #[arg(long, default_value = "kill", value_parser = PossibleValuesParser::new(Mode::ALL.map(Mode::name)))]
+    /// its data directory. The mode "backup" takes a backup under load before each kill, and checks the restored data too.
+    #[arg(long, default_value = "kill",
+        value_parser = PossibleValuesParser::new(Mode::ALL.map(Mode::name).into_iter().chain([Scenario::BACKUP_MODE])))]
     mode: String,
     /// Repeat the random choices of an earlier run. Timing still varies between runs.
     #[arg(long, value_name = "N")]
@@ -53,6 +54,8 @@ pub(super) enum TortureFailed {
     System(#[from] std::io::Error),
     #[error("the server violated its guarantees in {0} of {1} rounds")]
     Violations(u64, u64),
+    #[error("--mode backup tests `streamkeeper backup`, so it cannot be used with --server")]
+    BackupOfOtherServer,
     #[error("stopped")]
     Stopped,
 }
@@ -62,13 +65,17 @@ pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
     let is_json = arguments.output == "json";
     let roles: Vec<Role> =
         Role::all().filter(|role| arguments.clients.iter().any(|name| name == role.name())).collect();
+    let scenario = if arguments.mode == Scenario::BACKUP_MODE { Scenario::Backups } else { Scenario::Crashes };
+    if scenario == Scenario::Backups && arguments.server.is_some() {
+        return Err(TortureFailed::BackupOfOtherServer);
+    }
     let plan = plan(arguments);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let report = runtime.block_on(async {
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         // A signal drops the run's future, which cleans up its processes and files.
         tokio::select! {
-            report = run_with(&plan, &roles, progress(plan.rounds)) => Ok(report?),
+            report = run_with(&plan, &roles, scenario, progress(plan.rounds)) => Ok(report?),
             _ = interrupt.recv() => Err(TortureFailed::Stopped),
             _ = terminate.recv() => Err(TortureFailed::Stopped),
         }

@@ -112,6 +112,8 @@ security_keys! {
     Own Password "http.token";
     /// File containing the value of `http.token`.
     Own String "http.token.file";
+    /// Whether `http.token` or a client certificate permits `streamkeeper backup --http`, which reads all data.
+    Own Boolean "http.backup.enable" = "false";
     /// Whether the HTTP server uses TLS. It uses the `ssl.` settings unless `http.ssl.` settings override them.
     Own Boolean "http.ssl.enable" = "false";
     /// If `required`, HTTP clients must present a certificate trusted by `http.ssl.truststore.location`.

@@ -17,6 +17,7 @@ use super::location::DataLocation;
 use super::snapshots::{Snapshot, Snapshots};
 use super::users::Users;
 use super::{ServerFailed, StartError, topics};
+use crate::backup::LocalAccess;
 use crate::config::{Address, Config, NewTopic};
 use crate::http::{ControlError, Waiter};
 use crate::metrics::Metrics;
@@ -53,6 +54,8 @@ pub(super) struct HostOptions {
     pub(super) registry: Arc<ConnectionRegistry>,
     /// Locked for writing while the runtime is replaced, so that a restart cannot interrupt a fixture operation.
     pub(super) replacement: Arc<RwLock<()>>,
+    /// `None` if there is no HTTP listener.
+    pub(super) backup_access: Option<LocalAccess>,
 }
 
 /// How a runtime is shut down.
@@ -380,6 +383,7 @@ impl Host {
         };
         let opened = tokio::task::spawn_blocking(move || Runtime::load(&options)).await;
         let mut opened = opened.map_err(|error| StartError::Internal(error.to_string()))??;
+        LocalAccess::publish(self.options.backup_access.as_ref(), &data_dir);
         opened.reuse_topic_ids(predecessor.map(|predecessor| predecessor.topic_ids).unwrap_or_default());
         let instance = Instance { runtime: opened.start(), dir };
         let (handle, loaded) = (instance.runtime.handle().clone(), instance.runtime.loaded());

@@ -239,15 +239,16 @@ impl ServerBuilder {
         let http_address = http_listener.as_ref().map(local_address);
         let bootstrap = addresses.first().cloned().unwrap_or_default();
         let auth = http_address.map_or_else(|| Ok(HttpAuth::default()), |_| HttpAuth::new(&builder.config));
-        let http_auth = auth.map_err(|source| StartError::Security { of: "HTTP listener".to_owned(), source })?;
+        let mut http_auth = auth.map_err(|source| StartError::Security { of: "HTTP listener".to_owned(), source })?;
         let commands = control::channel(
             builder.has_test_control || builder.config.test_control_enable,
             http_address,
             http_auth.requires_auth(),
         )?;
-        if let Some(address) = http_address {
+        let backup_access = http_address.and_then(|address| {
             http_auth.warn_if_open(address);
-        }
+            http_auth.grant_local_access(address)
+        });
 
         let (state_tx, state_rx) = watch::channel(ServerState::Loading);
         let stop = CancellationToken::new();
@@ -285,6 +286,7 @@ impl ServerBuilder {
             chaos: builder.chaos,
             registry,
             replacement,
+            backup_access,
         };
         let host = Arc::new(Host::start(options, dir, listeners.into(), state_tx, stop.clone()).await?);
         tokio::spawn(control::run_crashes(Arc::downgrade(&host), faults, stop));

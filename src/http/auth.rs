@@ -1,6 +1,9 @@
 //! TLS and authentication for the HTTP server, by token or client certificate.
 //!
 //! Every configured method is required on all routes except `/healthz` and `/readyz`, which supervisors probe.
+//!
+//! A backup contains all data, so its routes are never open. They accept the secret in the data directory, which proves
+//! file access, and the configured methods only if `http.backup.enable` is set.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +14,9 @@ use hyper::{Request, StatusCode};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
+use super::backup::is_backup_path;
 use super::responses::{HttpResponse, text};
+use crate::backup::LocalAccess;
 use crate::config::{Config, ConfigError};
 use crate::security::tls::{ClientAuth, ServerTls};
 use crate::security::{PLACEHOLDER_ERROR, Reloadable, Settings, Stream, is_placeholder, is_same_secret};
@@ -22,13 +27,18 @@ const TOKEN_CHARS_MIN: usize = 16;
 const PROBE_PATHS: [&str; 2] = ["/healthz", "/readyz"];
 const TOKEN_SETTING: &str = "http.token";
 const TOKEN_FILE_SETTING: &str = "http.token.file";
+const BACKUP_SETTING: &str = "http.backup.enable";
 
-/// The HTTP server's TLS and authentication configuration. The default accepts every request.
+/// The HTTP server's TLS and authentication configuration. The default accepts every request except backups.
 #[derive(Default)]
 pub(crate) struct HttpAuth {
     tls: Option<Reloadable<ServerTls>>,
     token: Option<Reloadable<String>>,
     needs_certificate: bool,
+    /// Whether the token and client certificates permit backups.
+    allows_remote_backups: bool,
+    /// The secret that permits backups, if it has been generated.
+    local_secret: Option<String>,
 }
 
 impl HttpAuth {
@@ -66,9 +76,21 @@ impl HttpAuth {
             .transpose()?;
         // An empty token, such as from an unset variable, is an error and does not disable authentication.
         let has_token = settings.is_set(TOKEN_SETTING) || settings.is_set(TOKEN_FILE_SETTING);
+        let allows_remote_backups = settings.is_on(BACKUP_SETTING)?;
+        if allows_remote_backups && !has_token && !needs_certificate {
+            let message = "a backup contains all data, so it requires http.token or http.ssl.client.auth=required";
+            return Err(settings.error(BACKUP_SETTING, message));
+        }
         let token =
             has_token.then(|| Reloadable::new("the HTTP token".to_owned(), settings, load_token)).transpose()?;
-        Ok(Self { tls, token, needs_certificate })
+        Ok(Self { tls, token, needs_certificate, allows_remote_backups, local_secret: None })
+    }
+
+    /// Generates a secret that permits backups, and returns it with the way to reach the server at `address`.
+    pub(crate) fn grant_local_access(&mut self, address: std::net::SocketAddr) -> Option<LocalAccess> {
+        let access = LocalAccess::generate(address, self.tls.is_some())?;
+        self.local_secret = Some(access.secret.clone());
+        Some(access)
     }
 
     /// Whether requests must present a token or a client certificate.
@@ -113,12 +135,24 @@ impl HttpAuth {
         if PROBE_PATHS.contains(&request.uri().path()) {
             return None;
         }
+        let presented = request.headers().get(AUTHORIZATION).and_then(token_from_header);
+        let is_presented = |secret: &str| {
+            presented.as_ref().is_some_and(|presented| is_same_secret(presented.as_bytes(), secret.as_bytes()))
+        };
+        if is_backup_path(request.uri().path()) {
+            if self.local_secret.as_deref().is_some_and(is_presented) {
+                return None;
+            }
+            if !self.allows_remote_backups {
+                let message = "backups over the network are disabled; run the backup on the broker's host with --data-dir, \
+                 or set http.backup.enable=true and http.token on the broker\n";
+                return Some(text(StatusCode::FORBIDDEN, message));
+            }
+        }
         if self.needs_certificate && !has_certificate {
             return Some(text(StatusCode::FORBIDDEN, "a client certificate is required\n"));
         }
-        let token = self.token.as_ref()?.get();
-        let presented = request.headers().get(AUTHORIZATION).and_then(token_from_header);
-        if presented.is_some_and(|presented| is_same_secret(presented.as_bytes(), token.as_bytes())) {
+        if is_presented(&self.token.as_ref()?.get()) {
             return None;
         }
         let message =

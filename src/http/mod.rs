@@ -1,8 +1,9 @@
-//! The HTTP server: metrics, health checks, the web UI, group explanations, waits and test control.
+//! The HTTP server: metrics, health checks, the web UI, group explanations, waits, backups and test control.
 //!
 //! [`routes`] lists the endpoints. The number of connections and their lifetime are limited.
 
 mod auth;
+mod backup;
 pub(crate) mod control;
 pub(crate) mod explain;
 mod hosts;
@@ -63,6 +64,7 @@ pub(crate) struct HttpContext {
     /// Limits the number of concurrent wait requests.
     wait_permits: Semaphore,
     ui: WebUi,
+    backups: Arc<backup::Sessions>,
 }
 
 impl HttpContext {
@@ -72,7 +74,15 @@ impl HttpContext {
         stop: CancellationToken,
         ui: WebUi,
     ) -> Self {
-        Self { state, control, auth: Arc::default(), stop, wait_permits: Semaphore::new(waits::routes::WAITS_MAX), ui }
+        Self {
+            state,
+            control,
+            auth: Arc::default(),
+            stop,
+            wait_permits: Semaphore::new(waits::routes::WAITS_MAX),
+            ui,
+            backups: Arc::default(),
+        }
     }
 
     /// Runs the sampler that feeds the lag metrics and the web UI, until the server stops.
@@ -143,7 +153,11 @@ type Accepted = (tokio::net::TcpStream, tokio::sync::OwnedSemaphorePermit);
 async fn accept(listener: &TcpListener, permits: &Arc<Semaphore>) -> std::io::Result<Accepted> {
     let permit = Arc::clone(permits).acquire_owned().await.map_err(std::io::Error::other)?;
     match listener.accept().await {
-        Ok((stream, _)) => Ok((stream, permit)),
+        Ok((stream, _)) => {
+            // Without this, the end of a large response can wait for the client's delayed acknowledgement.
+            let _ = stream.set_nodelay(true);
+            Ok((stream, permit))
+        }
         Err(error) => {
             // Most likely out of file descriptors. Back off so that other connections can close.
             tokio::time::sleep(Duration::from_millis(50)).await;

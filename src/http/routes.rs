@@ -5,7 +5,10 @@
 //! - `/healthz` and `/readyz`: liveness and readiness probes
 //! - `/groups/GROUP/explain`: the explanation of a group
 //! - `/groups/GROUP/wait` and `/topics/TOPIC/wait`: [`waits`] for tests and scripts
-//! - `/test/v1`: test [`control`], the only routes that accept methods other than GET and HEAD
+//! - `/backup/v1`: online [`backup`]s
+//! - `/test/v1`: test [`control`]
+//!
+//! Only the last two accept methods other than GET and HEAD.
 
 use hyper::body::Incoming;
 use hyper::{Method, Request, StatusCode};
@@ -14,7 +17,7 @@ use percent_encoding::percent_decode_str;
 use super::explain::{ExplainError, explain};
 use super::responses::{HttpError, HttpResponse, json, text, with_content_type};
 use super::waits;
-use super::{GATEWAY_ON_STANDBY, HttpContext, control};
+use super::{GATEWAY_ON_STANDBY, HttpContext, backup, control};
 use crate::metrics::StateNames;
 use crate::runtime::Status;
 use crate::server::ServerState;
@@ -27,6 +30,10 @@ const NOT_FOUND_BODY: &str = "not found; the routes are / (web UI), /metrics, /h
 pub(super) async fn dispatch(request: Request<Incoming>, context: &HttpContext) -> HttpResponse {
     if control::is_control_path(request.uri().path()) {
         return control::handle(request, context).await;
+    }
+    if backup::is_backup_path(request.uri().path()) {
+        let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+        return backup::handle(request.method(), path, query, context).await.unwrap_or_else(HttpError::into_response);
     }
     if request.method() != Method::GET && request.method() != Method::HEAD {
         return text(StatusCode::METHOD_NOT_ALLOWED, "method not allowed; use GET\n");

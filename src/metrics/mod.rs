@@ -23,6 +23,7 @@ use std::time::{Duration, Instant};
 
 use prometheus::{Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntGauge, Opts, Registry, TextEncoder};
 
+use crate::types::TimestampMs;
 use compaction::CompactionMetrics;
 use disk::DiskMetrics;
 pub(crate) use gateway::GatewayMetrics;
@@ -53,6 +54,7 @@ pub(crate) struct Metrics {
     journal_live_bytes: IntGauge,
     checkpoints: TimedOperation,
     has_dump_failed: IntGauge,
+    last_backup_seconds: IntGauge,
     pub(crate) compaction: CompactionMetrics,
     load_seconds: Gauge,
     loaded_records: IntGauge,
@@ -130,6 +132,11 @@ impl Metrics {
                 "streamkeeper_dump_failed",
                 "1 if the last state dump failed or was abandoned for lack of disk space, otherwise 0",
             )?,
+            last_backup_seconds: gauge(
+                storage_registry,
+                "streamkeeper_last_backup_timestamp_seconds",
+                "Unix time at which the last complete backup began, or 0 if there has been none",
+            )?,
             compaction: CompactionMetrics::register(storage_registry)?,
             load_seconds: float_gauge(
                 &registry,
@@ -165,6 +172,10 @@ impl Metrics {
 
     pub(crate) fn set_dump_failed(&self, has_failed: bool) {
         self.has_dump_failed.set(i64::from(has_failed));
+    }
+
+    pub(crate) fn set_last_backup(&self, began: TimestampMs) {
+        self.last_backup_seconds.set(began.0 / 1000);
     }
 
     pub(crate) fn record_group_commit(&self, entries: usize, bytes: u64) {

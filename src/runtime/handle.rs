@@ -11,6 +11,7 @@ use std::task::{Context, Poll};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
+use super::backup::Backups;
 use super::maintenance::disk_space::LowDiskSpace;
 use super::maintenance::{PassRequest, Trigger};
 use super::{BusyTime, Clock, Expiry, Input, Reply, Status};
@@ -89,6 +90,8 @@ pub(super) struct Shared {
     pub(super) changes: watch::Receiver<Lsn>,
     /// The LSN of the last completed checkpoint.
     pub(super) checkpointed: watch::Receiver<Lsn>,
+    /// `None` if the runtime has no data directory.
+    pub(super) backups: Option<Arc<Backups>>,
 }
 
 impl Handle {
@@ -287,6 +290,7 @@ impl Shared {
             clock,
             changes: watch::channel(Lsn(0)).1,
             checkpointed: watch::channel(Lsn(0)).1,
+            backups: None,
             maintenance_triggers: [(); 2].map(|()| mpsc::channel(1).0),
         }
     }

@@ -13,12 +13,14 @@
 //! - `checkpoint`: the thread that syncs the segments and writes changed keys to the KV store, so that the journal can
 //!   be truncated.
 //! - `maintenance`: background tasks for retention, log compaction, dead-letter topics and disk space monitoring.
+//! - `backup`: consistent views of the data for online backups, and the last step of a restore.
 //! - `persist`: the mapping between records and stored keys and values, recovery at startup, and the dump format.
 //!
 //! In addition, `assignments` runs slow task assignors on separate threads, and `remote` is the gateway's diskless
 //! runtime.
 
 mod assignments;
+mod backup;
 mod busy;
 mod checkpoint;
 mod clock;
@@ -49,6 +51,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
+pub(crate) use backup::{BackupView, ViewError, finish_restore};
 pub(crate) use busy::BusyTime;
 pub(crate) use checkpoint::dumps::dumps_in;
 pub(crate) use checkpoint::rewrite::rewrite;
@@ -169,12 +172,15 @@ impl LoadedRuntime {
         let (access, access_rx) = watch::channel(Arc::clone(recovery.engine.access()));
         let (published_lsn, published_lsn_rx) = watch::channel(recovery.engine.last_lsn());
         let (commit_queue, batches_rx) = mpsc::channel(BATCHES_QUEUED_MAX);
-        let (checkpoints, checkpoints_rx) = mpsc::channel(1);
+        let (checkpoints, checkpoints_rx) = mpsc::channel(checkpoint::WORK_QUEUED_MAX);
         let (assignments, assignments_rx) = mpsc::channel(assignments::QUEUED_MAX);
         let (checkpoint_done, checkpoint_rx) = watch::channel(recovery.checkpoint_lsn);
         let queued_max = usize::try_from(options.config.queued_max_requests).unwrap_or(1).max(1);
         let (inbox, inbox_rx) = mpsc::channel(queued_max);
         let stop = CancellationToken::new();
+        let maintenance_stop = stop.child_token();
+        let backups = backup::Backups::new(&checkpoints, &space, options.data_dir.clone(), maintenance_stop.clone());
+        let compaction_lock = Arc::clone(&backups.compaction_lock);
         let crashed = Arc::new(AtomicBool::new(false));
         let policy = checkpoint::policy::CheckpointPolicy::of(&options.config);
         let batcher = sequencer::batching::Batcher::after_load(
@@ -242,12 +248,12 @@ impl LoadedRuntime {
             maintenance_triggers: triggers,
             changes: published_lsn_rx,
             checkpointed: checkpoint_rx,
+            backups: Some(Arc::new(backups)),
         };
         let sequencer = tokio::spawn(sequencer::fail_on_panic(sequencer.run(), status.clone()));
         // Every thread that writes shares the directory lock, so the lock is held even after the `Runtime` is dropped.
         let dir = Arc::new(dir);
         let handle = Handle { shared: Arc::new(shared) };
-        let maintenance_stop = stop.child_token();
         // Do not retry writes on NFS. There, an error may belong to an earlier write and is reported only once, so a
         // successful retry could hide lost data.
         if !crate::storage::disk::is_nfs(&options.data_dir) {
@@ -262,6 +268,7 @@ impl LoadedRuntime {
         let (cleaner_jobs, cleaner_jobs_rx) = mpsc::channel(1);
         let cleaner = maintenance::compaction::Cleaner {
             jobs: cleaner_jobs_rx,
+            lock: compaction_lock,
             stop: maintenance_stop.clone(),
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),

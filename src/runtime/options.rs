@@ -1,12 +1,13 @@
 //! The options for starting a runtime, and the summary of what it loaded.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Clock, PredecessorState};
+use super::{Clock, PredecessorState, random_seed};
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::state::coordinator::Assignors;
+use crate::storage::store::StoreError;
 
 /// When a change counts as durable and can be acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,6 +39,22 @@ pub(crate) struct Options {
     pub(crate) assignors: Assignors,
     /// Set if this runtime replaces another one in the same broker without keeping its data, as after a test reset.
     pub(crate) predecessor: Option<PredecessorState>,
+}
+
+impl Options {
+    /// The options for a command that loads a data directory without starting the runtime.
+    pub(super) fn offline(data_dir: &Path) -> Result<Self, StoreError> {
+        Ok(Self {
+            data_dir: data_dir.to_owned(),
+            durability: Durability::Synced,
+            config: Arc::new(Config::default()),
+            clock: Clock::system(),
+            seed: random_seed(),
+            metrics: Arc::new(Metrics::new().map_err(|error| StoreError::Visitor(Box::new(error)))?),
+            assignors: Assignors::default(),
+            predecessor: None,
+        })
+    }
 }
 
 /// A summary of the state loaded at startup.

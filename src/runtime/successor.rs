@@ -66,7 +66,7 @@ impl Recovered {
     }
 
     /// Processes an input and journals its entry. Returns whether anything changed.
-    fn step(&mut self, input: Input) -> Result<bool, JournalError> {
+    pub(super) fn step(&mut self, input: Input) -> Result<bool, JournalError> {
         let Some(entry) = self.engine.step(input, None).entry else { return Ok(false) };
         self.dirty.track(&entry);
         self.journal.write(&[entry])?;

@@ -7,6 +7,7 @@
 //! A `Fault` is a violation of the broker's guarantees that the test has detected, not an injected fault. `Mode`
 //! selects what is injected.
 
+mod backup;
 mod clients;
 mod crashable;
 mod disk_full;
@@ -35,6 +36,7 @@ pub use self::rng::WorkloadRng;
 #[doc(hidden)]
 pub use self::workload::{Workload, WorkloadControl};
 
+use self::backup::Backups;
 use self::runner::Runner;
 
 #[doc(hidden)]
@@ -77,6 +79,20 @@ impl Mode {
             Self::Open => "open",
         }
     }
+}
+
+/// What the rounds of a run do. Adding a variant to the public [`Mode`] would be a breaking change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Scenario {
+    /// Injects the failure that the plan's mode selects.
+    Crashes,
+    /// Takes a backup under load, and checks the restored data. The plan's mode must be [`Mode::Kill`].
+    Backups,
+}
+
+impl Scenario {
+    /// The name of [`Scenario::Backups`] among the modes.
+    pub(crate) const BACKUP_MODE: &str = "backup";
 }
 
 /// The options of a torture run.
@@ -171,13 +187,19 @@ impl From<TortureError> for RoundFailure {
 /// # Errors
 /// [`TortureError`] if the test cannot be run. Violations by the broker are returned in the report instead.
 pub async fn run(plan: &Plan, progress: impl Fn(&Report)) -> Result<Report, TortureError> {
-    run_with(plan, &Role::of(&plan.clients), progress).await
+    run_with(plan, &Role::of(&plan.clients), Scenario::Crashes, progress).await
 }
 
 /// Like [`run`], but with `roles` instead of the plan's clients.
-pub(crate) async fn run_with(plan: &Plan, roles: &[Role], progress: impl Fn(&Report)) -> Result<Report, TortureError> {
+pub(crate) async fn run_with(
+    plan: &Plan,
+    roles: &[Role],
+    scenario: Scenario,
+    progress: impl Fn(&Report),
+) -> Result<Report, TortureError> {
     let started_at = Instant::now();
-    let mut report = Report { mode: plan.mode.name(), seed: plan.seed, ..Report::default() };
+    let mode = if scenario == Scenario::Backups { Scenario::BACKUP_MODE } else { plan.mode.name() };
+    let mut report = Report { mode, seed: plan.seed, ..Report::default() };
     let root = tempfile::Builder::new().prefix("streamkeeper-torture-").tempdir_in(&plan.dir);
     let root = root.map_err(TortureError::io("create a directory in", &plan.dir))?;
     let library = match plan.mode {
@@ -189,7 +211,8 @@ pub(crate) async fn run_with(plan: &Plan, roles: &[Role], progress: impl Fn(&Rep
         let dir = root.path().join(seed.to_string());
         let mut runner = Runner::new(plan, roles, &dir, seed, library.as_ref())?;
         let rounds = (plan.rounds - report.rounds).min(ROUNDS_PER_DIRECTORY);
-        let outcome = runner.run_rounds(rounds, &mut report, &progress).await;
+        let backups = (scenario == Scenario::Backups).then(|| Backups::new(&dir, &runner.host.data)).transpose()?;
+        let outcome = runner.run_rounds(rounds, backups, &mut report, &progress).await;
         runner.add_counts(&mut report);
         drop(runner);
         match outcome {

@@ -4,6 +4,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::backup::Backups;
 use super::fault::{Fault, FaultKind};
 use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};
 use super::report::Report;
@@ -102,10 +103,12 @@ impl Runner {
         })
     }
 
-    /// Runs `rounds` rounds. Each begins with a running broker and ends with the restarted one.
+    /// Runs `rounds` rounds. Each begins with a running broker and ends with the restarted one. With `backups`, each
+    /// round takes a backup before the crash.
     pub(super) async fn run_rounds(
         &mut self,
         rounds: u64,
+        mut backups: Option<Backups>,
         report: &mut Report,
         progress: &impl Fn(&Report),
     ) -> Result<(), RoundFailure> {
@@ -116,7 +119,11 @@ impl Runner {
                 Some(server) => server,
                 None => self.start(report).await?,
             };
-            running = Some(self.round(server, report).await?);
+            match &mut backups {
+                Some(backups) => self.back_up(server, backups, report).await?,
+                None => self.inject_failure(server, report).await?,
+            }
+            running = Some(self.start(report).await?);
             progress(report);
         }
         if let Some(server) = running {
@@ -125,8 +132,8 @@ impl Runner {
         Ok(())
     }
 
-    /// Runs the workload, crashes the broker, restarts it and verifies its state.
-    async fn round(&mut self, server: BrokerProcess, report: &mut Report) -> Result<BrokerProcess, RoundFailure> {
+    /// Runs the workload and crashes the broker.
+    async fn inject_failure(&mut self, server: BrokerProcess, report: &mut Report) -> Result<(), RoundFailure> {
         match self.mode {
             Mode::Kill | Mode::Power => {
                 let crash_point = CrashPoint::random(&mut self.rng, self.host.shim.is_some());
@@ -139,7 +146,7 @@ impl Runner {
             }
             Mode::DiskFull => self.fill_disk(server, report).await?,
         }
-        self.start(report).await
+        Ok(())
     }
 
     /// Adds the clients' request counts to the report.

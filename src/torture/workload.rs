@@ -51,6 +51,7 @@ struct Progress {
 #[derive(Clone, Copy)]
 struct ControlSettings {
     keep_running: bool,
+    has_backup_begun: bool,
     on_retriable: RetryPolicy,
 }
 
@@ -86,7 +87,7 @@ impl WorkloadControl {
     }
 
     fn with(on_retriable: RetryPolicy) -> Self {
-        let settings = ControlSettings { keep_running: true, on_retriable };
+        let settings = ControlSettings { keep_running: true, has_backup_begun: false, on_retriable };
         Self { progress: watch::Sender::default(), settings: watch::Sender::new(settings) }
     }
 
@@ -105,6 +106,11 @@ impl WorkloadControl {
     /// Tells each client to stop after its current operation.
     pub fn stop(&self) {
         self.settings.send_modify(|settings| settings.keep_running = false);
+    }
+
+    /// Marks the beginning of a backup, which must contain everything that has been acknowledged so far.
+    pub(super) fn begin_backup(&self) {
+        self.settings.send_modify(|settings| settings.has_backup_begun = true);
     }
 
     /// Waits until `count` operations have succeeded. Returns `false` if all clients stopped first.
@@ -192,6 +198,18 @@ impl Workload {
         fail_if_any(join_all(checks).await)
     }
 
+    /// Checks a broker that runs on the backup that began during the last call of [`Workload::work`].
+    pub(super) async fn check_backup(&self, address: &str) -> Result<(), Vec<Fault>> {
+        let checks = self.clients.iter().map(|client| async {
+            let check = async {
+                let Err(error) = client.worker.check_backup(&mut connect(address).await?).await else { return Ok(()) };
+                wait_or_fail(error, client.role.name(), Instant::now()).await
+            };
+            check.await.err().map(|violation| Fault { place: format!("backup of {}", violation.place), ..violation })
+        });
+        fail_if_any(join_all(checks).await)
+    }
+
     /// Runs all clients until the broker goes down or `control` stops them.
     ///
     /// # Errors
@@ -274,6 +292,9 @@ impl WorkloadClient {
     async fn work(&mut self, address: &str, control: &WorkloadControl) -> Option<Fault> {
         let Ok(mut broker) = Client::connect(address).await else { return None };
         while control.settings().keep_running {
+            if !control.settings().has_backup_begun {
+                self.worker.mark();
+            }
             let outcome = if self.is_in_doubt {
                 self.worker.check(&mut broker).await.map(|()| self.is_in_doubt = false)
             } else {
@@ -322,6 +343,12 @@ mod tests {
 
         fn check<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
             Box::pin(async { Err(WorkerError::Retriable(ErrorCode::KafkaStorageError)) })
+        }
+
+        fn mark(&mut self) {}
+
+        fn check_backup<'a>(&'a self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+            unreachable!("the test takes no backup")
         }
     }
 

@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Subcommand, ValueEnum};
 
+use crate::backup::{BackupError, StoredBackup};
+use crate::cli::backup;
 use crate::cli::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
 use crate::cli::serve::{parse_key_value, read_settings};
 use crate::config::Config;
@@ -13,9 +15,9 @@ use crate::config::Config;
 /// The offline subcommands and their arguments.
 #[derive(Debug, Subcommand)]
 pub(crate) enum OfflineCommand {
-    /// Check a data directory for corruption and report how to recover. Does not modify the data.
+    /// Check a data directory or a backup for corruption and report how to recover. Does not modify the data.
     Verify {
-        /// The data directory.
+        /// The data directory, a backup directory, a backup archive, or - for an archive on stdin.
         #[arg(default_value = "./data")]
         dir: PathBuf,
     },
@@ -43,17 +45,21 @@ pub(crate) enum OfflineCommand {
         #[arg(long)]
         state_only: bool,
     },
-    /// Create a data directory from a dump.
+    /// Create a data directory from a backup or a dump.
     Restore {
-        /// A file written by `dump`.
+        /// A backup directory, a backup archive, - for an archive on stdin, or a file written by `dump`.
+        #[arg(value_name = "SOURCE")]
         file: PathBuf,
         /// The data directory to create. It must be empty or not exist.
         dir: PathBuf,
-        /// The broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do not set
+        /// Restore this backup of a backup directory instead of the newest. `backup --list` shows the numbers.
+        #[arg(long, value_name = "N")]
+        number: Option<u64>,
+        /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do not set
         /// their own.
         #[arg(long, value_name = "FILE.properties")]
         config: Option<PathBuf>,
-        /// Override a setting from the properties file. May be repeated.
+        /// For a dump: override a setting from the properties file. May be repeated.
         #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_key_value)]
         overrides: Vec<(String, String)>,
     },
@@ -105,9 +111,34 @@ impl Write for Stdout {
 
 /// Runs an offline command. Corruption found by `verify` is also returned as an error.
 pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
+    if run_on_backup(command).map_err(|error| OfflineError::Rejected(error.to_string()))? {
+        return Ok(());
+    }
     let mut stdout = io::BufWriter::new(Stdout { out: io::stdout().lock(), is_closed: false });
     let outcome = execute(command, &mut stdout).and_then(|()| Ok(stdout.flush()?));
     if stdout.get_ref().is_closed { Ok(()) } else { outcome }
+}
+
+/// Runs `verify` or `restore` if its argument is a backup. Returns `false` if there is anything else to do.
+fn run_on_backup(command: &OfflineCommand) -> Result<bool, BackupError> {
+    let rejected = |reason: String| Err(BackupError::Rejected(reason));
+    match command {
+        OfflineCommand::Verify { dir } => {
+            StoredBackup::open(dir)?.map_or(Ok(false), |stored| backup::verify(stored, dir).map(|()| true))
+        }
+        OfflineCommand::Restore { file, dir, number, config, overrides } => match StoredBackup::open(file)? {
+            Some(_) if config.is_some() || !overrides.is_empty() => rejected(
+                "--config and --override apply only to a dump; a backup keeps its segments as they are".to_owned(),
+            ),
+            Some(stored) => backup::restore(stored, *number, dir).map(|()| true),
+            None if file.is_dir() => Err(BackupError::not_a_backup(file)),
+            None if number.is_some() && file.exists() => {
+                rejected(format!("--number applies only to a backup directory, and {} is a file", file.display()))
+            }
+            None => Ok(false),
+        },
+        _ => Ok(false),
+    }
 }
 
 fn broker_config(file: Option<&Path>, overrides: &[(String, String)]) -> Result<Config, Box<dyn Error>> {
@@ -132,7 +163,7 @@ fn execute(command: &OfflineCommand, stdout: &mut dyn Write) -> Result<(), Offli
             inspect(dir, &InspectOptions { group: group.clone(), topic: topic.clone(), is_json }, stdout)?;
         }
         OfflineCommand::Dump { dir, state_only } => drop(dump(dir, !state_only, stdout)?),
-        OfflineCommand::Restore { file, dir, config, overrides } => {
+        OfflineCommand::Restore { file, dir, config, overrides, .. } => {
             let config = broker_config(config.as_deref(), overrides);
             let trailer = restore(file, dir, config.map_err(|error| OfflineError::Rejected(error.to_string()))?)?;
             writeln!(

@@ -45,10 +45,22 @@ pub(super) struct Job {
     pub(super) excess_spares: ExcessSpares,
 }
 
+/// An item in the checkpointer's queue.
+pub(super) enum Work {
+    Checkpoint(Job),
+    /// Blocking work for a backup. It runs between two checkpoints.
+    Task(StoreTask),
+}
+
+type StoreTask = Box<dyn FnOnce(&mut dyn KvStore) + Send>;
+
+/// Capacity of the checkpointer's queue. It holds at most one checkpoint, so the rest is for backups.
+pub(super) const WORK_QUEUED_MAX: usize = 16;
+
 /// The state of the checkpointer thread.
 pub(super) struct Checkpointer {
     pub(super) store: Box<dyn KvStore>,
-    pub(super) jobs: mpsc::Receiver<Job>,
+    pub(super) jobs: mpsc::Receiver<Work>,
     pub(super) progress: Arc<Progress>,
     pub(super) status: watch::Sender<Status>,
     /// Publishes the LSN of the last completed checkpoint to the sequencer.
@@ -62,7 +74,15 @@ pub(super) struct Checkpointer {
 impl Checkpointer {
     /// Runs until the committer exits or a checkpoint fails.
     pub(super) fn run(mut self) {
-        while let Some(job) = self.jobs.blocking_recv() {
+        while let Some(work) = self.jobs.blocking_recv() {
+            let job = match work {
+                Work::Checkpoint(job) => job,
+                Work::Task(task) => {
+                    task(self.store.as_mut());
+                    self.space.poll();
+                    continue;
+                }
+            };
             let metrics = Arc::clone(&self.metrics);
             let timer = metrics.time_checkpoint();
             if let Err(failure) = sync_segments(&job).and_then(|()| self.write_to_store(job)) {

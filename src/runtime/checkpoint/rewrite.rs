@@ -5,26 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::config::Config;
-use crate::metrics::Metrics;
 use crate::runtime::persist::loader::{self, OpenedDataDir, Recovered};
-use crate::runtime::{Clock, Durability, OpenError, Options, dumps_in, random_seed};
-use crate::state::coordinator::Assignors;
+use crate::runtime::{OpenError, Options, dumps_in};
 use crate::storage::disk::{Disk, RealDisk};
-use crate::storage::store::{StoreBuilder, StoreError};
+use crate::storage::store::StoreBuilder;
 
 /// Writes the complete state to a new KV store, then deletes the obsolete and spare journal files.
 pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
-    let options = Options {
-        data_dir: data_dir.to_owned(),
-        durability: Durability::Synced,
-        config: Arc::new(Config::default()),
-        clock: Clock::system(),
-        seed: random_seed(),
-        metrics: Arc::new(Metrics::new().map_err(|error| StoreError::Visitor(Box::new(error)))?),
-        assignors: Assignors::default(),
-        predecessor: None,
-    };
+    let options = Options::offline(data_dir)?;
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     let OpenedDataDir { dir, recovered } = loader::load(&options, Arc::clone(&disk))?;
     let Recovered { engine, mut journal, mut store, mut log_writer, mut dirty, .. } = recovered;

@@ -15,7 +15,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::checkpoint::{self, CheckpointBatch};
+use super::backup::ViewRequest;
+use super::checkpoint::{self, CheckpointBatch, Work};
 use super::engine::LogUpdate;
 use super::handle::Outcome;
 use super::maintenance::disk_space::DiskMonitor;
@@ -51,6 +52,8 @@ pub(super) struct CommitBatch {
     pub(super) rolls: Vec<(TopicPartition, Offset)>,
     /// A request to pause all writes after this batch.
     pub(super) pause: Option<Pause>,
+    /// Requests for a view of the data after this batch. The last checkpoint, which may be this batch's, covers all of it.
+    pub(super) backups: Vec<ViewRequest>,
 }
 
 impl CommitBatch {
@@ -58,8 +61,7 @@ impl CommitBatch {
     pub(super) fn merge_queued(first: Self, queue: &mut mpsc::Receiver<Self>) -> Self {
         let mut merged = first;
         let mut bytes = total_bytes(&merged.entries);
-        // A checkpoint or a pause must come at the end of a group commit, so stop after a batch that has one.
-        while bytes < GROUP_COMMIT_BYTES_MAX && merged.checkpoint.is_none() && merged.pause.is_none() {
+        while bytes < GROUP_COMMIT_BYTES_MAX && !merged.ends_group_commit() {
             let Ok(next) = queue.try_recv() else { break };
             bytes += total_bytes(&next.entries);
             merged.entries.extend(next.entries);
@@ -71,8 +73,14 @@ impl CommitBatch {
             merged.access = next.access.or(merged.access);
             merged.checkpoint = next.checkpoint;
             merged.pause = next.pause;
+            merged.backups = next.backups;
         }
         merged
+    }
+
+    /// Whether the batch has a checkpoint, a pause or a backup, each of which must see no later entries.
+    fn ends_group_commit(&self) -> bool {
+        self.checkpoint.is_some() || self.pause.is_some() || !self.backups.is_empty()
     }
 
     /// Whether there is nothing for the committer to do.
@@ -82,10 +90,9 @@ impl CommitBatch {
             && self.log_updates.is_empty()
             && self.image.is_none()
             && self.access.is_none()
-            && self.checkpoint.is_none()
             && !self.may_recycle
             && self.rolls.is_empty()
-            && self.pause.is_none()
+            && !self.ends_group_commit()
     }
 }
 
@@ -126,7 +133,7 @@ pub(super) struct Committer {
     pub(super) journal: Journal,
     pub(super) batches: mpsc::Receiver<CommitBatch>,
     pub(super) appender: Appender,
-    pub(super) checkpoints: mpsc::Sender<checkpoint::Job>,
+    pub(super) checkpoints: mpsc::Sender<Work>,
     pub(super) logs: Arc<Logs>,
     pub(super) progress: Arc<Progress>,
     pub(super) image: watch::Sender<Arc<MetadataImage>>,
@@ -281,7 +288,12 @@ impl Committer {
                 self.appender.writer.delete_topic(topic);
             }
         }
-        committed.checkpoint.map_or(Ok(()), |batch| self.start_checkpoint(batch))
+        committed.checkpoint.map_or(Ok(()), |batch| self.start_checkpoint(batch))?;
+        for request in committed.backups {
+            // If the queue is full, the backup fails and commits go on.
+            let _ = self.checkpoints.try_send(request.into_work(self.appender.writer.segment_files()));
+        }
+        Ok(())
     }
 
     fn start_checkpoint(&mut self, checkpoint_batch: CheckpointBatch) -> Result<(), Failure> {
@@ -296,11 +308,11 @@ impl Committer {
         let segments = self.appender.writer.begin_checkpoint(checkpoint_batch.lsn);
         self.last_checkpoint = checkpoint_batch.lsn;
         // A closed channel means that the checkpointer has failed. It reports that failure to the sequencer itself.
-        let _ = self.checkpoints.blocking_send(checkpoint::Job {
+        let _ = self.checkpoints.blocking_send(Work::Checkpoint(checkpoint::Job {
             batch: checkpoint_batch,
             segments,
             excess_spares: self.journal.take_excess_spares(),
-        });
+        }));
         Ok(())
     }
 

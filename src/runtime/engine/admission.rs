@@ -54,6 +54,7 @@ fn grows_data(input: &Input) -> bool {
         | Input::Retention { .. }
         | Input::Remote(_)
         | Input::Checkpoint
+        | Input::Backup(_)
         | Input::Pause(_) => false,
         Input::CompleteDeadLetters { append, .. } => append.is_some(),
         Input::Partitions(input) => match input {
@@ -75,6 +76,7 @@ fn grows_data(input: &Input) -> bool {
             | transactions::Input::EndTxn(_)
             | transactions::Input::DescribeTransactions(_)
             | transactions::Input::ListTransactions(_)
+            | transactions::Input::SkipProducerIds
             | transactions::Input::Expired(_) => false,
         },
         Input::Metadata(input) => match input {

@@ -2,6 +2,7 @@
 
 use crate::protocol::Response;
 use crate::protocol::messages::{DescribeShareGroupOffsetsRequest, TxnOffsetCommitRequest};
+use crate::runtime::backup::ViewRequest;
 use crate::runtime::commit::pause;
 use crate::runtime::remote;
 use crate::state::{
@@ -45,6 +46,8 @@ pub(crate) enum Input {
     ExpireNow { to: ReplyTo, timer: Expiry },
     /// Starts a checkpoint as soon as possible. The sequencer handles this input.
     Checkpoint,
+    /// Requests a view of the data for a backup. The sequencer handles this input.
+    Backup(ViewRequest),
     /// Pauses writes to the data directory.
     Pause(pause::Pause),
     /// An input that only the gateway uses.

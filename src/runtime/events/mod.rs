@@ -75,7 +75,8 @@ pub(super) fn abort_reason(input: &transactions::Input) -> Option<&'static str> 
         | transactions::Input::AddOffsetsToTxn(_)
         | transactions::Input::EndTxn(_)
         | transactions::Input::DescribeTransactions(_)
-        | transactions::Input::ListTransactions(_) => None,
+        | transactions::Input::ListTransactions(_)
+        | transactions::Input::SkipProducerIds => None,
     }
 }
 

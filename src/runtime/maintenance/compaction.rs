@@ -4,11 +4,12 @@
 //! Every `log.cleaner.backoff.ms`, a task checks for logs to compact, using only the segment metadata in memory. The
 //! cleaner thread sleeps after each chunk it reads, to leave disk bandwidth and CPU time for requests.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::{RwLock, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
@@ -43,6 +44,8 @@ pub(crate) struct Job {
 /// The state of the log cleaner thread.
 pub(crate) struct Cleaner {
     pub(crate) jobs: mpsc::Receiver<Job>,
+    /// Locked for writing during a compaction. Backups lock it for reading.
+    pub(crate) lock: Arc<RwLock<()>>,
     pub(crate) stop: CancellationToken,
     pub(crate) space: Arc<DiskMonitor>,
     pub(crate) metrics: Arc<Metrics>,
@@ -52,7 +55,14 @@ impl Cleaner {
     /// Runs until the job channel is closed. Cancelling `stop` aborts the compaction in progress.
     pub(crate) fn run(mut self) {
         while let Some(job) = self.jobs.blocking_recv() {
-            let result = job.log.compact(&job.settings, job.wall, &|progress| self.on_progress(progress));
+            let guard = Cell::new(Some(self.lock.blocking_write()));
+            let result = job.log.compact(&job.settings, job.wall, &|progress| {
+                // The lock is fair, so a backup that is waiting gets it now, and the compaction continues afterwards.
+                guard.set(None);
+                guard.set(Some(self.lock.blocking_write()));
+                self.on_progress(progress)
+            });
+            drop(guard);
             if let Ok(summary) = &result {
                 self.metrics.compaction.record_compaction(summary.segments, summary.bytes_before);
             }

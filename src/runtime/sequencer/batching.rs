@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use tokio::sync::oneshot;
 
 use crate::metrics::{GroupCounts, Metrics};
+use crate::runtime::backup::ViewRequest;
 use crate::runtime::checkpoint::CheckpointBatch;
 use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::checkpoint::policy::{CheckpointPolicy, JournalUsage};
@@ -68,6 +69,8 @@ pub(crate) struct Batcher {
     deleted_topics: usize,
     /// The LSN of the checkpoint in progress.
     running_checkpoint: Option<Lsn>,
+    /// The backups that wait for the next checkpoint to start.
+    backups: Vec<ViewRequest>,
     journal_usage: JournalUsage,
     space: Option<Arc<DiskMonitor>>,
     image_lsn: Lsn,
@@ -108,6 +111,7 @@ impl Batcher {
             has_store: true,
             deleted_topics: 0,
             running_checkpoint: None,
+            backups: Vec::new(),
             image_lsn: engine.image().lsn,
             access_lsn: engine.access().lsn,
             counts,
@@ -280,6 +284,9 @@ impl Batcher {
     }
 
     fn submit(&mut self, submission: Submission, batch: &mut CommitBatch) {
+        if let Input::Backup(request) = submission.input {
+            return self.backups.push(request);
+        }
         let caller = submission.caller.map(|(to, sender)| {
             self.callers.insert(to, sender);
             to
@@ -359,6 +366,9 @@ impl Batcher {
         if self.is_checkpoint_due(now) {
             batch.checkpoint = self.start_checkpoint();
         }
+        if self.dirty.is_empty() {
+            batch.backups = std::mem::take(&mut self.backups);
+        }
     }
 
     fn is_checkpoint_due(&self, now: TimestampMs) -> bool {
@@ -368,6 +378,7 @@ impl Batcher {
                 || self.journal_usage.bytes_since_checkpoint_start() >= self.policy.journal_bytes
                 || self.dirty.appended_bytes() >= self.policy.journal_bytes
                 || self.is_journal_full()
+                || !self.backups.is_empty()
                 || now >= since.plus_ms(self.checkpoint_interval_ms()))
     }
 

@@ -64,6 +64,8 @@ pub(crate) enum Input {
     EndTxn(RequestContext<EndTxnRequest>),
     DescribeTransactions(RequestContext<DescribeTransactionsRequest>),
     ListTransactions(RequestContext<ListTransactionsRequest>),
+    /// Skips the producer ids that may have been allocated after the backup from which the state was restored.
+    SkipProducerIds,
     /// A timer has expired.
     Expired(TimerKey),
 }
@@ -90,6 +92,11 @@ impl TransactionCoordinator {
     pub(crate) fn lsn(&self) -> Lsn {
         self.lsn
     }
+
+    /// The transactional ids that have an open transaction.
+    pub(crate) fn open_transactions(&self) -> Vec<TransactionalId> {
+        self.transactions.iter().filter(|(_, value)| value.state == State::Ongoing).map(|(id, _)| id.clone()).collect()
+    }
 }
 
 impl StateMachine for TransactionCoordinator {
@@ -109,6 +116,10 @@ impl StateMachine for TransactionCoordinator {
             Input::EndTxn(context) => self.end_txn(soft, env, &context),
             Input::DescribeTransactions(context) => self.describe(env, &context),
             Input::ListTransactions(context) => self.list(env, &context),
+            Input::SkipProducerIds => Decision {
+                records: vec![self.producer_ids.skip(&mut soft.next_producer_id, env.wall())],
+                ..Decision::empty()
+            },
             Input::Expired(TimerKey::TransactionTimeout(id)) => self.abort_timed_out(soft, env, &id),
             Input::Expired(TimerKey::IdExpiration) => self.expire_ids(soft, env),
         }

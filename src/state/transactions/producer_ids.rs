@@ -4,10 +4,12 @@
 //! the block.
 
 use super::records::{ProducerIdsValue, Record};
-use crate::types::{ErrorCode, Lsn, ProducerId};
+use crate::types::{ErrorCode, Lsn, ProducerId, TimestampMs};
 
 /// The number of ids per block, as in Kafka.
 const BLOCK_SIZE: i64 = 1000;
+/// The minimum number of ids that are skipped after a restore.
+const SKIPPED_MIN: i64 = 1 << 32;
 
 /// Hard state: the end of the reserved id range.
 #[derive(Clone, Copy, Debug, Default)]
@@ -29,6 +31,15 @@ impl ProducerIds {
         }
         *next = ProducerId(id.0.saturating_add(1));
         Ok(id)
+    }
+
+    /// Advances `next` past every id that a lost future of this state may have allocated, and returns the record for it.
+    ///
+    /// The new id is at least the time in microseconds, so that a second restore of the same backup skips the ids of the
+    /// first. It stays below 2^53, the limit of JavaScript clients, until the year 2255.
+    pub(super) fn skip(&self, next: &mut ProducerId, wall: TimestampMs) -> Record {
+        *next = ProducerId(self.reserved_below.0.saturating_add(SKIPPED_MIN).max(wall.0.saturating_mul(1000)));
+        Record::ProducerIds { value: ProducerIdsValue { reserved_below: *next } }
     }
 
     pub(super) fn replay(&mut self, lsn: Lsn, value: ProducerIdsValue) {

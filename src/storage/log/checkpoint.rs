@@ -8,6 +8,7 @@ use std::sync::Arc;
 use super::Shared;
 use super::error::LogError;
 use super::manifest::{self, Slot};
+use super::names::DELETE_SUFFIX;
 use super::partition::PartitionLog;
 use super::writer_files::DirtyFile;
 use crate::storage::disk::Disk;
@@ -41,11 +42,30 @@ pub(super) struct NewManifest {
 }
 
 /// A file or directory that the next checkpoint deletes.
+#[derive(Clone)]
 pub(super) enum PendingDelete {
     /// A file of a segment below the log start offset.
     File(PathBuf),
     /// The directory of a deleted partition. Its name ends in `-delete` unless the rename failed.
     Dir(PathBuf),
+}
+
+impl PendingDelete {
+    pub(super) fn run(&self, disk: &dyn Disk) -> Result<(), LogError> {
+        match self {
+            Self::File(path) => ignore_not_found(disk.remove_file(path), path),
+            Self::Dir(path) => ignore_not_found(disk.remove_dir_all(path), path),
+        }
+    }
+
+    /// Whether a startup after the checkpoint would delete the file or directory too. It would quarantine a directory that
+    /// could not be renamed.
+    pub(super) fn is_repeated_by_recovery(&self) -> bool {
+        match self {
+            Self::File(_) => true,
+            Self::Dir(path) => path.to_string_lossy().ends_with(DELETE_SUFFIX),
+        }
+    }
 }
 
 impl Checkpoint {
@@ -56,9 +76,8 @@ impl Checkpoint {
         // Delete first, because the other steps may need the disk space. The journal records that caused these
         // deletions are already durable.
         for pending in &self.pending_deletes {
-            match pending {
-                PendingDelete::File(path) => ignore_not_found(disk.remove_file(path), path)?,
-                PendingDelete::Dir(path) => ignore_not_found(disk.remove_dir_all(path), path)?,
+            if !self.shared.deferred_deletes.defer(pending) {
+                pending.run(disk)?;
             }
         }
         for file in &self.files {

@@ -16,6 +16,7 @@
 //! cache, which holds the newest batches in memory, need neither check.
 
 mod aborted;
+mod backup;
 mod batch;
 mod batch_reader;
 mod checkpoint;
@@ -54,6 +55,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 pub(crate) use aborted::AbortedTxn;
+pub(crate) use backup::{SegmentFile, partition_dir};
 pub(crate) use checkpoint::Checkpoint;
 pub(crate) use compact::{CompactionError, CompactionSettings, CompactionSummary, Progress, SalvageSummary, salvage};
 pub(crate) use error::{LogError, ReadError};
@@ -73,6 +75,7 @@ pub(crate) use writer::{BatchLocation, LogWriter, SegmentSettings};
 use crate::memory::{Budget, Purpose};
 use crate::storage::disk::{Disk, DiskFile};
 use crate::types::{Offset, TopicPartition};
+use backup::DeferredDeletes;
 use index::IndexEntry;
 use lru::Lru;
 use read_buffers::ReadBuffers;
@@ -128,6 +131,7 @@ struct Shared {
     last_id: AtomicU64,
     /// The file and position of each read failure that has been logged.
     failures: Mutex<BTreeSet<(PathBuf, u64)>>,
+    deferred_deletes: DeferredDeletes,
 }
 
 /// Maximum number of read failures that are remembered to avoid logging them twice.
@@ -144,6 +148,7 @@ impl Shared {
             memory: options.memory.clone(),
             last_id: AtomicU64::new(0),
             failures: Mutex::default(),
+            deferred_deletes: DeferredDeletes::default(),
         }
     }
 

@@ -50,7 +50,7 @@ impl SegmentName {
         dir.join(self.file_name(kind))
     }
 
-    fn file_name(self, kind: FileKind) -> String {
+    pub(super) fn file_name(self, kind: FileKind) -> String {
         let extension = match kind {
             FileKind::Log => "log",
             FileKind::Index => "index",

@@ -151,7 +151,7 @@ impl DataDir {
 
     /// Creates and locks a directory, which does not become a valid data directory until [`DataDir::finish`] is called.
     pub(crate) fn begin(path: &Path, cluster_id: ClusterId) -> Result<Self, StoreError> {
-        if list(path)?.is_some_and(|names| !names.is_empty()) {
+        if entry_names(path)?.is_some_and(|names| !names.is_empty()) {
             return Err(StoreError::NotEmpty { path: path.to_owned() });
         }
         create_dirs(path)?;
@@ -159,9 +159,27 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), cluster_id, is_new: true, _lock: lock(path)? })
     }
 
+    /// Changes the cluster id that [`DataDir::finish`] writes.
+    pub(crate) fn set_cluster_id(&mut self, cluster_id: ClusterId) {
+        self.cluster_id = cluster_id;
+    }
+
+    /// Removes the files of a directory that was begun but not finished.
+    pub(crate) fn discard(self) {
+        for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
+            let _ = fs::remove_dir_all(dir);
+        }
+        let _ = fs::remove_file(self.path.join(LOCK_FILE));
+    }
+
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.
     pub(crate) fn finish(&self) -> Result<(), StoreError> {
         Format::new(self.cluster_id.clone()).write(&self.path).map(|_| ())
+    }
+
+    /// Whether `path` is a data directory.
+    pub(crate) fn exists(path: &Path) -> bool {
+        path.join(FORMAT_FILE).is_file()
     }
 
     /// Whether `path` is a data directory that no running process has locked.
@@ -182,6 +200,10 @@ impl DataDir {
     /// Whether this open initialized the directory.
     pub(crate) fn is_new(&self) -> bool {
         self.is_new
+    }
+
+    pub(crate) fn path(&self) -> &Path {
+        &self.path
     }
 
     pub(crate) fn journal_dir(&self) -> PathBuf {
@@ -205,7 +227,7 @@ impl DataDir {
 }
 
 /// Lists the names in a directory, except [`IGNORED_ENTRIES`]. Returns `None` if the directory does not exist.
-fn list(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
+pub(crate) fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
     let name = |entry: io::Result<fs::DirEntry>| entry.map(|entry| entry.file_name().to_string_lossy().into_owned());
     match fs::read_dir(path).and_then(|entries| entries.map(name).collect::<io::Result<Vec<_>>>()) {
         Ok(mut names) => {
@@ -222,7 +244,7 @@ fn list(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
 
 /// Returns whether the directory exists. Fails if `path` cannot be used as a data directory.
 fn check_path(path: &Path) -> Result<bool, StoreError> {
-    let Some(names) = list(path)? else { return Ok(false) };
+    let Some(names) = entry_names(path)? else { return Ok(false) };
     let has = |expected: &str| names.iter().any(|name| name == expected);
     if has(FORMAT_FILE) || names.iter().all(|name| name == NEW_FORMAT_FILE || name == LOCK_FILE) {
         Ok(true)

@@ -8,8 +8,10 @@
 mod conformance;
 pub(crate) mod envelope;
 mod error;
+mod export;
 mod format;
 pub(crate) mod keys;
+pub(crate) mod last_backup;
 #[cfg(test)]
 pub(crate) mod mem;
 pub(crate) mod migrate;
@@ -22,7 +24,8 @@ pub(crate) mod versions;
 use bytes::Bytes;
 
 pub(crate) use self::error::StoreError;
-pub(crate) use self::format::DataDir;
+pub(crate) use self::export::{ExportedStore, exported_entries};
+pub(crate) use self::format::{DataDir, entry_names};
 pub(crate) use self::keys::Key;
 #[cfg(test)]
 pub(crate) use self::mem::MemStore;

@@ -2,6 +2,7 @@
 //! result of the in-doubt request.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 
 use crate::torture::{Fault, FaultKind};
 
@@ -10,6 +11,8 @@ use crate::torture::{Fault, FaultKind};
 pub(super) struct Acknowledged<T> {
     acked: T,
     in_doubt: Option<T>,
+    /// The earlier acknowledged values, from the one at the last mark on.
+    since_mark: Vec<T>,
 }
 
 impl<T> Acknowledged<T> {
@@ -31,8 +34,31 @@ impl<T> Acknowledged<T> {
     /// Records that the in-flight request was acknowledged.
     pub(super) fn acknowledge(&mut self) {
         if let Some(new_value) = self.in_doubt.take() {
-            self.acked = new_value;
+            self.since_mark.push(std::mem::replace(&mut self.acked, new_value));
         }
+    }
+
+    /// Starts a new history for [`Acknowledged::verify_backup`].
+    pub(super) fn mark(&mut self) {
+        self.since_mark.clear();
+    }
+
+    /// Checks that `actual` is one of the values since the last mark.
+    pub(super) fn verify_backup(
+        &self,
+        location: &str,
+        actual: &T,
+        is_same: impl Fn(&T, &T) -> bool,
+    ) -> Result<(), Fault>
+    where
+        T: Debug,
+    {
+        let mut values = self.since_mark.iter().chain([&self.acked]).chain(&self.in_doubt);
+        if values.any(|value| is_same(value, actual)) {
+            return Ok(());
+        }
+        let oldest = self.since_mark.first().unwrap_or(&self.acked);
+        Err(Fault::new(FaultKind::Lost, location, format!("found {actual:?}; expected {oldest:?} or a later value")))
     }
 
     /// Checks the broker's value `actual`, and resolves the in-doubt request if it was applied. A request whose effect
@@ -98,6 +124,21 @@ mod tests {
             assert_eq!(values.verify(actual.clone(), PartialEq::eq), Ok(()));
             assert_eq!(values.acked(), &actual);
         }
+    }
+
+    #[test]
+    fn backup_must_have_a_value_since_the_mark() {
+        let mut values = Acknowledged::default();
+        for value in 1..=4 {
+            if value == 3 {
+                values.mark();
+            }
+            values.begin_write(value);
+            values.acknowledge();
+        }
+        values.begin_write(5);
+        let accepted = (0..9).filter(|actual| values.verify_backup("here", actual, PartialEq::eq).is_ok());
+        assert_eq!(accepted.collect::<Vec<_>>(), [2, 3, 4, 5]);
     }
 
     #[test]

@@ -245,4 +245,12 @@ impl Worker for ClassicMember {
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
     }
+
+    fn mark(&mut self) {
+        self.offsets.mark();
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        self.offsets.check_backup(broker)
+    }
 }

@@ -214,4 +214,12 @@ impl<D: GroupProtocol> Worker for Group<D> {
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
     }
+
+    fn mark(&mut self) {
+        self.offsets.mark();
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        self.offsets.check_backup(broker)
+    }
 }

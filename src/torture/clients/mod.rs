@@ -49,7 +49,7 @@ impl From<ClientError> for WorkerError {
 
 /// A test client. A request without a response is *in doubt*: it must have been applied either completely or not at
 /// all.
-pub(super) trait Worker: Send {
+pub(super) trait Worker: Send + Sync {
     /// Performs one operation and records what was acknowledged.
     fn step<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
 
@@ -57,6 +57,12 @@ pub(super) trait Worker: Send {
     /// A request whose effect is not visible stays in doubt until the next step, because a failing broker may have
     /// written it without exposing it yet.
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+
+    /// Remembers what has been acknowledged so far, for a backup that begins now.
+    fn mark(&mut self);
+
+    /// Checks that a restored backup has the state of some moment since the last mark.
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
 }
 
 /// The kinds of clients that can be selected through the public API. [`Workload::of_all`](super::Workload::of_all) runs

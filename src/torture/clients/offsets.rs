@@ -131,4 +131,12 @@ impl Worker for Offsets {
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         Self::check(self, broker).boxed()
     }
+
+    fn mark(&mut self) {
+        self.committed.mark();
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async { Ok(self.committed.verify_backup(&self.location(), &self.fetch(broker).await?, PartialEq::eq)?) }.boxed()
+    }
 }

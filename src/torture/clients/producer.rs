@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
-use super::reader::{Isolation, end_offset, read};
+use super::reader::{FetchedRecord, Isolation, end_offset, read};
 use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
@@ -30,6 +30,8 @@ struct Partition {
     in_doubt: Vec<Vec<u8>>,
     /// The offset of the current producer id's sequence number 0.
     sequence_start: i64,
+    /// The offset after the last acknowledged record at the last mark.
+    marked_end: i64,
 }
 
 impl Partition {
@@ -166,6 +168,34 @@ impl Producer {
             None => Ok(()),
         }
     }
+
+    /// Checks the end of each partition, and that its last records are the ones that were written at their offsets.
+    async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        for (index, partition) in &self.partitions {
+            let (location, end) = (format!("{}-{index}", self.topic), end_offset(broker, &self.topic, *index).await?);
+            if end < partition.marked_end {
+                let detail = format!(
+                    "offsets up to {} were acknowledged, but the partition ends at {end}",
+                    partition.marked_end
+                );
+                return Err(Fault::new(FaultKind::Lost, location, detail).into());
+            }
+            let from = (end - i64::try_from(READ_BACK_RECORDS).unwrap_or(0)).max(0);
+            let records = read(broker, &self.topic, *index, from, Isolation::Uncommitted).await?.unwrap_or_default();
+            let is_intact = |record: &&FetchedRecord| {
+                record
+                    .value
+                    .as_ref()
+                    .is_some_and(|value| value.starts_with(format!("{index} {} ", record.offset).as_bytes()))
+            };
+            let intact = records.iter().filter(is_intact).count();
+            if i64::try_from(intact) != Ok(end - from) {
+                let detail = format!("found {intact} intact records between offsets {from} and {end}");
+                return Err(Fault::new(FaultKind::Strange, location, detail).into());
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Partition {
@@ -208,5 +238,15 @@ impl Worker for Producer {
 
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
+    }
+
+    fn mark(&mut self) {
+        for partition in self.partitions.values_mut() {
+            partition.marked_end = partition.end();
+        }
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        self.check_restored(broker).boxed()
     }
 }

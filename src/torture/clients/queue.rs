@@ -58,6 +58,8 @@ pub(super) struct Queue {
     done: BTreeMap<i64, i8>,
     /// Like `done`, for acknowledgements that received no response.
     in_doubt: BTreeMap<i64, i8>,
+    /// The value of `produced_end` and the number of accepted jobs at the last mark.
+    marked: (i64, usize),
     base_timestamp: TimestampMs,
     rng: WorkloadRng,
 }
@@ -78,6 +80,7 @@ impl Queue {
             acquired,
             done,
             in_doubt,
+            marked: (0, 0),
             base_timestamp,
             rng,
         }
@@ -241,12 +244,29 @@ impl Queue {
         if !self.is_prepared {
             return self.prepare(broker).await;
         }
+        // The broker counts a rejected job as done only once its dead-letter record is written. So the lower bound
+        // includes a rejected job only if the share partition's start offset has passed it.
+        let done_min = |start_offset| {
+            self.done.iter().filter(|(offset, ack_type)| **ack_type == ACCEPT || **offset < start_offset).count()
+        };
+        let start_offset = self.check_progress(broker, self.produced_end, done_min).await?;
+        self.check_dead_letters(broker, start_offset).await
+    }
+
+    /// Checks the number of jobs that were produced and that are done. Returns the share partition's start offset, from
+    /// which `done_min` computes the lower bound.
+    async fn check_progress(
+        &self,
+        broker: &mut Client,
+        produced_end: i64,
+        done_min: impl Fn(i64) -> usize,
+    ) -> Result<i64, WorkerError> {
         let end = end_offset(broker, TOPIC, 0).await?;
-        if end < self.produced_end {
-            return violation(
+        if end < produced_end {
+            violation(
                 FaultKind::Lost,
-                format!("jobs up to offset {} were produced, but the partition ends at {end}", self.produced_end),
-            );
+                format!("jobs up to offset {produced_end} were produced, but the partition ends at {end}"),
+            )?;
         }
         let group = message!(DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None });
         let response = broker.call(&message!(DescribeShareGroupOffsetsRequest { groups: vec![group] }), 1).await?;
@@ -256,18 +276,11 @@ impl Queue {
         check_error(LOCATION, described.map_or(0, |partition| partition.error_code))?;
         let (start_offset, lag) =
             described.filter(|partition| partition.lag >= 0).map_or((0, end), |entry| (entry.start_offset, entry.lag));
-        // The broker counts a rejected job as done only once its dead-letter record is written. So the lower bound
-        // includes a rejected job only if the share partition's start offset has passed it.
-        let done_min =
-            self.done.iter().filter(|(offset, ack_type)| **ack_type == ACCEPT || **offset < start_offset).count();
-        let done_max = self.done.len() + self.in_doubt.len();
+        let (done_min, done_max) = (done_min(start_offset), self.done.len() + self.in_doubt.len());
         if !usize::try_from(end - lag).is_ok_and(|done| (done_min..=done_max).contains(&done)) {
-            return violation(
-                FaultKind::Lost,
-                format!("{} jobs are done, expected {done_min} to {done_max}", end - lag),
-            );
+            violation(FaultKind::Lost, format!("{} jobs are done, expected {done_min} to {done_max}", end - lag))?;
         }
-        self.check_dead_letters(broker, start_offset).await
+        Ok(start_offset)
     }
 
     /// Checks that the dead-letter topic holds only rejected jobs, each at most once, and that it holds every rejected
@@ -301,5 +314,18 @@ impl Worker for Queue {
 
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
+    }
+
+    fn mark(&mut self) {
+        self.marked = (self.produced_end, self.done.values().filter(|ack_type| **ack_type == ACCEPT).count());
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async {
+            let (produced_end, accepted) = self.marked;
+            let start_offset = self.check_progress(broker, produced_end, |_| accepted).await?;
+            self.check_dead_letters(broker, start_offset).await
+        }
+        .boxed()
     }
 }

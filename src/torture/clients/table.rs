@@ -107,4 +107,12 @@ impl Worker for Table {
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
     }
+
+    fn mark(&mut self) {
+        self.latest.mark();
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async { Ok(self.latest.verify_backup(&self.topic, &self.read_latest(broker).await?, PartialEq::eq)?) }.boxed()
+    }
 }

@@ -68,6 +68,13 @@ pub(super) async fn list(broker: &mut Client) -> Result<TopicMap, WorkerError> {
     Ok(topics.collect())
 }
 
+/// Lists the topics of the [`Topics`] client.
+async fn list_own(broker: &mut Client) -> Result<TopicMap, WorkerError> {
+    let mut topics = list(broker).await?;
+    topics.retain(|name, _| name.starts_with(PREFIX));
+    Ok(topics)
+}
+
 /// Looks up a group coordinator and a transaction coordinator. Some brokers create them only on the first lookup.
 pub(super) async fn find_coordinators(broker: &mut Client) -> Result<(), WorkerError> {
     for key_type in [0, 1] {
@@ -109,9 +116,7 @@ impl Topics {
     }
 
     async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let mut actual = list(broker).await?;
-        actual.retain(|name, _| name.starts_with(PREFIX));
-        self.expected.verify(actual, is_same).map_err(|actual| {
+        self.expected.verify(list_own(broker).await?, is_same).map_err(|actual| {
             let (acked, if_applied) = (self.expected.acked(), self.expected.if_applied());
             let lost = acked.keys().filter(|name| !actual.contains_key(*name)).count();
             let kind = if lost > 0 { FaultKind::Lost } else { FaultKind::Strange };
@@ -139,6 +144,14 @@ impl Worker for Topics {
 
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
+    }
+
+    fn mark(&mut self) {
+        self.expected.mark();
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async { Ok(self.expected.verify_backup("topics", &list_own(broker).await?, is_same)?) }.boxed()
     }
 }
 

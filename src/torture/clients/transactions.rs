@@ -52,6 +52,8 @@ pub(super) struct Transactions {
     producer: Option<(i64, i16)>,
     open: Option<OpenTransaction>,
     last_number: i64,
+    /// The number of the last transaction that had ended at the last mark.
+    marked_number: i64,
     base_timestamp: TimestampMs,
     rng: WorkloadRng,
 }
@@ -60,7 +62,16 @@ impl Transactions {
     /// `name` is used as the topic name, the group id and the transactional id.
     pub(super) fn new(name: &str, partition_count: i32, base_timestamp: TimestampMs, rng: WorkloadRng) -> Self {
         let partitions = (0..partition_count).map(|index| (index, Partition::default())).collect();
-        Self { name: name.to_owned(), partitions, producer: None, open: None, last_number: 0, base_timestamp, rng }
+        Self {
+            name: name.to_owned(),
+            partitions,
+            producer: None,
+            open: None,
+            last_number: 0,
+            marked_number: 0,
+            base_timestamp,
+            rng,
+        }
     }
 
     /// Sends `InitProducerId`, as a producer does at startup. This fences the previous epoch and aborts its open
@@ -207,6 +218,30 @@ impl Transactions {
         Ok(())
     }
 
+    /// Checks that the records and the offsets are exactly those of the transactions up to some number. No transaction
+    /// may be open.
+    async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
+        let offsets = self.committed_offsets(broker).await?;
+        let last = offsets.values().copied().fold(self.marked_number, i64::max);
+        for (index, partition) in &self.partitions {
+            let in_doubt = self.open.iter().filter(|open| open.commit_sent);
+            let in_doubt =
+                in_doubt.filter_map(|open| Some(std::iter::repeat_n(open.number, *open.records.get(index)?)));
+            let committed =
+                partition.committed.iter().copied().chain(in_doubt.flatten()).filter(|number| *number <= last);
+            let mut expected = Partition { committed: committed.collect(), ..*partition };
+            let (location, offset) =
+                (format!("{}-{index}", self.name), expected.committed.last().copied().unwrap_or(0));
+            if offsets.get(index) != Some(&offset) {
+                let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
+                return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
+            }
+            let records = read(broker, &self.name, *index, partition.read_from, Isolation::Committed).await?;
+            expected.check_records(&location, &records.unwrap_or_default())?;
+        }
+        Ok(())
+    }
+
     /// Fetches the committed offset of each partition with `require_stable`, since no transaction should be open.
     async fn committed_offsets(&self, broker: &mut Client) -> Result<BTreeMap<i32, i64>, WorkerError> {
         let indexes = self.partitions.keys().copied().collect();
@@ -258,5 +293,13 @@ impl Worker for Transactions {
 
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         self.check_state(broker).boxed()
+    }
+
+    fn mark(&mut self) {
+        self.marked_number = self.last_number;
+    }
+
+    fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        self.check_restored(broker).boxed()
     }
 }

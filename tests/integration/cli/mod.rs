@@ -2,6 +2,7 @@
 //! subcommands.
 
 mod addresses;
+mod backup;
 mod containers;
 mod control;
 mod events;

@@ -82,6 +82,11 @@ fn server_recovers_from_repeated_kills_during_startup() {
 }
 
 #[test]
+fn backup_under_load_contains_all_acknowledged_data() {
+    check_survives("backup", 4);
+}
+
+#[test]
 fn acknowledged_data_survives_power_loss() {
     require(&["cc"]);
     check_survives("power", 10);

@@ -61,3 +61,13 @@ fn all_routes_except_health_probes_require_a_client_certificate() {
     ];
     assert_eq!(secrets.run(secrets.cli("health --env").envs(variables)).unwrap(), "ready\n");
 }
+
+#[test]
+fn file_access_permits_a_backup_over_tls_without_a_client_certificate() {
+    let secrets = SecretsDir::new();
+    let _server =
+        secrets.start("http.ssl.enable=true\nhttp.ssl.client.auth=required\nhttp.ssl.truststore.location=ca.crt");
+    assert_rejected(secrets.run(&mut secrets.cli("backup copies")), "pass the broker's settings with --config");
+    let report = secrets.run(&mut secrets.cli("backup copies --config server.properties")).unwrap();
+    assert!(report.starts_with("wrote backup 1 "), "{report}");
+}

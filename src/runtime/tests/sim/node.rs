@@ -466,7 +466,7 @@ impl Node {
         if !self.committer.batches.is_empty() {
             self.group_commit_at = Some(self.now + profile.sync_ms(rng));
         }
-        if let Ok(job) = self.checkpointer.jobs.try_recv() {
+        if let Ok(checkpoint::Work::Checkpoint(job)) = self.checkpointer.jobs.try_recv() {
             assert!(self.checkpoint.is_none(), "only one checkpoint runs at a time");
             self.checkpoint = Some((self.now + profile.checkpoint_ms(rng), job, false));
         }

@@ -1,0 +1,149 @@
+//! A backup as a tar stream. Extracted, it is a backup directory with one backup.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Read, Write};
+use std::path::Path;
+
+use tar::{Archive, EntryType, Header};
+
+use super::manifest::{FileKind, MARKER, MARKER_TEXT, Manifest, StoredFile, manifest_path};
+use super::restore::{Receiver, read_file};
+use super::source::{Listing, Source};
+use super::{BackupError, Progress, Summary, plan};
+use crate::types::TimestampMs;
+
+const BLOCK_BYTES: usize = 512;
+/// Maximum number of entries, which is more than a manifest can list.
+const ENTRIES_MAX: usize = 1 << 22;
+
+/// Writes a full backup to `out`.
+///
+/// `tar::Builder` is not used because it ends the archive when it is dropped, which would make a failed backup look
+/// complete to `tar`.
+pub(crate) fn write_archive(
+    listing: &Listing,
+    source: &mut dyn Source,
+    out: &mut dyn Write,
+    progress: &mut dyn Progress,
+) -> Result<Summary, BackupError> {
+    let mut archive = ArchiveWriter { out, time: listing.origin.time_ms };
+    let transfers = plan::full(listing, 1, &BTreeSet::new())?;
+    let copied_bytes = plan::missing_bytes(&transfers);
+    progress.begin("copying", Some(copied_bytes));
+    archive.write_entry(MARKER, MARKER_TEXT.as_bytes())?;
+    let mut files = Vec::new();
+    for transfer in transfers {
+        archive.write_header(&transfer.stored.path, transfer.bytes)?;
+        let file = transfer.run(source, progress, &mut |bytes, _| archive.write(bytes))?;
+        archive.write_padding(file.bytes)?;
+        files.push(file);
+    }
+    let manifest = Manifest::new(1, listing.origin.clone(), files);
+    archive.write_entry(&manifest_path(1), &manifest.encode())?;
+    archive.write(&[0; 2 * BLOCK_BYTES])?;
+    archive.out.flush().map_err(write_error)?;
+    Ok(Summary { manifest, copied_bytes })
+}
+
+struct ArchiveWriter<'a> {
+    out: &'a mut dyn Write,
+    time: TimestampMs,
+}
+
+impl ArchiveWriter<'_> {
+    fn write_entry(&mut self, path: &str, contents: &[u8]) -> Result<(), BackupError> {
+        self.write_header(path, contents.len() as u64)?;
+        self.write(contents)?;
+        self.write_padding(contents.len() as u64)
+    }
+
+    fn write_header(&mut self, path: &str, bytes: u64) -> Result<(), BackupError> {
+        let mut header = Header::new_ustar();
+        header.set_path(path).map_err(write_error)?;
+        header.set_size(bytes);
+        header.set_mode(0o600);
+        header.set_uid(0);
+        header.set_gid(0);
+        header.set_mtime(u64::try_from(self.time.0 / 1000).unwrap_or(0));
+        header.set_entry_type(EntryType::Regular);
+        header.set_cksum();
+        self.write(header.as_bytes())
+    }
+
+    fn write_padding(&mut self, entry_bytes: u64) -> Result<(), BackupError> {
+        let padding = entry_bytes.wrapping_neg() % BLOCK_BYTES as u64;
+        io::copy(&mut io::repeat(0).take(padding), self.out).map(drop).map_err(write_error)
+    }
+
+    fn write(&mut self, bytes: &[u8]) -> Result<(), BackupError> {
+        self.out.write_all(bytes).map_err(write_error)
+    }
+}
+
+fn write_error(error: io::Error) -> BackupError {
+    BackupError::io("write", Path::new("the archive"))(error)
+}
+
+/// Whether a file that starts with these bytes is an archive, possibly compressed.
+pub(super) fn is_archive(start: &[u8]) -> bool {
+    start.strip_prefix(MARKER.as_bytes()).is_some_and(|rest| rest.starts_with(&[0]))
+        || start.get(257..262) == Some(b"ustar")
+        || decompressor(start).is_some()
+}
+
+/// The command that decompresses a file that starts with these bytes.
+fn decompressor(start: &[u8]) -> Option<&'static str> {
+    let signatures: [(&[u8], _); 4] =
+        [(b"\x1f\x8b", "zcat"), (b"\x28\xb5\x2f\xfd", "zstdcat"), (b"\xfd7zXZ", "xzcat"), (b"BZh", "bzcat")];
+    signatures.into_iter().find(|(signature, _)| start.starts_with(signature)).map(|(_, command)| command)
+}
+
+/// Passes each file of an archive to `receiver`, and then checks the files against the manifest. `name` identifies the
+/// archive in messages.
+pub(super) fn read_archive(
+    mut input: impl Read,
+    name: &str,
+    receiver: &mut dyn Receiver,
+    progress: &mut dyn Progress,
+) -> Result<Manifest, BackupError> {
+    let rejected = |reason: &str| BackupError::Rejected(format!("{name} {reason}"));
+    let unreadable = |error: io::Error| rejected(&format!("is incomplete or corrupt ({error}); use another backup"));
+    let mut start = Vec::new();
+    input.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut start).map_err(unreadable)?;
+    if let Some(command) = decompressor(&start) {
+        return Err(rejected(&format!("is compressed; pipe it through {command}, and specify - instead of the file")));
+    }
+    let foreign = || {
+        rejected("was not written by `streamkeeper backup -`; if it contains a backup directory, extract that first")
+    };
+    if !start.is_empty() && !start.starts_with(MARKER.as_bytes()) {
+        return Err(foreign());
+    }
+    let mut archive = Archive::new(start.as_slice().chain(input));
+    let (mut received, mut manifest) = (BTreeMap::<String, StoredFile>::new(), None);
+    // Raw entries, because the extension headers of other archives would be read into memory.
+    for entry in archive.entries().map_err(unreadable)?.raw(true).skip(1).take(ENTRIES_MAX) {
+        let mut entry = entry.map_err(unreadable)?;
+        let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
+        match FileKind::of(&path).filter(|_| manifest.is_none() && !received.contains_key(&path)) {
+            None => return Err(foreign()),
+            Some(FileKind::Manifest(_)) => {
+                let decoded = Manifest::decode(&mut entry);
+                manifest = Some(decoded.map_err(|reason| rejected(&format!("has a manifest that {reason}")))?);
+            }
+            Some(kind) => {
+                let mut file = StoredFile::empty(path.clone());
+                read_file(&mut entry, &mut file, receiver.begin_file(kind)?, progress, &unreadable)?;
+                received.insert(path, file);
+            }
+        }
+    }
+    // Read the rest, so that the process that writes to the pipe does not fail.
+    let _ = io::copy(&mut archive.into_inner().take(1 << 20), &mut io::sink());
+    let manifest = manifest.ok_or_else(|| rejected("is incomplete: it has no manifest; use another backup"))?;
+    let mismatch = manifest.files.iter().find(|file| received.remove(&file.path).as_ref() != Some(*file));
+    match mismatch.map(|file| &file.path).or_else(|| received.keys().next()) {
+        Some(path) => Err(rejected(&format!("is corrupt: {path} does not match the manifest; use another backup"))),
+        None => Ok(manifest),
+    }
+}

@@ -1,0 +1,82 @@
+//! Checks the record batches of a segment that arrives in pieces of any size, without buffering a batch.
+
+use super::BackupError;
+use crate::protocol::batch::BatchHeader;
+use crate::storage::log::SegmentFile;
+
+/// Checks each batch's checksum, and that its offsets continue those of the previous batch.
+pub(super) struct BatchChecker {
+    segment: SegmentFile,
+    /// The file position of the current batch.
+    position: u64,
+    /// The base offset that the current batch must have, if it is known.
+    expected_offset: Option<i64>,
+    /// The part of the current batch's header that has arrived.
+    header_bytes: Vec<u8>,
+    /// Set once the header is complete.
+    body: Option<Body>,
+}
+
+struct Body {
+    header: BatchHeader,
+    remaining: usize,
+    crc: u32,
+}
+
+impl BatchChecker {
+    /// Starts at the batch at `position`.
+    pub(super) fn new(segment: SegmentFile, position: u64) -> Self {
+        let expected_offset = (position == 0).then_some(segment.base_offset().0);
+        Self { segment, position, expected_offset, header_bytes: Vec::new(), body: None }
+    }
+
+    pub(super) fn push(&mut self, mut bytes: &[u8]) -> Result<(), BackupError> {
+        while !bytes.is_empty() {
+            let wanted = self.body.as_ref().map_or(BatchHeader::LEN - self.header_bytes.len(), |body| body.remaining);
+            let (part, rest) = bytes.split_at(wanted.min(bytes.len()));
+            bytes = rest;
+            if let Some(body) = &mut self.body {
+                body.crc = crc32c::crc32c_append(body.crc, part);
+                body.remaining -= part.len();
+            } else {
+                self.header_bytes.extend(part);
+                if self.header_bytes.len() == BatchHeader::LEN {
+                    self.body = Some(self.parse_header().ok_or_else(|| self.corruption())?);
+                }
+            }
+            if let Some(Body { header, crc, .. }) = self.body.take_if(|body| body.remaining == 0) {
+                if crc != header.crc {
+                    return Err(self.corruption());
+                }
+                self.position += header.total_len() as u64;
+                self.expected_offset = Some(header.last_offset().0.saturating_add(1));
+                self.header_bytes.clear();
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if the last batch is incomplete.
+    pub(super) fn finish(self) -> Result<(), BackupError> {
+        if self.header_bytes.is_empty() { Ok(()) } else { Err(self.corruption()) }
+    }
+
+    fn parse_header(&self) -> Option<Body> {
+        let header = BatchHeader::parse(&self.header_bytes).ok()?;
+        // The checksum covers neither the base offset nor the leader epoch, which is 0 in every stored batch.
+        let is_valid =
+            header.leader_epoch == 0 && self.expected_offset.is_none_or(|offset| offset == header.base_offset.0);
+        let crc = crc32c::crc32c(self.header_bytes.get(BatchHeader::CRC_FROM..)?);
+        let remaining = header.total_len().checked_sub(BatchHeader::LEN)?;
+        is_valid.then_some(Body { header, remaining, crc })
+    }
+
+    fn corruption(&self) -> BackupError {
+        BackupError::Rejected(format!(
+            "the broker's file logs/{} has a corrupt batch at position {}; stop the broker and run `streamkeeper verify` \
+             on its data directory",
+            self.segment.relative_path(),
+            self.position
+        ))
+    }
+}

@@ -1,0 +1,172 @@
+//! The manifest of a backup, and the names of the backup's files.
+
+use std::io::Read;
+
+use serde::{Deserialize, Serialize};
+
+use super::BackupError;
+use crate::runtime::BackupView;
+use crate::storage::log::SegmentFile;
+use crate::storage::store::migrate::{OLDEST_RECORD_READER, is_readable};
+use crate::types::{ClusterId, Lsn, TimestampMs};
+
+/// The file that identifies a backup directory. It is the first entry of an archive.
+pub(super) const MARKER: &str = "BACKUP";
+pub(super) const MARKER_TEXT: &str =
+    "Streamkeeper backup. To restore it, run `streamkeeper restore THIS_DIRECTORY DATA_DIR`.\n";
+pub(super) const MANIFESTS_DIR: &str = "manifests";
+pub(super) const STATES_DIR: &str = "states";
+pub(super) const LOGS_DIR: &str = "logs";
+
+/// The version of the backup format.
+const VERSION: u32 = 1;
+/// Maximum size of a manifest, enough for two million segments.
+pub(super) const MANIFEST_BYTES_MAX: u64 = 256 << 20;
+
+/// Describes one backup.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Manifest {
+    /// The version of the backup format.
+    backup: u32,
+    /// Counts the backups in a directory, from 1.
+    pub(crate) number: u64,
+    pub(crate) origin: Origin,
+    /// The exported KV store, and then the segments.
+    pub(super) files: Vec<StoredFile>,
+}
+
+/// The broker and the moment that a backup is from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Origin {
+    pub(crate) cluster_id: ClusterId,
+    pub(crate) lsn: Lsn,
+    /// The backup contains everything that was acknowledged before this time.
+    pub(crate) time_ms: TimestampMs,
+    /// See [`BackupView::run`].
+    pub(super) run: String,
+    /// The broker's version.
+    pub(super) writer: String,
+    /// The lowest data format that a build must support to read the keys and values.
+    pub(super) oldest_reader: u32,
+}
+
+/// The first `bytes` of a file in a backup. A later backup may have appended to the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct StoredFile {
+    /// The path below the backup directory.
+    pub(super) path: String,
+    pub(super) bytes: u64,
+    pub(super) crc32c: u32,
+}
+
+/// What a path in a backup refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum FileKind {
+    Manifest(u64),
+    State,
+    Segment(SegmentFile),
+}
+
+impl FileKind {
+    /// Returns `None` for any path that a backup does not write, so a valid path cannot leave its directory.
+    pub(super) fn of(path: &str) -> Option<Self> {
+        let number = |text: &str| text.parse::<u64>().ok().filter(|number| number.to_string() == text);
+        match path.split_once('/')? {
+            (MANIFESTS_DIR, name) => number(name.strip_suffix(".json")?).map(Self::Manifest),
+            (STATES_DIR, name) => number(name.strip_suffix(".lz4")?).map(|_| Self::State),
+            (LOGS_DIR, name) => {
+                let numbered = name.rsplit_once('.').filter(|(_, suffix)| number(suffix).is_some());
+                SegmentFile::parse(numbered.map_or(name, |(segment, _)| segment)).map(Self::Segment)
+            }
+            _ => None,
+        }
+    }
+}
+
+pub(super) fn manifest_path(number: u64) -> String {
+    format!("{MANIFESTS_DIR}/{number}.json")
+}
+
+impl StoredFile {
+    pub(super) fn empty(path: String) -> Self {
+        Self { path, bytes: 0, crc32c: 0 }
+    }
+
+    pub(super) fn append(&mut self, bytes: &[u8]) {
+        self.bytes += bytes.len() as u64;
+        self.crc32c = crc32c::crc32c_append(self.crc32c, bytes);
+    }
+}
+
+impl Origin {
+    pub(super) fn of(view: &BackupView) -> Self {
+        Self {
+            cluster_id: view.cluster_id.clone(),
+            lsn: view.state.lsn,
+            time_ms: view.time,
+            run: format!("{:016x}", view.run()),
+            writer: env!("CARGO_PKG_VERSION").to_owned(),
+            oldest_reader: OLDEST_RECORD_READER,
+        }
+    }
+
+    /// Fails if this version cannot restore the backup.
+    pub(super) fn check_restorable(&self) -> Result<(), BackupError> {
+        if self.cluster_id.as_str().contains(char::is_control) {
+            return Err(BackupError::Rejected("the backup has an invalid cluster id".to_owned()));
+        }
+        if is_readable(self.oldest_reader) {
+            return Ok(());
+        }
+        let writer = &self.writer;
+        Err(BackupError::Rejected(format!(
+            "the backup is from Streamkeeper {writer}; restore it with that or a later version"
+        )))
+    }
+}
+
+impl Manifest {
+    pub(super) fn new(number: u64, origin: Origin, files: Vec<StoredFile>) -> Self {
+        Self { backup: VERSION, number, origin, files }
+    }
+
+    /// The total size of the files.
+    pub(crate) fn bytes(&self) -> u64 {
+        self.files.iter().fold(0, |sum, file| sum.saturating_add(file.bytes))
+    }
+
+    /// Encodes the manifest as one line of JSON, followed by a line with its checksum.
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let line = serde_json::to_string(self).unwrap_or_default();
+        format!("{line}\n{}", checksum_line(line.as_bytes())).into_bytes()
+    }
+
+    /// Reads the result of [`Manifest::encode`]. The error completes a sentence about the file.
+    pub(super) fn decode(input: impl Read) -> Result<Self, String> {
+        #[derive(Deserialize)]
+        struct Version {
+            backup: u32,
+        }
+        let mut bytes = Vec::new();
+        input.take(MANIFEST_BYTES_MAX).read_to_end(&mut bytes).map_err(|error| format!("cannot be read: {error}"))?;
+        let text = String::from_utf8_lossy(&bytes);
+        let lines = text.split_once('\n').filter(|(line, checksum)| *checksum == checksum_line(line.as_bytes()));
+        let (line, _) = lines.ok_or("is corrupt: its checksum does not match")?;
+        let invalid = |error: serde_json::Error| format!("is invalid: {error}");
+        let version = serde_json::from_str::<Version>(line).map_err(invalid)?.backup;
+        if version != VERSION {
+            return Err(format!("has backup format {version}, which needs a later version of Streamkeeper"));
+        }
+        let manifest: Self = serde_json::from_str(line).map_err(invalid)?;
+        let mut kinds = manifest.files.iter().map(|file| FileKind::of(&file.path));
+        let is_valid =
+            kinds.next() == Some(Some(FileKind::State)) && kinds.all(|kind| matches!(kind, Some(FileKind::Segment(_))));
+        if is_valid { Ok(manifest) } else { Err("is invalid: it lists a file that is not part of a backup".to_owned()) }
+    }
+}
+
+fn checksum_line(line: &[u8]) -> String {
+    format!("{{\"crc32c\":{}}}\n", crc32c::crc32c(line))
+}

@@ -1,0 +1,218 @@
+//! Creates a data directory from a backup.
+//!
+//! The `FORMAT` file is written last, after everything else is durable and has been read back. A broker does not open a
+//! directory without it.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, BufReader, Read, Seek, Write};
+use std::path::{Path, PathBuf};
+
+use super::archive::{is_archive, read_archive};
+use super::directory::BackupDir;
+use super::manifest::{FileKind, Manifest, StoredFile};
+use super::{BackupError, Progress};
+use crate::runtime::finish_restore;
+use crate::storage::disk::{Disk, RealDisk, private};
+use crate::storage::log::partition_dir;
+use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries};
+use crate::types::ClusterId;
+
+const BUFFER_BYTES: usize = 256 * 1024;
+
+/// A backup directory or an archive.
+pub(crate) enum StoredBackup {
+    Directory(BackupDir),
+    Archive { input: Box<dyn Read>, name: String },
+}
+
+impl StoredBackup {
+    /// Opens `path`, where `-` is stdin. Returns `None` if it is something else, such as a dump or a data directory.
+    pub(crate) fn open(path: &Path) -> Result<Option<Self>, BackupError> {
+        if path == Path::new("-") {
+            return Ok(Some(Self::Archive { input: Box::new(io::stdin()), name: "the archive on stdin".to_owned() }));
+        }
+        if BackupDir::exists(path) {
+            return BackupDir::open(path).map(|dir| Some(Self::Directory(dir)));
+        }
+        let Some(metadata) = fs::metadata(path).ok().filter(|metadata| !metadata.is_dir()) else { return Ok(None) };
+        let (mut file, mut start) = (File::open(path).map_err(BackupError::io("open", path))?, Vec::new());
+        Read::by_ref(&mut file).take(512).read_to_end(&mut start).map_err(BackupError::io("read", path))?;
+        // A dump must be a regular file, because it is read twice.
+        let is_backup = is_archive(&start) || !metadata.is_file();
+        let input = Box::new(io::Cursor::new(start).chain(file));
+        Ok(is_backup.then(|| Self::Archive { input, name: path.display().to_string() }))
+    }
+}
+
+/// Receives the files of a backup. They have not been verified yet.
+pub(super) trait Receiver {
+    /// Starts a file, and returns a function that is called with its contents and then with an empty slice.
+    fn begin_file(&mut self, kind: FileKind) -> Result<FileWriter<'_>, BackupError>;
+}
+
+pub(super) type FileWriter<'a> = Box<dyn FnMut(&[u8]) -> Result<(), BackupError> + 'a>;
+
+/// Passes the rest of `input` to `write`, and adds it to the size and checksum of `file`.
+pub(super) fn read_file(
+    input: &mut dyn Read,
+    file: &mut StoredFile,
+    mut write: FileWriter<'_>,
+    progress: &mut dyn Progress,
+    read_error: &dyn Fn(io::Error) -> BackupError,
+) -> Result<(), BackupError> {
+    let mut buffer = Vec::with_capacity(BUFFER_BYTES);
+    loop {
+        buffer.clear();
+        input.take(BUFFER_BYTES as u64).read_to_end(&mut buffer).map_err(read_error)?;
+        write(&buffer)?;
+        if buffer.is_empty() {
+            return Ok(());
+        }
+        file.append(&buffer);
+        progress.advance(buffer.len() as u64);
+    }
+}
+
+/// A backup that has been restored.
+pub(crate) struct Restored {
+    pub(crate) manifest: Manifest,
+    /// The number of transactions that were open in the backup.
+    pub(crate) aborted_transactions: usize,
+}
+
+/// Restores a backup into a directory that is empty or does not exist. `number` selects a backup of a backup directory,
+/// by default the newest. After an error, the directory is as it was before.
+pub(crate) fn restore(
+    backup: StoredBackup,
+    number: Option<u64>,
+    path: &Path,
+    progress: &mut dyn Progress,
+) -> Result<Restored, BackupError> {
+    let existed = path.exists();
+    let mut dir = DataDir::begin(path, ClusterId::from(""))?;
+    let result = fill(&mut dir, backup, number, progress).and_then(|restored| Ok(dir.finish().map(|()| restored)?));
+    if result.is_err() {
+        dir.discard();
+        if !existed {
+            let _ = fs::remove_dir(path);
+        }
+    }
+    result
+}
+
+fn fill(
+    dir: &mut DataDir,
+    backup: StoredBackup,
+    number: Option<u64>,
+    progress: &mut dyn Progress,
+) -> Result<Restored, BackupError> {
+    let state = tempfile::tempfile_in(dir.path()).map_err(BackupError::io("create a file in", dir.path()))?;
+    let mut files = RestoredFiles { logs_dir: dir.logs_dir(), state, dirs: BTreeSet::new() };
+    let manifest = match (backup, number) {
+        (StoredBackup::Directory(backups), _) => read_directory(&backups, number, &mut files, progress)?,
+        (StoredBackup::Archive { input, name }, None) => {
+            progress.begin("restoring", None);
+            read_archive(input, &name, &mut files, progress)?
+        }
+        (StoredBackup::Archive { .. }, Some(_)) => {
+            return Err(BackupError::Rejected(
+                "--number does not apply to an archive, which has one backup".to_owned(),
+            ));
+        }
+    };
+    manifest.origin.check_restorable()?;
+    dir.set_cluster_id(manifest.origin.cluster_id.clone());
+    progress.begin("checking", None);
+    let store = files.finish(dir, &manifest)?;
+    Ok(Restored { aborted_transactions: finish_restore(dir, store)?, manifest })
+}
+
+fn read_directory(
+    backups: &BackupDir,
+    number: Option<u64>,
+    receiver: &mut dyn Receiver,
+    progress: &mut dyn Progress,
+) -> Result<Manifest, BackupError> {
+    let (numbers, shown) = (backups.numbers()?, backups.path().display());
+    let manifest = match (number, numbers.last()) {
+        (_, None) => return Err(BackupError::Rejected(format!("{shown} has no complete backup"))),
+        (Some(number), _) if !numbers.contains(&number) => {
+            return Err(BackupError::Rejected(format!(
+                "{shown} has no backup {number}; run `streamkeeper backup --list {shown}`"
+            )));
+        }
+        (_, Some(newest)) => backups.manifest(number.unwrap_or(*newest))?,
+    };
+    manifest.origin.check_restorable()?;
+    progress.begin("restoring", Some(manifest.bytes()));
+    for file in &manifest.files {
+        let Some(kind) = FileKind::of(&file.path) else { continue };
+        let unusable = |reason: String| {
+            BackupError::Rejected(format!(
+                "{shown}/{} {reason}; run `streamkeeper verify {shown}` to find an intact backup, and restore it with --number",
+                file.path
+            ))
+        };
+        let read_error = |error: io::Error| unusable(format!("cannot be read: {error}"));
+        let mut input = backups.read(&file.path).map_err(read_error)?.take(file.bytes);
+        let mut actual = StoredFile::empty(file.path.clone());
+        read_file(&mut input, &mut actual, receiver.begin_file(kind)?, progress, &read_error)?;
+        if actual != *file {
+            return Err(unusable("is corrupt".to_owned()));
+        }
+    }
+    Ok(manifest)
+}
+
+/// Writes the segments into the new data directory, and keeps the exported KV store until it has been verified.
+struct RestoredFiles {
+    logs_dir: PathBuf,
+    state: File,
+    /// The partition directories.
+    dirs: BTreeSet<PathBuf>,
+}
+
+impl Receiver for RestoredFiles {
+    fn begin_file(&mut self, kind: FileKind) -> Result<FileWriter<'_>, BackupError> {
+        let FileKind::Segment(segment) = kind else {
+            let data_dir = self.logs_dir.parent().unwrap_or(&self.logs_dir);
+            return Ok(Box::new(|bytes| (&self.state).write_all(bytes).map_err(BackupError::io("write to", data_dir))));
+        };
+        let path = self.logs_dir.join(segment.relative_path());
+        path.parent().map_or(Ok(()), |dir| self.create_dir(dir.to_owned()))?;
+        let mut file = private::create_file(&path).map_err(BackupError::io("create", &path))?;
+        Ok(Box::new(move |bytes| {
+            if bytes.is_empty() { file.sync_data() } else { file.write_all(bytes) }
+                .map_err(BackupError::io("write", &path))
+        }))
+    }
+}
+
+impl RestoredFiles {
+    fn create_dir(&mut self, dir: PathBuf) -> Result<(), BackupError> {
+        private::create_dir_all(&dir).map_err(BackupError::io("create", &dir))?;
+        self.dirs.insert(dir);
+        Ok(())
+    }
+
+    /// Builds the KV store, and syncs the partition directories.
+    fn finish(mut self, dir: &DataDir, manifest: &Manifest) -> Result<SledStore, BackupError> {
+        let read_error = |error| BackupError::io("read", Path::new("the backup's KV store"))(error);
+        let mut state = self.state.try_clone().map_err(read_error)?;
+        state.rewind().map_err(read_error)?;
+        let mut store = StoreBuilder::begin(dir, false)?;
+        for entry in exported_entries(BufReader::new(state)) {
+            let (key, value) = entry.map_err(read_error)?;
+            // A partition has a directory even if all its records have been deleted.
+            if let Ok(Key::LogEndOffset(partition)) = Key::decode(&key) {
+                self.create_dir(partition_dir(&self.logs_dir, partition))?;
+            }
+            store.put(key, value)?;
+        }
+        for dir in &self.dirs {
+            RealDisk::new().sync_dir(dir).map_err(BackupError::io("sync", dir))?;
+        }
+        Ok(store.finish(manifest.origin.lsn)?)
+    }
+}

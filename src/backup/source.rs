@@ -1,0 +1,109 @@
+//! The broker as the source of a backup: the list of its files, and verified reads from them.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::batches::BatchChecker;
+use super::manifest::{Origin, StoredFile};
+use super::{BackupError, Progress, pieces};
+use crate::runtime::BackupView;
+use crate::storage::log::SegmentFile;
+
+/// The path prefix of the broker's backup routes.
+pub(crate) const ROUTE: &str = "/backup/v1/sessions";
+/// Maximum size of one read.
+pub(crate) const READ_BYTES_MAX: u64 = 1 << 20;
+/// Maximum size of the range of one checksum.
+pub(crate) const CHECKSUM_BYTES_MAX: u64 = 4 << 20;
+
+/// The broker's description of a view.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Listing {
+    pub(crate) session: String,
+    pub(super) origin: Origin,
+    /// The size of file 0, the exported KV store.
+    pub(super) state_bytes: u64,
+    /// The paths and sizes of the files from 1 on.
+    pub(super) segments: Vec<(String, u64)>,
+}
+
+impl Listing {
+    pub(crate) fn of(session: u64, view: &BackupView) -> Self {
+        Self {
+            session: session.to_string(),
+            origin: Origin::of(view),
+            state_bytes: view.state.bytes,
+            segments: view.segments.iter().map(|(file, bytes)| (file.relative_path(), *bytes)).collect(),
+        }
+    }
+}
+
+/// Reads the files of a [`Listing`], by their numbers.
+pub(crate) trait Source {
+    /// Returns the bytes in `range`, which has at most [`READ_BYTES_MAX`].
+    fn read(&mut self, file: usize, range: Range<u64>) -> Result<Bytes, BackupError>;
+    /// Returns the CRC-32C of the bytes in `range`, which has at most [`CHECKSUM_BYTES_MAX`].
+    fn checksum(&mut self, file: usize, range: Range<u64>) -> Result<u32, BackupError>;
+}
+
+/// One file to bring into a backup.
+#[derive(Debug)]
+pub(super) struct Transfer {
+    /// The file's number in the listing.
+    pub(super) number: usize,
+    /// `None` for the exported KV store.
+    pub(super) segment: Option<SegmentFile>,
+    /// The destination, with the size and checksum of the part that it has already.
+    pub(super) stored: StoredFile,
+    /// The size after the transfer.
+    pub(super) bytes: u64,
+}
+
+impl Transfer {
+    pub(super) fn missing_bytes(&self) -> u64 {
+        self.bytes - self.stored.bytes
+    }
+
+    /// Passes the missing bytes to `write` with their positions, and returns the complete file. Fails if a record batch is
+    /// corrupt, so that a backup never hides corruption.
+    pub(super) fn run(
+        self,
+        source: &mut dyn Source,
+        progress: &mut dyn Progress,
+        write: &mut dyn FnMut(&[u8], u64) -> Result<(), BackupError>,
+    ) -> Result<StoredFile, BackupError> {
+        let Self { number, segment, mut stored, bytes } = self;
+        let mut checker = segment.map(|segment| BatchChecker::new(segment, stored.bytes));
+        for range in pieces(stored.bytes..bytes, READ_BYTES_MAX) {
+            let piece = source.read(number, range.clone())?;
+            if piece.len() as u64 != range.end - range.start {
+                return Err(BackupError::Rejected(format!("the broker sent an incomplete part of {}", stored.path)));
+            }
+            checker.as_mut().map_or(Ok(()), |checker| checker.push(&piece))?;
+            write(&piece, range.start)?;
+            stored.append(&piece);
+            progress.advance(range.end - range.start);
+        }
+        checker.map_or(Ok(()), BatchChecker::finish)?;
+        Ok(stored)
+    }
+
+    /// Whether the broker's file starts with the bytes that the destination has.
+    pub(super) fn has_same_prefix(
+        &self,
+        source: &mut dyn Source,
+        progress: &mut dyn Progress,
+    ) -> Result<bool, BackupError> {
+        let mut crc = 0;
+        for range in pieces(0..self.stored.bytes, CHECKSUM_BYTES_MAX) {
+            let bytes = range.end - range.start;
+            let len = usize::try_from(bytes).unwrap_or(usize::MAX);
+            crc = crc32c::crc32c_combine(crc, source.checksum(self.number, range)?, len);
+            progress.advance(bytes);
+        }
+        Ok(crc == self.stored.crc32c)
+    }
+}

@@ -1,0 +1,118 @@
+//! Shows a progress bar if stderr is a terminal, and limits the rate of a backup.
+
+use std::io::{self, IsTerminal, Write};
+use std::time::{Duration, Instant};
+
+use crate::backup::Progress;
+
+const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
+const BAR_WIDTH: usize = 20;
+const MIB: u64 = 1 << 20;
+
+/// The bar is erased when this is dropped.
+pub(super) struct ProgressBar {
+    is_shown: bool,
+    /// In bytes per second, or 0 for no limit.
+    rate_max: u64,
+    phase: &'static str,
+    total_bytes: Option<u64>,
+    bytes: u64,
+    began: Instant,
+    next_redraw: Instant,
+    /// When the last call of `advance` returned.
+    resumed: Instant,
+}
+
+impl ProgressBar {
+    /// `rate_max` is in MiB per second, or 0 for no limit.
+    pub(super) fn new(rate_max: u32) -> Self {
+        let (is_shown, began) = (io::stderr().is_terminal(), now());
+        let rate_max = u64::from(rate_max) * MIB;
+        Self { is_shown, rate_max, phase: "", total_bytes: None, bytes: 0, began, next_redraw: began, resumed: began }
+    }
+
+    fn draw(&mut self) {
+        let now = now();
+        if self.is_shown && now >= self.next_redraw {
+            self.next_redraw = now + REDRAW_INTERVAL;
+            let _ =
+                write!(io::stderr(), "\r{}\x1b[K", line(self.phase, self.bytes, self.total_bytes, now - self.began));
+        }
+    }
+}
+
+impl Progress for ProgressBar {
+    fn begin(&mut self, phase: &'static str, total_bytes: Option<u64>) {
+        (self.phase, self.total_bytes, self.bytes) = (phase, total_bytes, 0);
+        (self.began, self.next_redraw) = (now(), now());
+        self.draw();
+    }
+
+    /// A slow step earns no credit, so the rate is also limited over short periods.
+    #[allow(clippy::disallowed_methods, reason = "a rate limit has no condition to wait for")]
+    fn advance(&mut self, bytes: u64) {
+        self.bytes += bytes;
+        self.draw();
+        if let Some(micros) = bytes.saturating_mul(1_000_000).checked_div(self.rate_max) {
+            std::thread::sleep(Duration::from_micros(micros).saturating_sub(now() - self.resumed));
+            self.resumed = now();
+        }
+    }
+}
+
+impl Drop for ProgressBar {
+    fn drop(&mut self) {
+        if self.is_shown {
+            let _ = write!(io::stderr(), "\r\x1b[K");
+        }
+    }
+}
+
+#[allow(clippy::disallowed_methods, reason = "the rate is measured in real time")]
+fn now() -> Instant {
+    Instant::now()
+}
+
+fn line(phase: &str, bytes: u64, total_bytes: Option<u64>, elapsed: Duration) -> String {
+    let elapsed_ms = u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX);
+    let rate = bytes.saturating_mul(1000).checked_div(elapsed_ms).filter(|rate| *rate > 0);
+    let done = format_bytes(bytes);
+    match (total_bytes.filter(|total| *total >= bytes), rate) {
+        (_, None) => phase.to_owned(),
+        (None, Some(rate)) => format!("{phase} {done}, {}/s", format_bytes(rate)),
+        (Some(total), Some(rate)) => {
+            let filled =
+                "#".repeat(usize::try_from(bytes.saturating_mul(BAR_WIDTH as u64) / total).unwrap_or(BAR_WIDTH));
+            let (left, total, rate) = ((total - bytes) / rate, format_bytes(total), format_bytes(rate));
+            format!("{phase} [{filled:<BAR_WIDTH$}] {done} of {total}, {rate}/s, {}:{:02}", left / 60, left % 60)
+        }
+    }
+}
+
+/// Formats a size with one decimal, in the largest binary unit that fits.
+pub(super) fn format_bytes(bytes: u64) -> String {
+    let units = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10)];
+    match units.into_iter().find(|(_, shift)| bytes >> shift > 0) {
+        Some((unit, shift)) => {
+            let tenths = (u128::from(bytes) * 10) >> shift;
+            format!("{}.{} {unit}", tenths / 10, tenths % 10)
+        }
+        None => format!("{bytes} B"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn line_shows_the_share_the_rate_and_the_time_left() {
+        let seconds = Duration::from_secs(10);
+        assert_eq!(
+            line("copying", 512 * MIB, Some(4096 * MIB), seconds),
+            "copying [##                  ] 512.0 MiB of 4.0 GiB, 51.1 MiB/s, 1:10"
+        );
+        assert_eq!(line("restoring", 5000, None, seconds), "restoring 4.8 KiB, 500 B/s");
+        assert_eq!(line("checking", 0, Some(0), Duration::ZERO), "checking");
+    }
+}

@@ -1,0 +1,121 @@
+//! The client of a broker's backup routes.
+
+use std::ops::Range;
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::{Method, StatusCode};
+use serde::de::DeserializeOwned;
+
+use super::rejected;
+use crate::backup::{BackupError, Listing, ROUTE, Source};
+use crate::cli::http::{Connection, Credentials, Endpoint};
+
+/// The timeout of the first request, which waits for a checkpoint.
+const BEGIN_TIMEOUT: Duration = Duration::from_mins(10);
+const TIMEOUT: Duration = Duration::from_mins(1);
+/// How long a failed backup tries to end its session, which otherwise expires.
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
+const RENEW_INTERVAL: Duration = Duration::from_secs(5);
+/// The pauses before a failed read from another host is retried. Together they are shorter than a session's idle timeout.
+const RETRY_PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(4), Duration::from_secs(15)];
+/// Maximum size of a listing, enough for two million segments.
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
+
+/// A backup in progress. Dropping it cancels the backup.
+pub(super) struct BackupSession {
+    pub(super) listing: Listing,
+    pub(super) reader: Reader,
+    is_complete: bool,
+    /// Dropping this stops the thread that renews the session.
+    _renewing: mpsc::SyncSender<()>,
+}
+
+/// Reads the files of a session.
+pub(super) struct Reader {
+    connection: Connection,
+    path: String,
+    retry_pauses: &'static [Duration],
+}
+
+impl BackupSession {
+    pub(super) fn begin(endpoint: &Endpoint, credentials: Credentials, is_remote: bool) -> Result<Self, BackupError> {
+        let open =
+            |credentials| Connection::new(endpoint, credentials, RESPONSE_BYTES_MAX).map_err(|error| rejected(&error));
+        let (mut renewer, mut connection) = (open(credentials.clone())?, open(credentials)?);
+        let response = connection.request(&Method::POST, ROUTE, BEGIN_TIMEOUT).map_err(|error| rejected(&error))?;
+        let listing: Listing = parse(&body_of(response)?)?;
+        let path = format!("{ROUTE}/{}", listing.session);
+        // The destination may block for a long time, for example while `ssh` asks for a password.
+        let (renew_path, (renewing, stopped)) = (format!("{path}/renew"), mpsc::sync_channel(0));
+        let renew = move || {
+            while stopped.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                // If the session has ended, the next read reports it.
+                let _ = renewer.request(&Method::POST, &renew_path, RENEW_INTERVAL);
+            }
+        };
+        std::thread::Builder::new().name("renew".to_owned()).spawn(renew).map_err(|error| rejected(&error))?;
+        let reader = Reader { connection, path, retry_pauses: if is_remote { &RETRY_PAUSES } else { &[] } };
+        Ok(Self { listing, reader, is_complete: false, _renewing: renewing })
+    }
+
+    /// Reports to the broker that the backup has succeeded.
+    pub(super) fn complete(mut self) -> Result<(), BackupError> {
+        self.is_complete = true;
+        self.reader.request(&Method::POST, "complete").map(drop)
+    }
+}
+
+impl Drop for BackupSession {
+    fn drop(&mut self) {
+        if !self.is_complete {
+            let _ = self.reader.connection.request(&Method::DELETE, &self.reader.path, CANCEL_TIMEOUT);
+        }
+    }
+}
+
+impl Reader {
+    #[allow(clippy::disallowed_methods, reason = "a back-off has no condition to wait for")]
+    fn request(&mut self, method: &Method, route: &str) -> Result<Bytes, BackupError> {
+        let (path, mut pauses) = (format!("{}/{route}", self.path), self.retry_pauses.iter());
+        loop {
+            match (self.connection.request(method, &path, TIMEOUT), pauses.next()) {
+                (Ok(response), _) => return body_of(response),
+                (Err(error), None) => return Err(rejected(&error)),
+                (Err(_), Some(pause)) => std::thread::sleep(*pause),
+            }
+        }
+    }
+}
+
+impl Source for Reader {
+    fn read(&mut self, file: usize, Range { start, end }: Range<u64>) -> Result<Bytes, BackupError> {
+        self.request(&Method::GET, &format!("files/{file}?start={start}&end={end}"))
+    }
+
+    fn checksum(&mut self, file: usize, Range { start, end }: Range<u64>) -> Result<u32, BackupError> {
+        parse(&self.request(&Method::GET, &format!("checksums/{file}?start={start}&end={end}"))?)
+    }
+}
+
+/// Returns the body of a successful response, or the broker's error.
+fn body_of((status, body): (StatusCode, Bytes)) -> Result<Bytes, BackupError> {
+    #[derive(serde::Deserialize)]
+    struct Failure {
+        error: String,
+    }
+    if status == StatusCode::OK {
+        return Ok(body);
+    }
+    Err(rejected(&match serde_json::from_slice(&body) {
+        Ok(Failure { error }) => format!("the backup failed: {error}"),
+        Err(_) => {
+            format!("the server responded with {status}; check that it is a broker of a version that offers backups")
+        }
+    }))
+}
+
+fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, BackupError> {
+    serde_json::from_slice(body).map_err(|error| rejected(&format!("the server's response is invalid: {error}")))
+}

@@ -1,0 +1,116 @@
+//! What a backup needs from the logs: the list of segment files, and a hold that keeps them from being deleted.
+//!
+//! While a process runs, a segment file's name identifies its contents: the file may grow, be truncated or be removed,
+//! but the bytes of a batch never change. A backup that can read every listed file is therefore consistent.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+use super::checkpoint::PendingDelete;
+use super::error::LogError;
+use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
+use super::writer::LogWriter;
+use super::{Logs, Shared, lock};
+use crate::storage::disk::{DiskFile, OpenMode};
+use crate::types::{Offset, TopicPartition};
+
+/// Identifies the file of a segment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SegmentFile {
+    partition: TopicPartition,
+    name: SegmentName,
+}
+
+impl SegmentFile {
+    /// Parses the result of [`SegmentFile::relative_path`].
+    pub(crate) fn parse(path: &str) -> Option<Self> {
+        let (dir, file) = path.split_once('/')?;
+        let (name, kind) = SegmentName::parse(file)?;
+        (kind == FileKind::Log).then_some(Self { partition: parse_dir_name(dir)?, name })
+    }
+
+    /// The path below the root directory of the logs.
+    pub(crate) fn relative_path(self) -> String {
+        format!("{}/{}", dir_name(self.partition), self.name.file_name(FileKind::Log))
+    }
+
+    pub(crate) fn base_offset(self) -> Offset {
+        self.name.base_offset
+    }
+}
+
+/// The directory of a partition in the root directory `logs_dir`.
+pub(crate) fn partition_dir(logs_dir: &Path, partition: TopicPartition) -> PathBuf {
+    logs_dir.join(dir_name(partition))
+}
+
+impl LogWriter {
+    /// Every segment that has batches, with their total size. The last batches may not be in their files until the next
+    /// checkpoint has run.
+    pub(crate) fn segment_files(&self) -> Vec<(SegmentFile, u64)> {
+        let mut files = Vec::new();
+        for (&partition, entry) in &self.partitions {
+            let segments = entry.log.segment_infos().into_iter().filter(|info| info.bytes > 0);
+            files.extend(segments.map(|info| (SegmentFile { partition, name: info.name() }, info.bytes)));
+        }
+        files
+    }
+}
+
+/// The deletions that checkpoints have deferred because of a [`DeletionHold`].
+#[derive(Default)]
+pub(super) struct DeferredDeletes(Mutex<Deferred>);
+
+#[derive(Default)]
+struct Deferred {
+    holds: usize,
+    deletes: Vec<PendingDelete>,
+}
+
+impl DeferredDeletes {
+    /// Returns `true` if the deletion was deferred.
+    pub(super) fn defer(&self, delete: &PendingDelete) -> bool {
+        let mut deferred = lock(&self.0);
+        let is_deferred = deferred.holds > 0 && delete.is_repeated_by_recovery();
+        deferred.deletes.extend(is_deferred.then(|| delete.clone()));
+        is_deferred
+    }
+}
+
+/// Until this is dropped, checkpoints keep the files of expired segments and deleted topics.
+pub(crate) struct DeletionHold(Arc<Shared>);
+
+impl Drop for DeletionHold {
+    fn drop(&mut self) {
+        lock(&self.0.deferred_deletes.0).holds -= 1;
+    }
+}
+
+impl Logs {
+    /// Defers deletions. Call [`Logs::run_deferred_deletes`] after dropping the hold.
+    pub(crate) fn hold_deletions(&self) -> DeletionHold {
+        lock(&self.shared.deferred_deletes.0).holds += 1;
+        DeletionHold(Arc::clone(&self.shared))
+    }
+
+    /// Performs the deferred deletions, unless there is another hold. Blocks. The next startup deletes what is left after
+    /// an error.
+    pub(crate) fn run_deferred_deletes(&self) -> Result<(), LogError> {
+        let mut deferred = lock(&self.shared.deferred_deletes.0);
+        let deletes = if deferred.holds == 0 { std::mem::take(&mut deferred.deletes) } else { Vec::new() };
+        drop(deferred);
+        deletes.iter().try_for_each(|delete| delete.run(&*self.shared.disk))
+    }
+
+    /// Opens a segment file, even if its topic has been deleted since the file was listed.
+    pub(crate) fn open_segment_file(&self, file: SegmentFile) -> io::Result<Arc<dyn DiskFile>> {
+        let open = |dir: String| {
+            self.shared.disk.open(&file.name.path(&self.shared.dir.join(dir), FileKind::Log), OpenMode::Read)
+        };
+        match open(dir_name(file.partition)) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => open(dir_name(file.partition) + DELETE_SUFFIX),
+            opened => opened,
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Writes the KV store's entries to a stream and reads them back, for backups. `migrations/backups.md` specifies the
+//! format.
+
+use std::fs::File;
+use std::io::{self, BufRead, Read, Seek, SeekFrom, Write};
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+use bytes::Bytes;
+use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
+
+use super::{KvStore, StoreError};
+use crate::types::Lsn;
+
+/// Maximum length of a key or a value. No journal entry is larger.
+const FIELD_BYTES_MAX: u32 = 128 << 20;
+
+/// All entries of a KV store, in a temporary file without a name.
+#[derive(Debug)]
+pub(crate) struct ExportedStore {
+    /// The LSN of the store's checkpoint.
+    pub(crate) lsn: Lsn,
+    pub(crate) bytes: u64,
+    file: Mutex<File>,
+}
+
+impl ExportedStore {
+    /// Exports `store` to a file in `dir`.
+    pub(crate) fn create(store: &mut dyn KvStore, dir: &Path) -> Result<Self, StoreError> {
+        let failed = |error| StoreError::io("export the KV store to", dir)(error);
+        let file = tempfile::tempfile_in(dir).map_err(failed)?;
+        let mut out = FrameEncoder::with_frame_info(FrameInfo::new().block_size(BlockSize::Max256KB), file);
+        let mut write_field = |field: &[u8]| {
+            out.write_all(&u32::try_from(field.len()).map_err(io::Error::other)?.to_be_bytes())?;
+            out.write_all(field)
+        };
+        let lsn = store.load(&mut |key, value| write_field(key).and_then(|()| write_field(value)).map_err(failed))?;
+        let mut file = out.finish().map_err(|error| failed(error.into()))?;
+        Ok(Self { lsn, bytes: file.stream_position().map_err(failed)?, file: Mutex::new(file) })
+    }
+
+    pub(crate) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
+        let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+        file.seek(SeekFrom::Start(position))?;
+        file.read_exact(buffer)
+    }
+}
+
+/// Returns the keys and values in the contents of an [`ExportedStore`].
+pub(crate) fn exported_entries(input: impl Read) -> impl Iterator<Item = io::Result<(Bytes, Bytes)>> {
+    let mut input = FrameDecoder::new(input);
+    std::iter::from_fn(move || match input.fill_buf() {
+        Ok([]) => None,
+        Ok(_) => Some(read_field(&mut input).and_then(|key| Ok((key, read_field(&mut input)?)))),
+        Err(error) => Some(Err(error)),
+    })
+}
+
+fn read_field(input: &mut impl Read) -> io::Result<Bytes> {
+    let mut len = [0; 4];
+    input.read_exact(&mut len)?;
+    let len = u32::from_be_bytes(len);
+    let mut field = Vec::new();
+    input.take(len.min(FIELD_BYTES_MAX).into()).read_to_end(&mut field)?;
+    if field.len() == len as usize { Ok(field.into()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::storage::store::{Change, MemStore};
+
+    #[test]
+    fn entries_round_trip() {
+        let large = Bytes::from(vec![7; 1 << 20]);
+        for entries in [vec![], vec![(Bytes::from("a"), Bytes::new()), (Bytes::from("b"), large)]] {
+            let changes: Vec<_> = entries.iter().cloned().map(|(key, value)| Change::Put { key, value }).collect();
+            let mut store = MemStore::default();
+            store.checkpoint(Lsn(9), &changes).unwrap();
+            let exported = ExportedStore::create(&mut store, &std::env::temp_dir()).unwrap();
+            let mut out = vec![0; usize::try_from(exported.bytes).unwrap()];
+            exported.read_exact_at(&mut out, 0).unwrap();
+            assert_eq!(exported.lsn, Lsn(9));
+            assert_eq!(exported_entries(&out[..]).collect::<io::Result<Vec<_>>>().unwrap(), entries);
+        }
+    }
+}

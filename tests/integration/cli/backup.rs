@@ -1,0 +1,195 @@
+//! `streamkeeper backup`, and `verify` and `restore` on its results.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use crate::support::kafka::{TxnProducer, connect, produce};
+use crate::support::{Launcher, Process, expect_failure, http};
+
+const TOKEN: &str = "0123456789abcdef";
+
+/// A working directory whose broker uses `./data`.
+struct Host(TempDir);
+
+impl Host {
+    fn new() -> Self {
+        Self(tempfile::tempdir().expect("a temporary directory"))
+    }
+
+    fn launcher(&self, dir: &str) -> Launcher {
+        Launcher::on(&self.0.path().join(dir)).quiet().argument("--topic").argument("orders")
+    }
+
+    /// A shell command in which `sk` is the binary.
+    fn shell(&self, script: &str) -> Command {
+        let mut command = Command::new("sh");
+        command.args(["-ec", &format!("sk() {{ \"$0\" \"$@\"; }}; {script}"), env!("CARGO_BIN_EXE_streamkeeper")]);
+        command.current_dir(&self.0);
+        command
+    }
+
+    /// Runs a script that must succeed, and returns its stdout.
+    fn run(&self, script: &str) -> String {
+        let output = self.shell(script).output().expect("sh starts");
+        assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+        String::from_utf8(output.stdout).expect("stdout is text")
+    }
+
+    #[track_caller]
+    fn assert_fails(&self, script: &str, expected: &str) {
+        let error = expect_failure(&mut self.shell(script));
+        assert!(error.contains(expected), "{script}: {error}");
+    }
+
+    fn write(&self, broker: &Process, topic: &str, value: &str) {
+        self.run(&format!("echo {value} | sk produce {topic} --bootstrap-server {}", broker.bootstrap()));
+    }
+
+    fn read(&self, broker: &Process) -> String {
+        self.run(&format!(
+            "sk consume orders --isolation-level read_committed --bootstrap-server {}",
+            broker.bootstrap()
+        ))
+    }
+}
+
+fn last_backup_seconds(broker: &Process) -> u64 {
+    let (_, metrics) = http::get(broker.http(), "/metrics").expect("metrics are served");
+    let value = metrics.lines().find_map(|line| line.strip_prefix("streamkeeper_last_backup_timestamp_seconds "));
+    value.expect("the metric exists").parse().expect("a number")
+}
+
+#[test]
+fn each_kept_backup_restores_the_state_of_its_time() {
+    let host = Host::new();
+    let mut broker = host.launcher("data").start();
+    assert_eq!(last_backup_seconds(&broker), 0);
+    for (value, number) in ["one", "two", "three"].into_iter().zip(1..) {
+        host.write(&broker, "orders", value);
+        let report = host.run("sk backup copies --keep 2 --verify");
+        assert!(report.starts_with(&format!("wrote backup {number} (20")), "{report}");
+        broker.kill();
+        broker = host.launcher("data").start();
+        assert!(last_backup_seconds(&broker) > 1_700_000_000);
+    }
+    assert_eq!(host.run("sk backup --list copies | cut -d ' ' -f 1"), "NUMBER\n2\n3\n");
+    assert_eq!(host.run("sk verify copies").matches(") is intact\n").count(), 2);
+    host.assert_fails("sk restore copies first --number 1", "copies has no backup 1");
+    host.run("sk restore copies second --number 2; sk restore copies third; sk verify third");
+    assert_eq!(host.read(&host.launcher("second").start()), "one\ntwo\n");
+    assert_eq!(host.read(&host.launcher("third").start()), "one\ntwo\nthree\n");
+}
+
+#[test]
+fn archive_is_restored_from_a_file_a_pipe_or_after_extraction() {
+    let host = Host::new();
+    let broker = host.launcher("data").start();
+    host.write(&broker, "orders", "one");
+    host.run("sk backup - >all.tar; sk verify all.tar; sk restore all.tar file; sk backup - | sk restore - pipe");
+    host.run("mkdir files; tar -xf all.tar -C files; sk restore files extracted");
+    for dir in ["file", "pipe", "extracted"] {
+        assert_eq!(host.read(&host.launcher(dir).start()), "one\n", "{dir}");
+    }
+    host.assert_fails("head -c 2048 all.tar | sk restore - partial", "is incomplete");
+    host.assert_fails("gzip all.tar; sk restore all.tar.gz partial", "pipe it through zcat");
+    assert!(!host.0.path().join("partial").exists());
+}
+
+#[tokio::test]
+async fn producer_that_outlives_a_restore_cannot_commit_a_partial_transaction() {
+    let host = Host::new();
+    let broker = host.launcher("data").start();
+    let mut producer = TxnProducer::new(broker.bootstrap(), "writer").await;
+    assert_eq!(producer.write("orders", 0, 2).await, 0);
+    assert_eq!(produce(&mut producer.client, "orders", 0, 1).await.0, 0);
+    let report = host.run("sk backup copies; sk restore copies restored");
+    assert!(report.ends_with("to restored; aborted 1 open transaction\n"), "{report}");
+
+    let restored = host.launcher("restored").start();
+    producer.client = connect(restored.bootstrap()).await;
+    assert_ne!(producer.end(true).await, 0);
+    assert_eq!(host.read(&restored), "a value\n");
+    TxnProducer::new(restored.bootstrap(), "new").await;
+    restored.kill();
+    let id = host.run("sk dump restored | grep '\"new\"' | grep -o 'producerId\":[0-9]*' | cut -d : -f 2");
+    assert!(id.trim().parse::<u64>().expect("one producer id") > 1 << 32, "{id}");
+}
+
+#[test]
+fn backup_needs_file_access_or_an_enabled_token() {
+    let host = Host::new();
+    let remote =
+        |broker: &Process, token| format!("STREAMKEEPER_HTTP_TOKEN={token} sk backup copies --http {}", broker.http());
+    for launcher in [host.launcher("data"), host.launcher("data").set("http.token", TOKEN)] {
+        let broker = launcher.start();
+        host.assert_fails(&remote(&broker, TOKEN), "backups over the network are disabled");
+        assert_eq!(
+            http::send(broker.http(), "POST", "/backup/v1/sessions", &[("Host", "x")], "").expect("a response").0,
+            403
+        );
+        host.run("sk backup copies");
+    }
+    let enabled = host.launcher("data").set("http.backup.enable", "true");
+    assert!(expect_failure(&mut enabled.command()).contains("requires http.token"));
+    let broker = enabled.set("http.token", TOKEN).start();
+    host.assert_fails(&remote(&broker, "wrong"), "the token is invalid");
+    assert!(host.run(&remote(&broker, TOKEN)).starts_with("wrote backup 3 "));
+}
+
+#[test]
+fn mistakes_are_reported_and_change_nothing() {
+    let host = Host::new();
+    host.assert_fails("sk backup copies", "there is no data directory in ./data");
+    let broker = host.launcher("data").start();
+    host.run("mkdir photos; touch photos/cat");
+    for (script, expected) in [
+        ("sk backup photos", "photos is not empty and is not a backup directory"),
+        ("sk backup data/copies", "is inside the data directory"),
+        ("sk backup all.tar", "run `streamkeeper backup - >all.tar`"),
+        ("sk backup - --keep 3", "--keep applies only to a backup directory"),
+        ("sk backup --list photos", "photos is not a backup directory"),
+        ("sk restore photos new", "photos is not a backup directory"),
+        ("sk restore - photos </dev/null", "photos is not empty"),
+    ] {
+        host.assert_fails(script, expected);
+    }
+    broker.kill();
+    host.assert_fails("sk backup copies", "no broker is running on ./data");
+    assert_eq!(host.run("ls . photos"), ".:\ndata\nphotos\n\nphotos:\ncat\n");
+}
+
+#[test]
+fn files_of_a_deleted_topic_are_kept_until_the_backup_ends() {
+    let host = Host::new();
+    let broker = host.launcher("data").start();
+    host.write(&broker, "orders", "one");
+    let access: Value = serde_json::from_str(&host.run("cat data/BACKUP_ACCESS")).expect("the file is JSON");
+    let bearer = format!("Bearer {}", access["secret"].as_str().expect("a secret"));
+    let request = |method, path: &str| {
+        let headers = [("Host", "x"), ("Authorization", &bearer)];
+        http::send(broker.http(), method, &format!("/backup/v1/sessions{path}"), &headers, "").expect("a response")
+    };
+    let listing: Value = serde_json::from_str(&request("POST", "").1).expect("the listing is JSON");
+    let (session, bytes) = (listing["session"].as_str().expect("a session id"), &listing["segments"][0][1]);
+    let checksum = || request("GET", &format!("/{session}/checksums/1?start=0&end={bytes}"));
+    let before = checksum();
+    // The second backup waits for the checkpoint that would delete the files.
+    host.run(&format!("sk topics delete orders --bootstrap-server {}; sk backup copies", broker.bootstrap()));
+    assert_eq!((before.0, checksum()), (200, before));
+    assert_eq!(request("GET", &format!("/{session}/files/1?start=0&end=999")).0, 400);
+
+    assert_eq!(request("DELETE", &format!("/{session}")), (200, json!({}).to_string()));
+    assert_eq!(checksum().0, 410);
+    let has_partitions =
+        |logs: &Path| fs::read_dir(logs).expect("a directory").flatten().any(|entry| entry.path().is_dir());
+    for _ in 0..100 {
+        if has_partitions(&host.0.path().join("data/logs")) {
+            host.run("sk backup copies");
+        }
+    }
+    assert!(!has_partitions(&host.0.path().join("data/logs")));
+}
