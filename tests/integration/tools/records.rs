@@ -6,6 +6,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::mpsc;
 
 use super::Broker;
+use crate::support::kafka::{TxnProducer, commit_offsets, connect};
 use crate::support::{Launcher, Process, send_signal};
 
 /// Spawns a command line against `server`, with piped stdin, stdout and stderr.
@@ -193,4 +194,21 @@ fn broker_crash_neither_loses_nor_duplicates_records() {
     let expected: String = (0..LINES).map(line).collect();
     let (_, consumed) = pipe(&server, "streamkeeper consume orders", "");
     assert!(consumed == expected, "{} of {} bytes", consumed.len(), expected.len());
+}
+
+#[tokio::test]
+async fn read_committed_keeps_a_committed_offset_beyond_the_last_stable_offset() {
+    let broker = Broker::start().await;
+    let mut producer = TxnProducer::new(broker.server.bootstrap(), "open").await;
+    assert_eq!(producer.write("tour-in", 0, 3).await, 0);
+    let mut client = connect(broker.server.bootstrap()).await;
+    // The last stable offset is 9 and the log end offset is 12. Only an offset beyond the latter is out of range.
+    for (committed, expected) in [(11, 11), (12, 12), (13, 9)] {
+        commit_offsets(&mut client, "g", "tour-in", &[committed]).await;
+        let (exit_code, output) =
+            pipe(&broker.server, "streamkeeper consume tour-in --group g --isolation-level read_committed", "");
+        assert_eq!((exit_code, output.is_empty()), (0, committed == expected), "{output}");
+        let export = "kafka-consumer-groups --export-offsets --group g --topic tour-in:0 --to-current";
+        assert_eq!(broker.call(export), format!("out| tour-in,0,{expected}\nout|\nexit code 0"));
+    }
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use super::admin_error;
 use super::usage::{ConsumePlan, StartPosition};
 use crate::cli::tools::{ToolError, output};
-use crate::client::admin::{Admin, AdminError, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all};
+use crate::client::admin::{
+    Admin, AdminError, Isolation, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all,
+};
 use crate::client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
 use crate::types::ErrorCode;
 
@@ -118,6 +120,13 @@ pub(super) async fn assign(
     reader: &mut RecordReader,
 ) -> Result<(), ToolError> {
     let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
+    // With `read_committed`, `end` is the last stable offset. A committed offset beyond it is still valid, and starting
+    // before that offset would rewind the group.
+    let mut log_ends = BTreeMap::new();
+    if plan.isolation == Isolation::ReadCommitted && !plan.follows && !committed.is_empty() {
+        [_, log_ends] =
+            earliest_and_latest_offsets(admin, partitions, Isolation::ReadUncommitted).await.map_err(admin_error)?;
+    }
     let mut offsets_for_time = BTreeMap::new();
     if let StartPosition::Time(ms) = plan.start {
         let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect();
@@ -136,11 +145,9 @@ pub(super) async fn assign(
                 offsets_for_time.get(partition).and_then(ListedOffset::found).unwrap_or(*end)
             }
         };
-        // With `read_committed`, `end` is the last stable offset, and a committed offset beyond it may still be valid.
-        // So do not clamp such an offset when following the log. If the offset is beyond the log end, the first fetch
-        // detects that.
-        let is_committed = committed.contains_key(partition);
-        let position = if is_committed && plan.follows {
+        // When following the log, the first fetch detects an offset that is beyond the log end.
+        let is_in_log = plan.follows || log_ends.get(partition).is_some_and(|log_end| requested <= *log_end);
+        let position = if committed.contains_key(partition) && is_in_log {
             requested.max(*first)
         } else {
             requested.clamp(*first, (*end).max(*first))
