@@ -62,6 +62,15 @@ pub(super) fn positional_topics(options: &mut Options) -> Result<(), ToolError> 
     Ok(())
 }
 
+/// Treats one positional argument as the value of the option `name`.
+pub(super) fn single_positional(options: &mut Options, name: &'static str) -> Result<(), ToolError> {
+    if !options.positional.is_empty() && !options.has(name) {
+        let value = options.positional.remove(0);
+        options.add(name, [value]);
+    }
+    no_positional(options)
+}
+
 impl Runner {
     /// Parses the options, calls `execute` and prints its output. `execute` returns an error for invalid usage.
     pub(super) fn run(

@@ -52,6 +52,11 @@ fn class(code: ErrorCode) -> String {
 const fn default_message(code: ErrorCode) -> Option<&'static str> {
     match code {
         ErrorCode::UnknownTopicOrPartition => Some("This server does not host this topic-partition."),
+        ErrorCode::OffsetOutOfRange => {
+            Some("The requested offset is not within the range of offsets maintained by the server.")
+        }
+        ErrorCode::PolicyViolation => Some("Request parameters do not satisfy the configured policy."),
+        ErrorCode::InvalidTopicException => Some("The request attempted to perform an operation on an invalid topic."),
         ErrorCode::GroupIdNotFound => Some("The group id does not exist."),
         ErrorCode::NonEmptyGroup => Some("The group is not empty."),
         ErrorCode::GroupSubscribedToTopic => {

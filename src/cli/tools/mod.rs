@@ -1,13 +1,15 @@
 //! Kafka-compatible command-line tools that work with any broker: the group tools (`kafka-consumer-groups`,
 //! `kafka-share-groups`, `kafka-streams-groups` and `kafka-groups`, with `--export-offsets` from KIP-1359),
-//! `kafka-topics`, the console producer and consumer, `kafka-broker-api-versions` and `kafka-cluster`. The native
-//! commands (`streamkeeper groups`, `topics`, `produce` and `consume`) share their implementation.
+//! `kafka-topics`, the console producer and consumer, `kafka-broker-api-versions`, `kafka-cluster`,
+//! `kafka-get-offsets`, `kafka-delete-records` and `kafka-streams-application-reset`. The native commands
+//! (`streamkeeper groups`, `topics`, `produce` and `consume`) share their implementation.
 //!
 //! Options, columns and messages match Kafka 4.4.0. `docs/tools.md` lists the differences and their reasons. A command
 //! parses and validates its options, sends requests through [`crate::client::admin`], and prints its buffered output on
 //! exit.
 
 mod api_versions;
+mod application_reset;
 mod client_properties;
 mod cluster;
 mod command;
@@ -15,8 +17,10 @@ mod consume;
 mod csv;
 mod delete;
 mod delete_offsets;
+mod delete_records;
 mod describe;
 mod exceptions;
+mod get_offsets;
 mod group_command;
 mod internal_topics;
 mod json_record;
@@ -119,6 +123,9 @@ pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
         "kafka-topics" => Some(topics::run(topics::Style::Kafka, arguments)),
         "kafka-console-producer" => Some(produce::run_console(arguments)),
         "kafka-console-consumer" => Some(consume::run_console(arguments)),
+        "kafka-get-offsets" => Some(get_offsets::run(topics::Style::Kafka, arguments)),
+        "kafka-delete-records" => Some(delete_records::run(topics::Style::Kafka, arguments)),
+        "kafka-streams-application-reset" => Some(application_reset::run(topics::Style::Kafka, arguments)),
         _ => Tool::from_name(name).map(|tool| GroupCommand::new(tool).run(arguments)),
     }
 }
@@ -126,7 +133,7 @@ pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
 /// Runs `streamkeeper topics`.
 #[must_use]
 pub fn run_topics(arguments: &[String]) -> ExitCode {
-    topics::run(topics::Style::Native, arguments)
+    topics::run_native(arguments)
 }
 
 /// Runs `streamkeeper produce`.
@@ -141,7 +148,7 @@ pub fn run_consume(arguments: &[String]) -> ExitCode {
     consume::run(arguments)
 }
 
-/// Runs `streamkeeper groups`. The first argument may select a group type, `copy-offsets` or `import-offsets`.
+/// Runs `streamkeeper groups`. The first argument may select a group type or a subcommand such as `copy-offsets`.
 /// Otherwise the command applies to groups of any type.
 #[must_use]
 pub fn run_groups(arguments: &[String]) -> ExitCode {
@@ -162,6 +169,7 @@ pub fn run_groups(arguments: &[String]) -> ExitCode {
     };
     let (name, rest) = arguments.split_first().map_or(("", arguments), |(name, rest)| (name.as_str(), rest));
     match name {
+        "reset-application" => application_reset::run(topics::Style::Native, rest),
         "consumer" => tool(Tool::Consumer, rest),
         "share" => tool(Tool::Share, rest),
         "streams" => tool(Tool::Streams, rest),

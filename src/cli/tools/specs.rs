@@ -1,5 +1,7 @@
 //! The options and `--help` texts of each command. The option names match Kafka's tools.
 
+pub(super) mod application_reset;
+pub(super) mod log_offsets;
 pub(super) mod records;
 pub(super) mod topics;
 
@@ -65,29 +67,36 @@ const TOPOLOGY: &[OptionSpec] =
     &[OptionSpec::flag("topology", "Show the application's topology description, if the broker stores it.")];
 const VERBOSE: &[OptionSpec] = &[OptionSpec::flag("verbose", "With --describe, show extra columns such as epochs.")];
 
+const TO_LATEST: OptionSpec = OptionSpec::flag("to-latest", "Use the latest offset, skipping all existing records.");
+const TO_OFFSET: OptionSpec =
+    OptionSpec::value("to-offset", Arity::One("offset"), "Use this offset, or the nearest one in range.");
+const SHIFT_BY: OptionSpec = OptionSpec::value(
+    "shift-by",
+    Arity::One("count"),
+    "Shift the current offset by this amount. Negative values move it back.",
+);
+const TO_DATETIME: OptionSpec = OptionSpec::value(
+    "to-datetime",
+    Arity::One("time"),
+    "Use the first record at or after this time, for example 2026-01-31T12:00:00.000. The time is UTC \
+     unless it ends with an offset such as +02:00.",
+);
+const BY_DURATION: OptionSpec = OptionSpec::value(
+    "by-duration",
+    Arity::One("duration"),
+    "Use the first record no older than this ISO 8601 duration, for example PT30M or P7D.",
+);
+
 const TARGETS: Section = Section {
     title: "Target offset for a reset or export (choose one)",
     options: &[&[
         OptionSpec::flag("to-current", "Use the current offset, or the latest offset if the group has none."),
         OptionSpec::flag("to-earliest", "Use the earliest available offset."),
-        OptionSpec::flag("to-latest", "Use the latest offset, skipping all existing records."),
-        OptionSpec::value("to-offset", Arity::One("offset"), "Use this offset, or the nearest one in range."),
-        OptionSpec::value(
-            "shift-by",
-            Arity::One("count"),
-            "Shift the current offset by this amount. Negative values move it back.",
-        ),
-        OptionSpec::value(
-            "to-datetime",
-            Arity::One("time"),
-            "Use the first record at or after this time, for example 2026-01-31T12:00:00.000. The time is UTC \
-             unless it ends with an offset such as +02:00.",
-        ),
-        OptionSpec::value(
-            "by-duration",
-            Arity::One("duration"),
-            "Use the first record no older than this ISO 8601 duration, for example PT30M or P7D.",
-        ),
+        TO_LATEST,
+        TO_OFFSET,
+        SHIFT_BY,
+        TO_DATETIME,
+        BY_DURATION,
         OptionSpec::value("from-file", Arity::One("file"), "Read the offsets from a CSV file (--reset-offsets only)."),
     ]],
 };
@@ -250,6 +259,8 @@ pub(super) const NATIVE: CommandSpec = CommandSpec {
   groups streams …         Manage streams groups, like kafka-streams-groups
   groups copy-offsets …    Copy offsets from one group to another
   groups import-offsets …  Import offsets from a CSV file
+  groups reset-application ID …
+                           Reset a Kafka Streams application, like kafka-streams-application-reset
 
 The options below apply to the first three commands. The others have their own --help.",
     sections: &[

@@ -11,7 +11,7 @@ use super::exceptions::message;
 use super::options::Options;
 use super::specs::topics as specs;
 use super::table::{Table, Width};
-use super::{DEFAULT_BOOTSTRAP, ToolError};
+use super::{DEFAULT_BOOTSTRAP, ToolError, delete_records, get_offsets};
 use crate::client::admin::{ByTopic, TopicDescription};
 use crate::types::ErrorCode;
 
@@ -51,6 +51,26 @@ pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
     })
 }
 
+/// Runs `streamkeeper topics`, including the subcommands that have options of their own.
+pub(super) fn run_native(arguments: &[String]) -> ExitCode {
+    for (index, argument) in arguments.iter().enumerate() {
+        let subcommand = match argument.as_str() {
+            "offsets" => get_offsets::run,
+            "delete-records" => delete_records::run,
+            _ => continue,
+        };
+        // Options may precede the subcommand. With an action, or as the value of an option, the word is a topic.
+        let (before, rest) = arguments.split_at(index);
+        let has_action = |options: Options| ACTIONS.iter().any(|action| options.has(action));
+        if Options::parse(&specs::NATIVE, before).is_ok_and(|options| options.positional.is_empty())
+            && !Options::parse(&specs::NATIVE, arguments).is_ok_and(has_action)
+        {
+            return subcommand(Style::Native, &Vec::from_iter(before.iter().chain(rest.iter().skip(1)).cloned()));
+        }
+    }
+    run(Style::Native, arguments)
+}
+
 const ACTIONS: [&str; 5] = ["list", "describe", "create", "alter", "delete"];
 
 /// Interprets positional arguments such as `delete a b`: an action followed by topics. The default action is `list`.
@@ -66,7 +86,7 @@ fn action_and_topics(options: &mut Options) -> Result<(), ToolError> {
     let first = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
     let Some(action) = ACTIONS.into_iter().find(|action| *action == first) else {
         return Err(ToolError::Usage(format!(
-            "'{first}' is not a valid action; use list, describe, create, alter or delete"
+            "'{first}' is not a valid action; use list, describe, create, alter, delete, offsets or delete-records"
         )));
     };
     options.add(action, []);

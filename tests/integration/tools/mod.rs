@@ -2,9 +2,11 @@
 //! Kafka 4.4.0.
 
 mod api_versions;
+mod application_reset;
 mod broker_errors;
 mod client_properties;
 mod escapes;
+mod log_offsets;
 mod native_commands;
 mod offsets;
 mod quotas;

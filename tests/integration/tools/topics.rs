@@ -88,7 +88,8 @@ async fn topics_accepts_a_positional_action_and_topics() {
         ),
         (
             "streamkeeper topics orders",
-            "err| 'orders' is not a valid action; use list, describe, create, alter or delete\nexit code 1",
+            "err| 'orders' is not a valid action; use list, describe, create, alter, delete, offsets or \
+             delete-records\nexit code 1",
         ),
     ]);
     let described = broker.call("streamkeeper topics describe orders --output json").replace("out| ", "");

@@ -113,8 +113,11 @@ pub(in crate::cli::tools) const NATIVE: CommandSpec = CommandSpec {
   topics describe TOPIC …  Show partitions and configs
   topics alter TOPIC …     Alter topics with --partitions, --config or --delete-config
   topics delete TOPIC …    Delete topics and all their records
+  topics offsets …         Print the offsets of partitions, like kafka-get-offsets
+  topics delete-records …  Delete the oldest records of partitions, like kafka-delete-records
 
-The options are those of kafka-topics, whose syntax is also accepted.",
+The options below are those of kafka-topics, whose syntax is also accepted.
+The last two commands have their own --help.",
     sections: &[
         &ACTIONS,
         &Section { title: "Topic selection", options: &[SELECTION] },

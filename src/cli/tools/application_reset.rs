@@ -1,0 +1,126 @@
+//! `kafka-streams-application-reset` and `streamkeeper groups reset-application`: reset the offsets of a Kafka Streams
+//! application and delete its internal topics. Kafka's counterpart is `StreamsResetter`.
+//!
+//! The group, the topics, the offsets and the permissions are all checked before anything is changed or printed.
+
+mod offsets;
+mod topics;
+mod usage;
+
+use std::collections::BTreeSet;
+use std::process::ExitCode;
+
+use serde_json::json;
+
+use self::offsets::OffsetPlan;
+use self::usage::ResetRequest;
+use super::command::{Runner, Session, no_positional, single_positional};
+use super::options::Options;
+use super::specs::application_reset as specs;
+use super::topics::Style;
+use super::{DEFAULT_BOOTSTRAP, Tool, ToolError, internal_topics};
+use crate::client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
+use crate::runtime::Clock;
+
+/// Runs the command with the given arguments.
+pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
+    let application_argument = |options: &mut Options| single_positional(options, "application-id");
+    let (name, spec, bootstrap, positional): (_, _, _, fn(&mut Options) -> _) = match style {
+        Style::Kafka => ("kafka-streams-application-reset", &specs::KAFKA, None, no_positional),
+        Style::Native => ("streamkeeper-groups", &specs::NATIVE, Some(DEFAULT_BOOTSTRAP), application_argument),
+    };
+    let runner = Runner { name, spec, bootstrap, timeout_option: "timeout", positional };
+    runner.run(arguments, |mut options, mut output| {
+        let request = match usage::read(style, &mut options, &mut output, Clock::system().wall()) {
+            Err(ToolError::Failed(message)) => {
+                output.stderr_error(format_args!("ERROR: {message}"));
+                return Ok(output);
+            }
+            request => request?,
+        };
+        let (mut output, result) =
+            runner.with_admin(Tool::Groups, options, output, async |session| reset(session, &request).await)?;
+        if let Err(message) = result {
+            output.stderr_error(format_args!("ERROR: {message}"));
+        }
+        Ok(output)
+    })
+}
+
+async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), ToolError> {
+    let active_group = check_group(session, &request.application_id).await?;
+    let existing = session.admin.list_topics().await?;
+    let plan = OffsetPlan::new(session, request, &existing).await?;
+    let internal = topics::select(session, request, &existing).await?;
+    check_permissions(&mut session.admin, request, &internal).await?;
+
+    let is_dry_run = session.options.has("dry-run");
+    if let Some(details) = active_group {
+        session
+            .output
+            .notice(format_args!("Force deleting all active members in the group: {}", request.application_id));
+        if !is_dry_run {
+            session.admin.remove_members(&details).await?;
+        }
+    }
+    if is_dry_run {
+        session
+            .output
+            .notice("----Dry run displays the actions which will be performed when running Streams Reset Tool----");
+    }
+    // The offsets come first, because the commit fails if an instance has started in the meantime.
+    plan.apply(session, is_dry_run).await?;
+    let selection = if request.internal_topics.is_empty() { "inferred" } else { "specified" };
+    session.output.notice(format_args!("Deleting {selection} internal topics [{}]", internal.join(", ")));
+    if !is_dry_run && let Err(reason) = internal_topics::delete(session, &internal).await? {
+        return Err(ToolError::Failed(format!("Encountered an error deleting one or more topics: {reason}")));
+    }
+    for topic in internal {
+        session.output.object(json!({ "action": "delete", "topic": topic }));
+    }
+    session.output.notice("Done.");
+    Ok(())
+}
+
+/// Checks that the application is stopped. Returns the group if it has members that `--force` removes.
+async fn check_group(session: &mut Session, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
+    let Some((_, Some(details))) = session.describe(&[group_id.to_owned()]).await?.pop() else { return Ok(None) };
+    let group_type = details.group.group_type;
+    if group_type != GroupType::Streams && !Tool::Consumer.manages(group_type, &details.protocol) {
+        let reason = format!("its protocol type is '{}'", details.protocol);
+        return Err(ToolError::Failed(format!("Group '{group_id}' is not a Kafka Streams application: {reason}.")));
+    }
+    if details.members.is_empty() {
+        return Ok(None);
+    }
+    if session.options.has("force") {
+        return Ok(Some(details));
+    }
+    let describe = |MemberDetails { member_id, instance_id, client_id, host, .. }: &MemberDetails| {
+        let instance_id = instance_id.as_deref().unwrap_or("null");
+        format!("(memberId={member_id}, groupInstanceId={instance_id}, clientId={client_id}, host={host})")
+    };
+    Err(ToolError::Failed(format!(
+        "java.lang.IllegalStateException: Consumer group '{group_id}' is still active and has following members: [{}]. \
+         Make sure to stop all running application instances before running the reset tool. You can use option \
+         '--force' to remove active members from the group.",
+        details.members.iter().map(describe).collect::<Vec<_>>().join(", ")
+    )))
+}
+
+/// Checks the permissions on the topics. Without them, the reset would apply to some topics and not to others.
+async fn check_permissions(admin: &mut Admin, request: &ResetRequest, internal: &[String]) -> Result<(), ToolError> {
+    let read: BTreeSet<&str> =
+        request.input_topics.iter().chain(&request.intermediate_topics).map(String::as_str).collect();
+    let mut forbidden = admin.forbidden_topics(&read, AclOperation::Read).await;
+    // A client with all permissions on the cluster, which include `ClusterAction`, may delete any topic.
+    if admin.is_forbidden_on_cluster(AclOperation::ClusterAction).await {
+        let deleted = internal.iter().map(String::as_str).collect();
+        forbidden.extend(admin.forbidden_topics(&deleted, AclOperation::Delete).await);
+    }
+    if forbidden.is_empty() {
+        return Ok(());
+    }
+    let class = "org.apache.kafka.common.errors.TopicAuthorizationException";
+    Err(ToolError::Failed(format!("{class}: Not authorized to access topics: [{}]", forbidden.join(", "))))
+}

@@ -1,0 +1,108 @@
+//! `kafka-delete-records` and `streamkeeper topics delete-records`: delete the records before given offsets.
+//!
+//! Every partition is checked first, and nothing is deleted unless all of them pass.
+
+mod file;
+
+use std::collections::BTreeMap;
+use std::process::ExitCode;
+
+use serde_json::json;
+
+use super::command::{Runner, Session, no_positional, single_positional};
+use super::exceptions::exception;
+use super::options::Options;
+use super::specs::log_offsets as specs;
+use super::topics::Style;
+use super::{DEFAULT_BOOTSTRAP, ToolError};
+use crate::client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
+use crate::types::ErrorCode;
+use crate::types::printable::printable;
+
+const FILE_OPTION: &str = "offset-json-file";
+/// The offset that deletes all records of a partition.
+const HIGH_WATERMARK: i64 = -1;
+
+/// The first offset to keep in each partition.
+type Offsets = BTreeMap<TopicPartition, i64>;
+
+/// Runs the command with the given arguments.
+pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
+    let file_argument = |options: &mut Options| single_positional(options, FILE_OPTION);
+    let (name, spec, bootstrap, positional): (_, _, _, fn(&mut Options) -> _) = match style {
+        Style::Kafka => ("kafka-delete-records", &specs::DELETE_RECORDS, None, no_positional),
+        Style::Native => ("streamkeeper-topics", &specs::NATIVE_DELETE_RECORDS, Some(DEFAULT_BOOTSTRAP), file_argument),
+    };
+    let runner = Runner { name, spec, bootstrap, timeout_option: "timeout", positional };
+    runner.run(arguments, |options, mut output| {
+        let missing = || ToolError::Usage(format!("Missing required argument \"[{FILE_OPTION}]\""));
+        let offsets = match file::read(options.value(FILE_OPTION).ok_or_else(missing)?) {
+            Ok(offsets) => offsets,
+            Err(lines) => {
+                lines.iter().for_each(|line| output.stderr_error(line));
+                return Ok(output);
+            }
+        };
+        let (mut output, result) =
+            runner.with_admin((), options, output, async |session| delete(session, &offsets).await)?;
+        if let Err(message) = result {
+            output.stderr_error(message);
+        }
+        Ok(output)
+    })
+}
+
+async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), ToolError> {
+    session.output.data("Executing records delete operation\n");
+    let rejected = check(session, offsets).await?;
+    let results = if rejected.is_empty() {
+        session.admin.delete_records(offsets).await?
+    } else {
+        session.output.stderr_error("No records were deleted.");
+        rejected
+    };
+    session.output.data("Records delete operation completed:\n");
+    for (partition, result) in results {
+        let (key, text, value) = match result {
+            Ok(offset) => ("low_watermark", offset.to_string(), json!(offset)),
+            Err(error) => {
+                session.output.fail();
+                let message = session.output.format_message(exception(&error));
+                ("error", printable(&message), json!(message))
+            }
+        };
+        session.output.data(&format!("partition: {}\t{key}: {text}\n", printable(&partition.to_string())));
+        session.output.object(json!({ "topic": partition.topic, "partition": partition.partition, key: value }));
+    }
+    Ok(())
+}
+
+/// Returns the errors that the deletion would have, without deleting anything.
+async fn check(session: &mut Session<()>, offsets: &Offsets) -> Result<ByPartition<i64>, ToolError> {
+    // No record precedes offset 0, but the broker still checks the permission and the topic's cleanup policy.
+    let zeros = offsets.keys().map(|partition| (partition.clone(), 0)).collect();
+    let mut rejected = session.admin.delete_records(&zeros).await?;
+    // Offset 0 itself may be out of range. The range of the real offset is checked below.
+    rejected.retain(|_, result| result.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::OffsetOutOfRange)));
+    for (partition, result) in &rejected {
+        if result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::PolicyViolation)) {
+            session.output.warning(format_args!("{partition}: the topic's cleanup.policy must include delete."));
+        }
+    }
+    let accepted = offsets.keys().filter(|partition| !rejected.contains_key(*partition));
+    let specs = accepted.map(|partition| (partition.clone(), OffsetSpec::Latest)).collect();
+    for (partition, latest) in session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await? {
+        let error = match (latest, offsets.get(&partition)) {
+            (Err(error), _) => error,
+            (Ok(latest), Some(offset)) if !(HIGH_WATERMARK..=latest.offset).contains(offset) => {
+                let valid = format!("use 0 to {}, or -1 to delete all records", latest.offset);
+                session.output.warning(format_args!("{partition}: offset {offset} is out of range; {valid}."));
+                let subject = Subject::Partition(partition.clone());
+                AdminError::Refused { subject, code: ErrorCode::OffsetOutOfRange, message: None }
+            }
+            _ => continue,
+        };
+        rejected.insert(partition, Err(error));
+    }
+    Ok(rejected)
+}

@@ -1,0 +1,46 @@
+//! Deletes the oldest records of partitions with `DeleteRecords`.
+
+use std::collections::BTreeMap;
+
+use super::error::{Subject, check};
+use super::leaders::Until;
+use super::{Admin, AdminError, ByPartition, TopicPartition};
+use crate::protocol::message;
+use crate::protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+use crate::protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
+
+impl Admin {
+    /// Deletes the records before each offset, where -1 stands for the high watermark. Returns the new log start
+    /// offsets.
+    pub(crate) async fn delete_records(
+        &mut self,
+        offsets: &BTreeMap<TopicPartition, i64>,
+    ) -> Result<ByPartition<i64>, AdminError> {
+        let timeout_ms = i32::try_from(self.cluster.options.request_timeout.as_millis()).unwrap_or(i32::MAX);
+        let build = |offsets: &_, _| Ok(request(offsets, timeout_ms));
+        self.send_to_leaders(offsets.clone(), (i16::MAX, Until::All), build, read).await
+    }
+}
+
+fn request(offsets: &BTreeMap<TopicPartition, i64>, timeout_ms: i32) -> DeleteRecordsRequest {
+    let mut topics: BTreeMap<&str, Vec<DeleteRecordsPartition>> = BTreeMap::new();
+    for (partition, offset) in offsets {
+        let entry = message!(DeleteRecordsPartition { partition_index: partition.partition, offset: *offset });
+        topics.entry(&partition.topic).or_default().push(entry);
+    }
+    let topic =
+        |(name, partitions): (&str, Vec<_>)| message!(DeleteRecordsTopic { name: name.into(), partitions: partitions });
+    message!(DeleteRecordsRequest { topics: topics.into_iter().map(topic).collect(), timeout_ms: timeout_ms })
+}
+
+fn read(response: DeleteRecordsResponse) -> Vec<(TopicPartition, Result<i64, AdminError>)> {
+    let mut results = Vec::new();
+    for topic in response.topics {
+        for entry in topic.partitions {
+            let partition = TopicPartition::new(&*topic.name, entry.partition_index);
+            let result = check(entry.error_code, None, || Subject::Partition(partition.clone()));
+            results.push((partition, result.map(|()| entry.low_watermark)));
+        }
+    }
+    results
+}

@@ -1,0 +1,43 @@
+//! Removes the members of a group without waiting for their sessions to expire.
+
+use super::error::{Subject, check};
+use super::{Admin, AdminError, CoordinatorRoute, GroupDetails, GroupType};
+use crate::protocol::message;
+use crate::protocol::messages::leave_group_request::MemberIdentity;
+use crate::protocol::messages::{LeaveGroupRequest, StreamsGroupHeartbeatRequest};
+use crate::types::ErrorCode;
+
+/// The member epoch with which a member leaves a streams group.
+const LEAVE_EPOCH: i32 = -1;
+
+impl Admin {
+    /// Removes the described members from a classic, consumer or streams group. A member that has already left is not
+    /// an error.
+    pub(crate) async fn remove_members(&mut self, details: &GroupDetails) -> Result<(), AdminError> {
+        let group_id = details.group.group_id.as_str();
+        let mut route = CoordinatorRoute::to_group(group_id);
+        for member in &details.members {
+            let (member_id, instance_id) = (member.member_id.as_str(), member.instance_id.as_deref().map(Into::into));
+            let removed = if details.group.group_type == GroupType::Streams {
+                // `LeaveGroup` does not apply to streams groups.
+                let leave = message!(StreamsGroupHeartbeatRequest {
+                    group_id: group_id.into(),
+                    member_id: member_id.into(),
+                    member_epoch: LEAVE_EPOCH,
+                    instance_id: instance_id,
+                });
+                self.send_to_coordinator(&mut route, (&leave, i16::MAX), |response| response.error_code).await.map(drop)
+            } else {
+                let identity = message!(MemberIdentity { member_id: member_id.into(), group_instance_id: instance_id });
+                let leave = message!(LeaveGroupRequest { group_id: group_id.into(), members: vec![identity] });
+                let left = self.send_to_coordinator(&mut route, (&leave, i16::MAX), |response| response.error_code);
+                let subject = || Subject::Group(group_id.to_owned());
+                left.await?.members.iter().try_for_each(|member| check(member.error_code, None, subject))
+            };
+            if removed.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::UnknownMemberId)) {
+                return removed;
+            }
+        }
+        Ok(())
+    }
+}
