@@ -4,12 +4,14 @@
 //! to fix it. The exit code is 1 for a failure and 2 for a usage error.
 
 mod backup;
+mod completions;
 mod explain;
 mod gateway;
 mod health;
 mod http;
 mod listeners;
 mod logging;
+mod man;
 mod notify;
 mod offline;
 mod serve;
@@ -26,7 +28,7 @@ use std::fmt::Display;
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::config::{Setting, environment_settings};
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
@@ -85,6 +87,10 @@ enum Command {
     Offline(offline::command::OfflineCommand),
     /// Crash a broker repeatedly and verify that it loses no acknowledged data.
     Torture(torture::TortureArguments),
+    /// Print the completion script for a shell.
+    Completions(completions::CompletionsArguments),
+    /// Print the man page.
+    Man,
 }
 
 /// Runs the CLI. When invoked under the name of one of Kafka's tools, the binary acts as that tool.
@@ -106,6 +112,10 @@ pub fn main() -> ExitCode {
         Command::Backup(arguments) => backup::run(&arguments).map_err(|error| error.to_string()),
         Command::Offline(command) => offline::command::run(&command).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
+        Command::Completions(arguments) => {
+            completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())
+        }
+        Command::Man => man::run(Arguments::command()).map_err(|error| error.to_string()),
         Command::Topics { arguments } => return tools::run_topics(&arguments),
         Command::Produce { arguments } => return tools::run_produce(&arguments),
         Command::Consume { arguments } => return tools::run_consume(&arguments),

@@ -13,6 +13,7 @@ mod application_reset;
 mod client_properties;
 mod cluster;
 mod command;
+mod command_tree;
 mod consume;
 mod csv;
 mod delete;
@@ -42,6 +43,7 @@ mod topology;
 mod transfer;
 mod usage;
 
+pub(crate) use command_tree::{Actions, with_tools};
 pub(crate) use signals::Signals;
 
 use std::process::ExitCode;

@@ -106,7 +106,8 @@ impl CommandSpec {
         !self.command.starts_with("kafka-")
     }
 
-    fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    /// Iterates over the pairs of an alias and the name of its option.
+    pub(super) fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         ALIASES.into_iter().chain(self.is_native().then_some(SHORT_OPTIONS).into_iter().flatten())
     }
 

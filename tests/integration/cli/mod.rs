@@ -3,6 +3,7 @@
 
 mod addresses;
 mod backup;
+mod completions;
 mod containers;
 mod control;
 mod events;

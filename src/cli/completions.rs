@@ -1,0 +1,33 @@
+//! `streamkeeper completions`: prints the completion script for a shell.
+
+use std::io;
+
+use clap::{Arg, Args, Command, ValueHint};
+use clap_complete::Shell;
+
+use super::tools::{Actions, with_tools};
+
+#[derive(Debug, Args)]
+pub(super) struct CompletionsArguments {
+    /// The shell to print the script for.
+    shell: Shell,
+}
+
+/// Prints the script that completes the commands and options of `root`.
+pub(super) fn run(root: Command, arguments: &CompletionsArguments) -> io::Result<()> {
+    let mut command = without_colons(with_tools(root, Actions::AsSubcommands)).disable_help_subcommand(true);
+    // The generator panics on a write error, so it must not write to stdout itself.
+    let mut script = Vec::new();
+    clap_complete::generate(arguments.shell, &mut command, "streamkeeper", &mut script);
+    super::print(String::from_utf8_lossy(&script))
+}
+
+/// Renames values such as `HOST:PORT`. The generator does not escape value names, and zsh would run the text after the
+/// colon as a command.
+fn without_colons(command: Command) -> Command {
+    let rename = |argument: Arg| {
+        let has_colon = argument.get_value_names().unwrap_or_default().iter().any(|name| name.contains(':'));
+        if has_colon { argument.value_name("VALUE").value_hint(ValueHint::Other) } else { argument }
+    };
+    command.mut_args(rename).mut_subcommands(without_colons)
+}
