@@ -66,6 +66,18 @@ fn produce_request_of(mut batch: BatchBuilder, topic: &str, partition: i32, coun
     message!(ProduceRequest { acks: -1, timeout_ms: 1000, topic_data: vec![topic] })
 }
 
+/// Deletes the records of a partition before `offset`.
+pub async fn delete_prefix(client: &mut Client, topic: &str, partition: i32, offset: i64) {
+    use streamkeeper::protocol::messages::DeleteRecordsRequest;
+    use streamkeeper::protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
+
+    let partitions = vec![message!(DeleteRecordsPartition { partition_index: partition, offset: offset })];
+    let topics = vec![message!(DeleteRecordsTopic { name: topic.into(), partitions: partitions })];
+    let response =
+        call!(client, DeleteRecords 2, message!(DeleteRecordsRequest { topics: topics, timeout_ms: 10_000 }));
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
+}
+
 /// A transactional producer.
 pub struct TxnProducer {
     pub client: Client,

@@ -138,21 +138,16 @@ impl Runner {
     ) -> Result<(Output, Result<(), String>), ToolError> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let (output, result) = match (self.connection_config(kind, &options), runtime) {
-            (Ok(ConnectionConfig { bootstrap, options: admin_options, security }), Ok(runtime)) => {
-                runtime.block_on(async {
-                    let timeout = admin_options.timeout;
-                    let on_retry =
-                        |error: &AdminError| output::eprint_now(format_args!("{error}; retrying for {timeout:?}"));
-                    match Admin::connect_reporting(&bootstrap, admin_options, security, on_retry).await {
-                        Ok(admin) => {
-                            let mut session = Session { tool, options, admin, output, clock: Clock::system() };
-                            let outcome = execute(&mut session).await;
-                            (session.output, outcome)
-                        }
-                        Err(error) => (output, Err(error.into())),
+            (Ok(config), Ok(runtime)) => runtime.block_on(async {
+                match config.connect().await {
+                    Ok(admin) => {
+                        let mut session = Session { tool, options, admin, output, clock: Clock::system() };
+                        let outcome = execute(&mut session).await;
+                        (session.output, outcome)
                     }
-                })
-            }
+                    Err(error) => (output, Err(error.into())),
+                }
+            }),
             (Err(error), _) => (output, Err(error)),
             (_, Err(error)) => (output, Err(ToolError::Failed(error.to_string()))),
         };
@@ -196,7 +191,20 @@ struct ConnectionConfig {
     security: Security,
 }
 
+impl ConnectionConfig {
+    async fn connect(self) -> Result<Admin, AdminError> {
+        let timeout = self.options.timeout;
+        let on_retry = |error: &AdminError| output::eprint_now(format_args!("{error}; retrying for {timeout:?}"));
+        Admin::connect_reporting(&self.bootstrap, self.options, self.security, on_retry).await
+    }
+}
+
 impl Runner {
+    /// Connects to an additional cluster.
+    pub(super) async fn connect(self, options: &Options) -> Result<Admin, ToolError> {
+        Ok(self.connection_config(ClientKind::Admin, options)?.connect().await?)
+    }
+
     /// Whether this is a native `streamkeeper` command. Only native commands have a default address.
     fn is_native(self) -> bool {
         self.bootstrap.is_some()

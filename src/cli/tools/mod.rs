@@ -26,6 +26,7 @@ mod group_command;
 mod internal_topics;
 mod json_record;
 mod list;
+mod mirror;
 mod options;
 mod output;
 mod produce;

@@ -217,6 +217,11 @@ pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> 
         let committed = offsets.iter().map(|(partition, offset)| (partition.clone(), CommittedOffset::new(*offset)));
         session.admin.alter_offsets(group_id, &committed.collect()).await?
     };
+    check_altered(&results)
+}
+
+/// Fails if any offset could not be altered.
+pub(super) fn check_altered(results: &ByPartition<()>) -> Result<(), ToolError> {
     let failed = results.iter().filter_map(|(partition, result)| result.as_ref().err().map(|error| (partition, error)));
     let failed: Vec<_> = failed.collect();
     let Some((_, error)) = failed.first() else { return Ok(()) };

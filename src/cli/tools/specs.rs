@@ -257,7 +257,7 @@ pub(super) const NATIVE: CommandSpec = CommandSpec {
   groups consumer …        Manage consumer groups, like kafka-consumer-groups
   groups share …           Manage share groups, like kafka-share-groups
   groups streams …         Manage streams groups, like kafka-streams-groups
-  groups copy-offsets …    Copy offsets from one group to another
+  groups copy-offsets …    Copy offsets to another group or cluster
   groups import-offsets …  Import offsets from a CSV file
   groups reset-application ID …
                            Reset a Kafka Streams application, like kafka-streams-application-reset
@@ -309,9 +309,13 @@ pub(super) const COPY: CommandSpec = CommandSpec {
                 OptionSpec::flag("dry-run", "Validate and show the offsets without applying them."),
             ]],
         },
+        &super::mirror::options::TARGET_CLUSTER,
         &CONNECTION,
     ],
-    examples: &[("Start a new group where an existing one left off", "--from billing --to billing-2")],
+    examples: &[
+        ("Start a new group where an existing one left off", "--from billing --to billing-2"),
+        ("Move a group to another cluster", "--from billing --target-bootstrap-server kafka:9092"),
+    ],
 };
 
 /// The spec of `streamkeeper groups import-offsets`.

@@ -13,7 +13,7 @@ use super::reset::{print, read_file, set_offsets};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::parse_topics;
 use super::usage::Action;
-use super::{Tool, ToolError};
+use super::{Tool, ToolError, mirror};
 use crate::client::admin::{GroupDetails, GroupState, TopicPartition};
 
 /// The maximum number of new groups that a warning lists by name.
@@ -21,7 +21,12 @@ const NEW_GROUPS_LISTED: usize = 10;
 
 /// Validates the options of `copy-offsets`.
 pub(super) fn check_copy(_: Tool, options: &Options) -> Result<Action, ToolError> {
+    mirror::options::check(options)?;
     match (options.value("from"), options.value("to")) {
+        (Some(_), _) if mirror::options::has_target(options) => Ok(Action::CopyOffsets),
+        (None, _) if mirror::options::has_target(options) => {
+            Err(ToolError::Usage("Missing required option(s) [from]".to_owned()))
+        }
         (Some(from), Some(to)) if from == to => {
             Err(ToolError::Usage("--from and --to must be different groups".to_owned()))
         }
@@ -38,6 +43,9 @@ pub(super) fn check_import(_: Tool, options: &Options) -> Result<Action, ToolErr
 
 /// Copies the offsets of one group to another.
 pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
+    if mirror::options::has_target(&session.options) {
+        return mirror::copy(session).await;
+    }
     let group_id = |name| session.options.value(name).unwrap_or_default().to_owned();
     let (from, to) = (group_id("from"), group_id("to"));
     let topics = parse_topics(session.options.values("topic"))?;
@@ -109,7 +117,8 @@ pub(super) fn tool_for(details: &GroupDetails) -> Tool {
     tools.into_iter().find(|tool| tool.manages(details.group.group_type, &details.protocol)).unwrap_or(Tool::Consumer)
 }
 
-fn check_inactive(group_id: &str, details: Option<&GroupDetails>) -> Result<(), ToolError> {
+/// Rejects a group that has members.
+pub(super) fn check_inactive(group_id: &str, details: Option<&GroupDetails>) -> Result<(), ToolError> {
     match details.map(|details| details.group.state) {
         None | Some(GroupState::Empty) => Ok(()),
         Some(state) => {

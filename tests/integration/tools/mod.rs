@@ -7,6 +7,7 @@ mod broker_errors;
 mod client_properties;
 mod escapes;
 mod log_offsets;
+mod mirror;
 mod native_commands;
 mod offsets;
 mod quotas;

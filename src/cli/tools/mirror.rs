@@ -1,0 +1,256 @@
+//! `streamkeeper groups copy-offsets` with a target cluster: copies a group's offsets to a cluster that `MirrorMaker` 2
+//! replicates its topics to.
+//!
+//! The same record has different offsets in the two clusters. `MirrorMaker` stores only some pairs of offsets, which
+//! cannot give an exact result, so this command compares the records themselves. [`align`] and [`search`] do that
+//! without I/O. Every check runs before the only write, which is one offset commit on the target.
+
+mod align;
+pub(super) mod options;
+mod partitions;
+mod scan;
+mod search;
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::align::Translation;
+use self::partitions::{OPEN_TRANSACTION, Pair};
+use self::search::Side;
+use super::command::{Runner, Session, no_positional};
+use super::group_command::not_found;
+use super::output::{Format, Output};
+use super::reset::check_altered;
+use super::reset_scope::input_topics;
+use super::scope::{TopicArgument, parse_topics};
+use super::table::{Cell, Table, Width};
+use super::transfer::{check_inactive, tool_for};
+use super::{DEFAULT_BOOTSTRAP, Tool, ToolError, internal_topics, specs};
+use crate::client::admin::{
+    CommittedOffset, GroupDetails, GroupState, GroupType, ListGroupsOptions, TopicPartition, all,
+};
+
+type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
+
+/// The two clusters and the group in each.
+struct Clusters<'a> {
+    source: &'a mut Session,
+    target: Session,
+    from: String,
+    to: String,
+    /// The prefix that the mirror adds to topic names.
+    prefix: String,
+    scan_limit: i64,
+}
+
+/// The result for one partition.
+struct Row {
+    pair: Pair,
+    committed: CommittedOffset,
+    translation: Translation,
+}
+
+/// Copies the offsets of a group to the target cluster.
+pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
+    let topics = parse_topics(session.options.values("topic"))?;
+    let mut clusters = Clusters::connect(session).await?;
+    let group = clusters.check_groups().await?;
+    let all_offsets = committed_offsets(clusters.source, &clusters.from).await?;
+    let mut offsets = all_offsets.clone();
+    let mut internal = BTreeSet::new();
+    if topics.is_empty() {
+        internal = clusters.internal_partitions(&group).await?;
+    } else {
+        let selected = clusters.source.partitions_of(&topics).await?;
+        offsets.retain(|partition, _| selected.contains(partition));
+    }
+    if offsets.is_empty() {
+        return Err(ToolError::Failed(format!("Group {} has no offsets to copy", clusters.from)));
+    }
+    let mut rows = Vec::new();
+    for pair in clusters.pairs(&offsets.keys().chain(&internal).cloned().collect()).await? {
+        let committed = offsets.remove(&pair.source);
+        let offset = committed.as_ref().map_or(pair.source_log.end, |committed| committed.offset);
+        let translation = clusters.translate(&pair, offset).await?;
+        if internal.contains(&pair.source) {
+            check_internal(&pair, committed.is_some(), translation)?;
+        }
+        rows.extend(committed.map(|committed| Row { pair, committed, translation }));
+    }
+    // Reading may have taken a while, and a consumer that assigns its own partitions is not a member of its group.
+    clusters.check_groups().await?;
+    if committed_offsets(clusters.source, &clusters.from).await? != all_offsets {
+        return Err(ToolError::Failed(format!("Group {} is still committing offsets; stop it first", clusters.from)));
+    }
+    let previous = committed_offsets(&mut clusters.target, &clusters.to).await.map_err(on(Side::Target))?;
+    if !clusters.source.options.has("dry-run") {
+        clusters.commit(&rows).await.map_err(on(Side::Target))?;
+    }
+    print(&mut clusters.source.output, &clusters.to, &rows, &previous);
+    Ok(())
+}
+
+impl<'a> Clusters<'a> {
+    async fn connect(source: &'a mut Session) -> Result<Self, ToolError> {
+        let options = options::of_target(&source.options)?;
+        let runner = Runner {
+            name: Tool::Groups.name(),
+            spec: &specs::COPY,
+            bootstrap: Some(DEFAULT_BOOTSTRAP),
+            timeout_option: "timeout",
+            positional: no_positional,
+        };
+        let admin = runner.connect(&options).await.map_err(on(Side::Target))?;
+        let output = Output::new(Format::Text, false);
+        let target = Session { tool: Tool::Groups, options, admin, output, clock: source.clock.clone() };
+        let value = |name| source.options.value(name).map(str::to_owned);
+        let from = value("from").unwrap_or_default();
+        let (to, prefix) =
+            (value("to").unwrap_or_else(|| from.clone()), value("target-topic-prefix").unwrap_or_default());
+        let scan_limit = options::scan_limit(&source.options)?;
+        Ok(Self { source, target, from, to, prefix, scan_limit })
+    }
+
+    /// Checks that neither group has members, and that the source's members could join the target group. Returns the
+    /// source group.
+    async fn check_groups(&mut self) -> Result<GroupDetails, ToolError> {
+        let from = &self.from;
+        let source = describe(self.source, from).await?.ok_or_else(|| not_found(from))?;
+        let (tool, state) = (tool_for(&source), source.group.state);
+        if tool == Tool::Share {
+            let reason = "a start offset does not tell which of the later records were acknowledged";
+            return Err(ToolError::Failed(format!("Share group {from} cannot be copied to another cluster: {reason}")));
+        }
+        if state != GroupState::Empty {
+            let advice = "stop its members, and wait until they have left or timed out";
+            return Err(ToolError::Failed(format!("Group {from} is active on the source (state {state}); {advice}")));
+        }
+        if let Some(target) = describe(&mut self.target, &self.to).await.map_err(on(Side::Target))? {
+            check_inactive(&self.to, Some(&target)).map_err(on(Side::Target))?;
+            // An empty classic group changes its type when a member joins. Other groups keep theirs.
+            let required = if target.group.group_type == GroupType::Classic { Tool::Consumer } else { tool };
+            if !required.manages(target.group.group_type, &target.protocol) {
+                let reason = format!("group {} is not a {} group; delete it or use --to", self.to, tool.kind());
+                return Err(on(Side::Target)(ToolError::Failed(reason)));
+            }
+        }
+        Ok(source)
+    }
+
+    /// Returns the partitions of the changelog and repartition topics that a Kafka Streams application takes along.
+    async fn internal_partitions(&mut self, group: &GroupDetails) -> Result<BTreeSet<TopicPartition>, ToolError> {
+        let mut topics = match group.group.group_type {
+            GroupType::Classic => self.internal_topics_by_name().await?,
+            _ => internal_topics::of(Some(group)),
+        };
+        // An input topic can serve as the changelog of its table.
+        let inputs = input_topics(Some(group));
+        topics.retain(|topic| !inputs.contains(topic));
+        let application_id = format!("{}{}", self.prefix, self.from);
+        if !topics.is_empty() && self.to != application_id {
+            let reason =
+                format!("the mirrored changelog and repartition topics belong to application {application_id}");
+            self.source.output.warning(format_args!("WARN {} will start without state: {reason}.", self.to));
+            topics.clear();
+        }
+        let whole = |topic| TopicArgument { topic, partitions: BTreeSet::new() };
+        self.source.partitions_of(&topics.into_iter().map(whole).collect::<Vec<_>>()).await
+    }
+
+    /// Finds the internal topics of a classic group, which has no topology, by the names that Kafka Streams gives them.
+    async fn internal_topics_by_name(&mut self) -> Result<Vec<String>, ToolError> {
+        let is_of =
+            |topic: &str, group_id: &str| topic.strip_prefix(group_id).is_some_and(|rest| rest.starts_with('-'));
+        let mut groups = self.source.admin.list_groups(&ListGroupsOptions::default()).await?;
+        // `shop-eu-counts-changelog` belongs to `shop-eu` if that group exists, and otherwise to `shop`.
+        groups.retain(|other| is_of(&other.group_id, &self.from));
+        let is_internal = |topic: &String| {
+            (topic.ends_with("-changelog") || topic.ends_with("-repartition"))
+                && is_of(topic, &self.from)
+                && !groups.iter().any(|other| is_of(topic, &other.group_id))
+        };
+        Ok(self.source.admin.list_topics().await?.into_keys().filter(is_internal).collect())
+    }
+
+    /// Commits the translated offsets. The metadata, where Kafka Streams keeps its stream time, is copied. The leader
+    /// epoch is not, because it has no meaning in the target cluster.
+    async fn commit(&mut self, rows: &[Row]) -> Result<(), ToolError> {
+        let offset = |Row { pair, committed, translation }: &Row| {
+            let metadata = committed.metadata.clone();
+            (pair.target.clone(), CommittedOffset { metadata, ..CommittedOffset::new(translation.offset) })
+        };
+        check_altered(&self.target.admin.alter_offsets(&self.to, &rows.iter().map(offset).collect()).await?)
+    }
+}
+
+async fn describe(session: &mut Session, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
+    Ok(session.describe(&[group_id.to_owned()]).await?.pop().and_then(|(_, details)| details))
+}
+
+async fn committed_offsets(session: &mut Session, group_id: &str) -> Result<Offsets, ToolError> {
+    Ok(all(session.admin.committed_offsets(&[group_id], None).await?)?.remove(group_id).unwrap_or_default())
+}
+
+/// Returns a function that adds the cluster to an error message.
+fn on(side: Side) -> impl Fn(ToolError) -> ToolError {
+    let cluster = if side == Side::Source { "source" } else { "target" };
+    move |error| match error {
+        ToolError::Failed(message) => ToolError::Failed(format!("{cluster} cluster: {message}")),
+        ToolError::Usage(message) => ToolError::Usage(format!("{cluster} cluster: {message}")),
+    }
+}
+
+/// Checks that an internal topic's partition is mirrored to its end. Otherwise the application would resume with a
+/// state that does not match its offsets. Without a committed offset, `translation` is that of the partition's end.
+fn check_internal(pair: &Pair, has_offset: bool, translation: Translation) -> Result<(), ToolError> {
+    let reason = if pair.has_open_transaction {
+        OPEN_TRANSACTION
+    } else if translation.pending > 0 {
+        "the mirror has not caught up with the end of this internal topic; wait for MirrorMaker"
+    } else if !has_offset && translation.repeated > 0 {
+        "the target has newer state than the source; either the application has already run there, or the mirror \
+         copied aborted records"
+    } else {
+        return Ok(());
+    };
+    Err(ToolError::Failed(format!("partition {}: {reason}", pair.source)))
+}
+
+/// Prints the result. `previous` has the offsets that the target group had before.
+fn print(output: &mut Output, group_id: &str, rows: &[Row], previous: &Offsets) {
+    let mut table = Table::new(&[
+        ("GROUP", Width::Longest(15)),
+        ("TOPIC", Width::Longest(15)),
+        ("PARTITION", Width::Fixed(10)),
+        ("SOURCE-OFFSET", Width::Fixed(14)),
+        ("NEW-OFFSET", Width::Fixed(11)),
+        ("REPEATED", Width::Fixed(9)),
+        ("PENDING", Width::Fixed(8)),
+        ("RESULT", Width::Unpadded),
+    ]);
+    for Row { pair: Pair { source, target, has_open_transaction, .. }, committed, translation } in rows {
+        let Translation { offset, repeated, compacted, pending } = *translation;
+        let result = match (compacted, repeated) {
+            (0, 0) => "exact",
+            (0, _) => "at-least-once",
+            _ => "compacted",
+        };
+        let partition = [group_id.into(), target.topic.as_str().into(), Cell::from(target.partition)];
+        let numbers = [committed.offset.into(), offset.into(), repeated.into(), Cell::from(pending)];
+        table.row(partition.into_iter().chain(numbers).chain([result.into()]));
+        if compacted > 0 {
+            output.warning(format_args!("WARN {target}: compaction has replaced {compacted} unprocessed records."));
+        }
+        if *has_open_transaction {
+            output.warning(format_args!("WARN {source}: PENDING omits the records from an open transaction onwards."));
+        }
+        if let Some(CommittedOffset { offset: old, .. }) = previous.get(target).filter(|old| old.offset > offset) {
+            output.warning(format_args!("WARN {target}: the target group moves back from offset {old} to {offset}."));
+        }
+    }
+    if rows.iter().any(|row| row.translation.pending > 0) {
+        output.warning("WARN Some unprocessed records are not on the target yet. Keep MirrorMaker running.");
+    }
+    output.table_after_blank(&table);
+}
