@@ -85,7 +85,7 @@ pub(super) struct Alignment {
 /// have been delimited after the target's, so that it includes everything that the mirror has copied since.
 pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: bool) -> Result<Alignment, Mismatch> {
     if source.records.is_empty() && source.is_complete() {
-        // The group has processed every record that ever was, as in a repartition topic that has been purged.
+        // Nothing is left to process or to compare, as in a repartition topic that has been purged.
         return Ok(Alignment { translation: Translation { offset: target.log.end, ..Default::default() }, margin: 0 });
     }
     let first_copies: HashMap<u128, usize> =
@@ -94,8 +94,8 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
     let progress = progress(source, target, &first_copies).filter(|progress| progress.mirrored >= processed);
     let Progress { mirrored, first_identical, target_len } = progress.ok_or(Mismatch::Behind)?;
 
-    // Match from the newest record backwards. Processed records are included only if the newest record is one of several
-    // identical ones, to check that the mirror has copied them all.
+    // Match from the newest record backwards. Processed records are included only if the newest record is one of
+    // several identical ones, to check that the mirror has copied them all.
     let first = first_identical.min(processed);
     let mut translation = Translation { pending: source.records.len() - mirrored, ..Default::default() };
     let (mut cursor, mut resume_at) = (target_len, target_len);

@@ -16,8 +16,8 @@ pub(in crate::cli::tools) const TARGET_CLUSTER: Section = Section {
         OptionSpec::value(
             "target-bootstrap-server",
             Arity::One("host:port"),
-            "The cluster of the --to group, which defaults to --from. Offsets are translated by comparing records, \
-             so that none is skipped. Both groups must have no active members.",
+            "The cluster to copy offsets to. They are translated by comparing records, so that no record is skipped. \
+             Both groups must have no active members. --to defaults to --from.",
         ),
         OptionSpec::value(
             "target-command-config",

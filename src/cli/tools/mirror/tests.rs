@@ -15,8 +15,8 @@ struct Log {
 }
 
 impl Log {
-    /// Parses one offset per character. A letter is a record, whose key ignores the case. `.` is a transaction marker or
-    /// an aborted record, and `_` is a deleted offset.
+    /// Parses one offset per character. A letter is a record, whose key ignores the case. `.` is a transaction marker
+    /// or an aborted record, and `_` is a deleted offset.
     fn parse(text: &str) -> Self {
         let mut log = Self::default();
         for byte in text.bytes() {
