@@ -19,6 +19,7 @@ mod groups;
 mod handover;
 mod history;
 mod members;
+mod migration;
 mod polling;
 mod ports;
 mod python_streams;

@@ -44,6 +44,8 @@ import org.apache.kafka.streams.kstream.Produced;
  * <p>If LINES is 0, it produces slowly until stdin is closed. The property {@code instances} sets the number of application
  * instances. An uncaught exception shuts down its instance, unless its message contains the value of the property
  * {@code replace.thread.after}, in which case only the thread is replaced.
+ *
+ * <p>If LINES is -1, it only runs the application until stdin is closed. The test creates the topics and checks the counts.
  */
 public final class WordCount {
     private static final String[] WORDS = {"tea", "milk", "sugar", "lemon", "honey", "mint", "ice"};
@@ -85,7 +87,9 @@ public final class WordCount {
     }
 
     private boolean run(int lines, Properties overrides) throws Exception {
-        createTopics();
+        if (lines >= 0) {
+            createTopics();
+        }
         Map<String, Long> expected = new TreeMap<>();
         List<KafkaStreams> instances = new ArrayList<>();
         while (instances.size() < Integer.parseInt(overrides.getProperty("instances", "1"))) {
@@ -102,6 +106,10 @@ public final class WordCount {
             awaitRunning(streams);
         }
         System.out.println("STARTED");
+        if (lines < 0) {
+            System.in.readAllBytes();
+            return instances.stream().allMatch(streams -> streams.close(TIMEOUT));
+        }
         produce(lines, expected);
         readCounts(expected);
         for (KafkaStreams streams : instances) {

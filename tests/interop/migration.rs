@@ -1,0 +1,178 @@
+//! Follows `docs/migration.md`: an exactly-once Kafka Streams application moves to Apache Kafka with its state. The
+//! test runs the page's own configuration and commands, and changes only the addresses and the topic names.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::json;
+
+use crate::polling::wait_until;
+use crate::ports::claim_ports;
+use crate::streams::JavaProcess;
+use crate::support::kafka::{connect, delete_prefix};
+use crate::support::{Launcher, http};
+use crate::toolchains::{java, kafka, mirror_maker};
+
+const INPUT: &str = "in-word-count";
+const OUTPUT: &str = "out-word-count";
+/// The words of an input line. The repeated word puts identical records into the repartition topic.
+const WORDS: [&str; 5] = ["tea", "tea", "milk", "lemon", "honey"];
+const LINES_PER_BATCH: usize = 40;
+/// With these settings, the application commits only when it starts and when it is closed.
+const RARE_COMMITS: &str = "commit.interval.ms=600000\nproducer.transaction.timeout.ms=600000\n";
+
+struct Migration<'a> {
+    dir: &'a Path,
+    source: &'a str,
+    target: &'a str,
+    /// The number of input lines so far.
+    lines: usize,
+}
+
+impl Migration<'_> {
+    /// Returns the first code block in this language after a heading of the guide.
+    fn block(&self, heading: &str, language: &str) -> String {
+        let (_, section) = include_str!("../../docs/migration.md").split_once(heading).expect("the heading exists");
+        let (_, rest) = section.split_once(&format!("```{language}\n")).expect("the block exists");
+        let (block, _) = rest.split_once("```").expect("the block ends");
+        let block = block.replace("localhost:9092", self.source).replace("kafka-1:9092", self.target);
+        block.replace("word-count-input", INPUT).replace("word-count-output", OUTPUT)
+    }
+
+    /// Runs a script that must succeed within five minutes, and returns its stdout.
+    fn shell(&self, script: &str) -> String {
+        let script = format!("streamkeeper() {{ \"$0\" \"$@\"; }}\n{script}");
+        let mut shell = Command::new("timeout");
+        shell.args(["300", "sh", "-ec", &script, env!("CARGO_BIN_EXE_streamkeeper")]).current_dir(self.dir);
+        let output = shell.stderr(Stdio::inherit()).output().expect("sh starts");
+        let stdout = String::from_utf8(output.stdout).expect("the output is UTF-8");
+        assert!(output.status.success(), "{script}\n{stdout}");
+        stdout
+    }
+
+    fn produce_batch(&mut self, bootstrap: &str) {
+        let line = WORDS.join(" ");
+        self.shell(&format!(
+            "seq {LINES_PER_BATCH} | sed 's/$/:{line}/' | streamkeeper produce {INPUT} -K: -b {bootstrap}"
+        ));
+        self.lines += LINES_PER_BATCH;
+    }
+
+    /// Starts the application with an empty state directory.
+    fn start_application(&self, bootstrap: &str, settings: &str) -> JavaProcess {
+        let file = self.dir.join("application.properties");
+        fs::write(&file, format!("num.stream.threads=1\n{settings}")).expect("the file is written");
+        let mut program = java("4.4.0", "streamkeeper.WordCount");
+        program.env("JDK_JAVA_OPTIONS", format!("-Djava.io.tmpdir={}", self.dir.display())).stdin(Stdio::piped());
+        let mut application =
+            JavaProcess::start(program.args([bootstrap, "word-count", "exactly_once_v2", "-1"]).arg(file));
+        application.wait_for("STARTED");
+        application
+    }
+
+    /// Returns the committed counts that `consume` prints with these options, by word.
+    fn counts(&self, bootstrap: &str, options: &str) -> BTreeMap<String, Vec<usize>> {
+        let options = format!("-b {bootstrap} --isolation-level read_committed -K= --value-as long {options}");
+        let mut counts: BTreeMap<String, Vec<usize>> = BTreeMap::new();
+        for line in self.shell(&format!("streamkeeper consume {OUTPUT} {options}")).lines() {
+            let (word, count) = line.split_once('=').expect("a record has a key");
+            counts.entry(word.to_owned()).or_default().push(count.parse().expect("a count is a number"));
+        }
+        counts
+    }
+
+    /// Returns each word's counts for the lines after the first `skipped_lines`.
+    fn expected_counts(&self, skipped_lines: usize) -> BTreeMap<String, Vec<usize>> {
+        let counts = |word: &str| {
+            let per_line = WORDS.iter().filter(|other| **other == word).count();
+            (word.to_owned(), (skipped_lines * per_line + 1..=self.lines * per_line).collect())
+        };
+        WORDS.into_iter().map(counts).collect()
+    }
+
+    /// Waits until the application has counted all lines, and then closes it.
+    fn finish(&self, bootstrap: &str, application: JavaProcess) {
+        let total = || self.counts(bootstrap, "").values().map(Vec::len).sum::<usize>();
+        wait_until("all lines are counted", || (total() >= self.lines * WORDS.len()).then_some(()));
+        close(application);
+    }
+
+    /// Runs the application until it has written records in a transaction that is still open.
+    fn run_until_uncommitted(&mut self) -> JavaProcess {
+        let application = self.start_application(self.source, RARE_COMMITS);
+        self.produce_batch(self.source);
+        let topic = format!("$(streamkeeper topics --list -b {} | grep repartition)", self.source);
+        wait_until("a transaction is open", || {
+            self.produce_batch(self.source);
+            let count = |isolation| {
+                let script = format!("streamkeeper consume {topic} -b {} --isolation-level {isolation}", self.source);
+                self.shell(&script).lines().count()
+            };
+            (count("read_uncommitted") > count("read_committed")).then_some(())
+        });
+        application
+    }
+}
+
+fn close(mut application: JavaProcess) {
+    application.close_stdin();
+    assert_eq!(application.exit_code(), Some(0));
+}
+
+#[test]
+#[ignore = "runs Apache Kafka, MirrorMaker and four instances of the application"]
+fn exactly_once_application_moves_to_kafka_as_the_guide_describes() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let (port, _claim) = claim_ports(24_400);
+    let mut start_kafka = kafka("4.4.0");
+    start_kafka.arg(dir.path().join("kafka")).args(["0", "1", &port.to_string()]);
+    let _kafka = JavaProcess::start(&mut start_kafka);
+    let server = Launcher::on(&dir.path().join("data")).argument("--dev").argument("--test-control").quiet().start();
+    let (source, target) = (server.bootstrap(), &format!("127.0.0.1:{port}"));
+    let mut migration = Migration { dir: dir.path(), source, target, lines: 0 };
+
+    // The first batch is counted and read downstream. Its start is deleted before the mirror can copy it.
+    migration.shell(&format!("streamkeeper topics create {INPUT}:2 {OUTPUT}:2 -b {source}"));
+    migration.produce_batch(source);
+    migration.finish(source, migration.start_application(source, ""));
+    assert_eq!(migration.counts(source, "--group dashboard"), migration.expected_counts(0));
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    runtime.block_on(async { delete_prefix(&mut connect(source).await, INPUT, 0, 5).await });
+
+    migration.shell(&format!("streamkeeper topics --list -b {target} --timeout 280000"));
+    let config = dir.path().join("mm2.properties");
+    fs::write(&config, migration.block("### 2.", "properties")).expect("the file is written");
+    let mirror = JavaProcess::start(mirror_maker().arg(config));
+
+    // Closing commits repartitioned words that are not counted yet. The next instance is killed while it counts them.
+    close(migration.run_until_uncommitted());
+    drop(migration.run_until_uncommitted());
+    migration.produce_batch(source);
+    assert_eq!(http::post(server.http(), "/test/v1/clock", &json!({"advance_ms": 700_000})).0, 200);
+
+    migration.shell(&migration.block("### 4.", "sh"));
+    drop(mirror);
+    for step in ["### 5.", "### 6."] {
+        let output = migration.shell(&migration.block(step, "sh"));
+        eprintln!("{output}");
+        let rows = output.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
+        let results: Vec<String> = rows
+            .filter_map(|row| match row[..] {
+                [_, topic, _, _, _, repeated, pending, result] if topic.contains("word-count") => {
+                    Some(format!("{repeated} {pending} {result}"))
+                }
+                _ => None,
+            })
+            .collect();
+        assert!(results.len() >= 4 && results.iter().all(|result| result == "0 0 exact"), "{output}");
+    }
+
+    let application = migration.start_application(target, "");
+    migration.produce_batch(target);
+    migration.shell(&migration.block("### 7.", "sh"));
+    migration.finish(target, application);
+    assert_eq!(migration.counts(target, ""), migration.expected_counts(0));
+    assert_eq!(migration.counts(target, "--group dashboard"), migration.expected_counts(LINES_PER_BATCH));
+}
