@@ -51,6 +51,11 @@ impl Member {
         self.metadata.supported_protocols.iter().map(|(name, _)| name)
     }
 
+    /// Like [`Member::protocol_names`], but a protocol that the member lists twice occurs once.
+    fn distinct_protocol_names(&self) -> BTreeSet<&String> {
+        self.protocol_names().collect()
+    }
+
     pub(super) fn protocol_bytes(&self) -> usize {
         self.metadata.supported_protocols.iter().map(|(name, bytes)| name.len() + bytes.len()).sum()
     }
@@ -251,7 +256,7 @@ impl LiveGroup {
         let member_id = member.metadata.member_id.clone();
         self.pending_members.remove(&member_id);
         self.leader.get_or_insert_with(|| member_id.clone());
-        for (name, _) in &member.metadata.supported_protocols {
+        for name in member.distinct_protocol_names() {
             *self.protocol_member_counts.entry(name.clone()).or_default() += 1;
         }
         if let Some(instance_id) = &member.metadata.group_instance_id {
@@ -265,7 +270,7 @@ impl LiveGroup {
     /// Removes a member and returns it, along with any requests it has parked.
     pub(super) fn remove(&mut self, member_id: &str) -> Option<Member> {
         let member = self.members.remove(member_id)?;
-        for (name, _) in &member.metadata.supported_protocols {
+        for name in member.distinct_protocol_names() {
             let Some(count) = self.protocol_member_counts.get_mut(name) else { continue };
             *count -= 1;
             if *count == 0 {
