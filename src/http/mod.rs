@@ -8,6 +8,7 @@ pub(crate) mod control;
 pub(crate) mod explain;
 mod hosts;
 mod members;
+mod offsets_topic;
 mod query;
 pub(crate) mod requests;
 mod responses;

@@ -13,7 +13,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backup::Backups;
 use super::maintenance::disk_space::LowDiskSpace;
-use super::maintenance::{PassRequest, Trigger};
+use super::maintenance::{PassRequest, Trigger, offsets_topic};
 use super::{BusyTime, Clock, Expiry, Input, Reply, Status};
 use crate::config::Config;
 use crate::memory::{Budget, Reservation};
@@ -86,6 +86,7 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     /// The triggers for a retention pass and a compaction pass.
     pub(super) maintenance_triggers: [Trigger; 2],
+    pub(super) offsets_topic_readers: mpsc::Sender<offsets_topic::Reader>,
     /// The LSN of the last change that is durable and visible to all readers.
     pub(super) changes: watch::Receiver<Lsn>,
     /// The LSN of the last completed checkpoint.
@@ -292,6 +293,7 @@ impl Shared {
             checkpointed: watch::channel(Lsn(0)).1,
             backups: None,
             maintenance_triggers: [(); 2].map(|()| mpsc::channel(1).0),
+            offsets_topic_readers: mpsc::channel(1).0,
         }
     }
 

@@ -14,6 +14,8 @@
 //!   be truncated.
 //! - `maintenance`: background tasks for retention, log compaction, dead-letter topics and disk space monitoring.
 //! - `backup`: consistent views of the data for online backups, and the last step of a restore.
+//! - `maintenance`: background tasks for retention, log compaction, dead-letter topics, `__consumer_offsets` and disk
+//!   space monitoring.
 //! - `persist`: the mapping between records and stored keys and values, recovery at startup, and the dump format.
 //!
 //! In addition, `assignments` runs slow task assignors on separate threads, and `remote` is the gateway's diskless
@@ -234,6 +236,7 @@ impl LoadedRuntime {
             stop: stop.clone(),
         };
         let (schedules, triggers) = maintenance::Schedule::channel(&space);
+        let (offsets_topic_readers, readers_rx) = mpsc::channel(maintenance::offsets_topic::READERS_QUEUED_MAX);
         let shared = handle::Shared {
             inbox,
             next_reply_id: AtomicU64::new(1),
@@ -246,6 +249,7 @@ impl LoadedRuntime {
             memory: memory.clone(),
             clock: options.clock.clone(),
             maintenance_triggers: triggers,
+            offsets_topic_readers,
             changes: published_lsn_rx,
             checkpointed: checkpoint_rx,
             backups: Some(Arc::new(backups)),
@@ -273,8 +277,15 @@ impl LoadedRuntime {
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
         };
-        let maintenance =
-            maintenance::run(handle.clone(), schedules, retention, cleaner_jobs, space, maintenance_stop.clone());
+        let maintenance = maintenance::run(
+            handle.clone(),
+            schedules,
+            retention,
+            cleaner_jobs,
+            readers_rx,
+            space,
+            maintenance_stop.clone(),
+        );
         let assignments = assignments::run(handle.clone(), options.assignors, assignments_rx, maintenance_stop.clone());
         Runtime {
             loaded: recovery.loaded,

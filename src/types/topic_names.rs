@@ -3,9 +3,19 @@
 /// Maximum length of a topic name.
 pub(crate) const BYTES_MAX: usize = 249;
 
+/// The topic in which Kafka stores groups and their committed offsets.
+pub(crate) const OFFSETS_TOPIC: &str = "__consumer_offsets";
+
+/// The partition of [`OFFSETS_TOPIC`] in which Kafka stores a group.
+pub(crate) fn offsets_partition_of(group_id: &str, partition_count: i32) -> i32 {
+    // Java's `String.hashCode`, followed by Kafka's `Utils.abs`.
+    let hash = group_id.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    hash.checked_abs().unwrap_or(0) % partition_count.max(1)
+}
+
 /// Whether this is one of the topics in which Kafka's coordinators store their state.
 pub(crate) fn is_internal(name: &str) -> bool {
-    matches!(name, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
+    matches!(name, OFFSETS_TOPIC | "__transaction_state" | "__share_group_state")
 }
 
 /// The reason why `name` is not a valid topic name, or `None` if it is valid.

@@ -15,6 +15,7 @@ mod crash;
 mod gateway;
 mod library;
 mod logs;
+mod offsets_topic;
 mod protocol;
 mod tools;
 

@@ -7,9 +7,12 @@ use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::create_topics_request::CreatableTopic;
 use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use streamkeeper::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, Topology};
+use streamkeeper::protocol::messages::txn_offset_commit_request::{
+    TxnOffsetCommitRequestPartition, TxnOffsetCommitRequestTopic,
+};
 use streamkeeper::protocol::messages::{
     CreateTopicsRequest, EndTxnRequest, InitProducerIdRequest, ProduceRequest, StreamsGroupHeartbeatRequest,
-    StreamsGroupHeartbeatResponse,
+    StreamsGroupHeartbeatResponse, TxnOffsetCommitRequest,
 };
 use streamkeeper::types::{ProducerEpoch, ProducerId};
 
@@ -107,6 +110,19 @@ impl TxnProducer {
         let mut request = produce_request_of(batch, topic, partition, count);
         request.transactional_id = Some(self.transactional_id.as_str().into());
         call!(self.client, Produce 12, request).responses[0].partition_responses[0].error_code
+    }
+
+    /// Commits an offset for partition 0 of a topic in the transaction. Returns the error code.
+    pub async fn commit_offset(&mut self, group: &str, topic: &str, offset: i64) -> i16 {
+        let partitions = vec![message!(TxnOffsetCommitRequestPartition { committed_offset: offset })];
+        let request = message!(TxnOffsetCommitRequest {
+            transactional_id: self.transactional_id.as_str().into(),
+            group_id: group.into(),
+            producer_id: self.producer_id_and_epoch.0,
+            producer_epoch: self.producer_id_and_epoch.1,
+            topics: vec![message!(TxnOffsetCommitRequestTopic { name: topic.into(), partitions: partitions })],
+        });
+        call!(self.client, TxnOffsetCommit 5, request).topics[0].partitions[0].error_code
     }
 
     /// Commits or aborts the transaction. Returns the error code.

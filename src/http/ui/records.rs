@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::super::query::{parse_number, parse_query};
 use super::super::responses::HttpError;
 use super::{WebUi, not_found, to_json};
+use crate::http::offsets_topic;
 use crate::protocol::batch::{BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
 use crate::runtime::{Handle, Unavailable};
 use crate::storage::log::{PartitionLog, ReadLimit};
@@ -76,6 +77,7 @@ pub(super) async fn newest(ui: &WebUi, handle: &Handle, query: &str) -> Result<B
     let image = handle.image();
     let topic = image.topic(&name).filter(|topic| (0..topic.partition_count).contains(&partition));
     let topic_id = topic.ok_or_else(|| not_found(format!("partition {partition} of topic {name} does not exist")))?.id;
+    offsets_topic::refresh(handle, &name).await?;
     let Some(log) = handle.logs().get(TopicPartition { topic_id, partition }) else {
         return to_json(&RecordPage::default());
     };

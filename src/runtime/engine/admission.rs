@@ -3,7 +3,7 @@
 //! Inputs that free disk space are still accepted (deletions, `DeleteRecords`, retention). So are inputs whose size is
 //! bounded by the existing state: heartbeats, config changes and ending a transaction.
 
-use super::{Engine, OutgoingReply, Step};
+use super::{Engine, OutgoingReply, Step, offsets_topic};
 use crate::protocol::any_of;
 use crate::runtime::{Input, Unavailable};
 use crate::state::coordinator::Input as Groups;
@@ -57,6 +57,7 @@ fn grows_data(input: &Input) -> bool {
         | Input::Backup(_)
         | Input::Pause(_) => false,
         Input::CompleteDeadLetters { append, .. } => append.is_some(),
+        Input::OffsetsTopic { input, .. } => !matches!(input, offsets_topic::Input::Subscribe),
         Input::Partitions(input) => match input {
             partitions::Input::Append(_) => true,
             partitions::Input::WriteMarker { .. }

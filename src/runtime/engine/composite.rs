@@ -110,7 +110,7 @@ impl Engine {
         let mut items = Vec::new();
         self.replay_txn(&decision.records, &mut items);
         self.replay_partitions(partition_records, &mut items, step);
-        self.replay_coordinator(&group_records, &mut items);
+        self.replay_coordinator(&group_records, &mut items, step);
         self.finish(items, decision.required_lsn, decision.replies, Reply::response, step);
     }
 }

@@ -1,5 +1,6 @@
 //! The engine's input and reply types.
 
+use super::offsets_topic;
 use crate::protocol::Response;
 use crate::protocol::messages::{DescribeShareGroupOffsetsRequest, TxnOffsetCommitRequest};
 use crate::runtime::backup::ViewRequest;
@@ -36,6 +37,8 @@ pub(crate) enum Input {
     TransactionalAppend(transactions::TxnWrite, partitions::Append),
     /// A transactional offset commit.
     TxnOffsetCommit(RequestContext<TxnOffsetCommitRequest>),
+    /// Brings `__consumer_offsets` up to date.
+    OffsetsTopic { to: ReplyTo, input: offsets_topic::Input },
     /// Explains a group's current state.
     Explain { to: ReplyTo, group: GroupId },
     /// Collects statistics about groups.
@@ -67,6 +70,8 @@ pub(crate) enum Reply {
     Explanation(Box<coordinator::GroupExplanation>),
     /// Statistics about groups.
     GroupStats(Box<coordinator::stats::StatsPage>),
+    /// The result of a step of bringing `__consumer_offsets` up to date.
+    OffsetsTopic(offsets_topic::Output),
     /// The operation has completed. `false` means that there was nothing to do.
     Done(bool),
     /// A reply that only the gateway uses.

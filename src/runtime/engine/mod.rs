@@ -7,6 +7,7 @@
 pub(super) mod admission;
 pub(super) mod composite;
 pub(super) mod inputs;
+pub(super) mod offsets_topic;
 pub(super) mod shares;
 
 use std::collections::BTreeMap;
@@ -53,6 +54,7 @@ pub(crate) struct Engine {
     /// exists.
     pub(super) is_successor: bool,
     pub(super) last_lsn: Lsn,
+    offsets_subscription: Option<offsets_topic::Subscription>,
     /// The static configuration the broker was started with.
     base_config: Arc<Config>,
     /// The dynamic broker configs that were applied to `base_config` to produce `env.config`.
@@ -119,6 +121,7 @@ impl Engine {
             low_disk_space: None,
             is_successor: false,
             last_lsn: Lsn(0),
+            offsets_subscription: None,
             base_config: Arc::clone(&env.config),
             broker_configs: Arc::default(),
             env,
@@ -278,6 +281,7 @@ impl Engine {
                 self.transactional_append(&txn_write, input, caller, &mut step);
             }
             Input::TxnOffsetCommit(commit) => self.txn_offset_commit(commit, caller, &mut step),
+            Input::OffsetsTopic { to, input } => self.step_offsets_topic(to, input, &mut step),
             Input::Explain { to, group } => self.explain(to, &group, &mut step),
             Input::CatchUp { to } if self.has_due_timer() => step.later.push(Input::CatchUp { to }),
             Input::CatchUp { to } => self.finish(Vec::new(), self.last_lsn, vec![(to, true)], Reply::Done, &mut step),
@@ -360,7 +364,7 @@ impl Engine {
     /// belong in the same journal entry.
     pub(super) fn apply_coordinator(&mut self, decision: Decision<Coordinator>, mut items: Vec<Item>, step: &mut Step) {
         let wrap = if self.is_successor { successor_reply } else { Reply::response };
-        self.replay_coordinator(&decision.records, &mut items);
+        self.replay_coordinator(&decision.records, &mut items, step);
         self.update_share_partitions(&decision, &mut items);
         self.finish(items, decision.required_lsn, decision.replies, wrap, step);
         for effect in decision.effects {
@@ -432,15 +436,17 @@ impl Engine {
     }
 
     /// Replays `records` at the next LSN and adds them to `items`, the journal entry for that LSN.
-    pub(super) fn replay_coordinator(&mut self, records: &[coordinator::Record], items: &mut Vec<Item>) {
-        let lsn = self.last_lsn.next();
-        for record in records {
-            self.coordinator.hard.replay(lsn, record);
-        }
-        items.extend(persist::coordinator_items(lsn, records));
+    pub(super) fn replay_coordinator(
+        &mut self,
+        records: &[coordinator::Record],
+        items: &mut Vec<Item>,
+        step: &mut Step,
+    ) {
+        items.extend(persist::coordinator_items(self.last_lsn.next(), records));
+        self.replay_and_publish(records, items, step);
     }
 
-    /// Like [`Engine::replay_coordinator`], and also collects the updates for log readers.
+    /// Like [`Engine::replay_coordinator`], for partition records. Also collects the updates for log readers.
     pub(super) fn replay_partitions(
         &mut self,
         records: Vec<partitions::Record>,

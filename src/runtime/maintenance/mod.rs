@@ -1,9 +1,10 @@
-//! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring and dead-letter topics,
-//! and schedules the first two.
+//! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring, dead-letter topics and
+//! `__consumer_offsets`, and schedules the first two.
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
 pub(super) mod disk_space;
+pub(super) mod offsets_topic;
 pub(super) mod retention;
 pub(super) mod space_wait;
 
@@ -95,6 +96,7 @@ pub(super) async fn run(
     [retention_schedule, compaction_schedule]: [Schedule; 2],
     mut retention: RetentionTask,
     cleaner: mpsc::Sender<Job>,
+    offsets_topic_readers: mpsc::Receiver<offsets_topic::Reader>,
     space: Arc<DiskMonitor>,
     stop: CancellationToken,
 ) {
@@ -103,7 +105,8 @@ pub(super) async fn run(
             retention.run(&handle, retention_schedule),
             run_compaction(&handle, compaction_schedule, cleaner, &space),
             poll_periodically(&handle, Arc::clone(&space)),
-            dead_letters::run(&handle)
+            dead_letters::run(&handle),
+            offsets_topic::run(&handle, offsets_topic_readers)
         )
     };
     stop.run_until_cancelled(tasks).await;

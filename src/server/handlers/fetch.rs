@@ -3,7 +3,7 @@
 //! Kafka's counterparts are `KafkaApis.handleFetchRequest`, `ReplicaManager.fetchMessages`, `DelayedFetch` and
 //! `FetchManager`. A fetch checks its partitions and reads from them, using memory from the shared fetch pool. If there
 //! is too little data, it releases that memory and waits for the partitions' logs to change. Fetches bypass the
-//! runtime.
+//! runtime, except that `__consumer_offsets` is first brought up to date.
 
 mod partition;
 mod read;
@@ -26,6 +26,7 @@ use crate::server::context::Context;
 use crate::server::work::{Outcome, Work};
 use crate::server::{recent_fetches, throttle};
 use crate::types::access::Operation;
+use crate::types::topic_names::OFFSETS_TOPIC;
 use crate::types::{ErrorCode, MetadataImage, TimestampMs, TopicId, TopicName, TopicPartition};
 use partition::{NoLog, Partition, PartitionKey, PartitionParams, TopicKey};
 use read::{Limits, ReadPass};
@@ -38,6 +39,8 @@ const TOPIC_IDS_SINCE: i16 = 13;
 /// First version that carries the replica id in the tagged field `ReplicaState` (KIP-903).
 const REPLICA_STATE_SINCE: i16 = 15;
 const READ_COMMITTED: i8 = 1;
+/// The longest wait of a fetch from `__consumer_offsets`, which stays up to date only while fetches keep arriving.
+const OFFSETS_TOPIC_WAIT_MS_MAX: i32 = 30_000;
 
 /// Starts a fetch. It is the only request in flight on its connection.
 pub(in crate::server) fn start(context: &Context, request: FetchRequest) -> Work<FetchResponse> {
@@ -47,14 +50,16 @@ pub(in crate::server) fn start(context: &Context, request: FetchRequest) -> Work
 }
 
 async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchResponse> {
-    let params = FetchParams::new(context, &request);
+    let mut params = FetchParams::new(context, &request);
     let requested = session_request(&request, params.version);
     drop(request);
     let session = match context.shared.fetch_sessions.begin(requested, context.handle().now()) {
         Ok(fetch_context) => fetch_context,
         Err(error) => return Outcome::Response(message!(FetchResponse { error_code: error.code() })),
     };
-    let partitions = params.resolve(context, session.partitions());
+    let mut partitions = params.resolve(context, session.partitions());
+    params.refresh_offsets_topic(context, &mut partitions).await;
+    let partitions = Arc::<[Partition]>::from(partitions);
     let positions = partitions
         .iter()
         .filter_map(|partition| Some((partition.log.as_ref().ok()?.partition(), partition.params.fetch_offset)));
@@ -146,7 +151,7 @@ impl FetchParams {
     }
 
     /// Authorizes each partition and looks up its log.
-    fn resolve(&self, context: &Context, requested: &[(PartitionKey, PartitionParams)]) -> Arc<[Partition]> {
+    fn resolve(&self, context: &Context, requested: &[(PartitionKey, PartitionParams)]) -> Vec<Partition> {
         let image = context.handle().image();
         let authorizer = RequestAuthorizer::of(context);
         let partitions = requested.iter().map(|(key, params)| {
@@ -162,6 +167,22 @@ impl FetchParams {
             Partition { key: key.clone(), params: *params, log }
         });
         partitions.collect()
+    }
+
+    /// If the fetch reads `__consumer_offsets`, brings that topic up to date or else fails its partitions.
+    async fn refresh_offsets_topic(&mut self, context: &Context, partitions: &mut [Partition]) {
+        let Some(topic_id) = context.handle().image().topic(OFFSETS_TOPIC).map(|topic| topic.id) else { return };
+        let is_in_topic =
+            |partition: &Partition| partition.log.as_ref().is_ok_and(|log| log.partition().topic_id == topic_id);
+        if !partitions.iter().any(is_in_topic) {
+            return;
+        }
+        self.deadline = self.deadline.min(context.fetch_deadline(OFFSETS_TOPIC_WAIT_MS_MAX));
+        if let Err(error) = context.handle().refresh_offsets_topic().await {
+            for partition in partitions.iter_mut().filter(|partition| is_in_topic(partition)) {
+                partition.log = Err(NoLog::Rejected(error));
+            }
+        }
     }
 
     /// Reads until `min_bytes` are available, waiting cannot help, the deadline has passed or the long poll is

@@ -8,9 +8,12 @@ use crate::protocol::messages::list_offsets_request::ListOffsetsPartition;
 use crate::protocol::messages::list_offsets_response::{ListOffsetsPartitionResponse, ListOffsetsTopicResponse};
 use crate::protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use crate::protocol::{StrBytes, message};
+use crate::server::Shared;
 use crate::server::context::Context;
 use crate::server::work::{Outcome, Work};
 use crate::storage::log::PartitionLog;
+use crate::types::access::{Operation, ResourceType};
+use crate::types::topic_names::OFFSETS_TOPIC;
 use crate::types::{ErrorCode, Offset, TimestampMs, TopicImage};
 
 // Special timestamp values.
@@ -44,7 +47,14 @@ enum Lookup {
 type Lookups = Vec<(StrBytes, Vec<(i32, Result<Lookup, ErrorCode>)>)>;
 
 pub(in crate::server) fn start(context: &Context, request: ListOffsetsRequest) -> Work<ListOffsetsResponse> {
-    let lookups = plan(context, request);
+    if is_from_offsets_topic_reader(context, &request) {
+        let context = context.clone();
+        return Work::running(async move {
+            let refreshed = context.handle().refresh_offsets_topic().await;
+            search(&context.shared, plan(&context, request, refreshed), context.version).await
+        });
+    }
+    let lookups = plan(context, request, Ok(()));
     let version = context.version;
     let needs_search = lookups
         .iter()
@@ -54,15 +64,26 @@ pub(in crate::server) fn start(context: &Context, request: ListOffsetsRequest) -
         return Work::respond(build_response(lookups, version));
     }
     let shared = Arc::clone(&context.shared);
-    Work::running(async move {
-        match shared.read_pool.run(move || build_response(lookups, version)).await {
-            Some(response) => Outcome::Response(response),
-            None => Outcome::Close("the offset lookup failed"),
-        }
-    })
+    Work::running(async move { search(&shared, lookups, version).await })
 }
 
-fn plan(context: &Context, request: ListOffsetsRequest) -> Lookups {
+/// Whether the request names `__consumer_offsets` and its client may read that topic. Such a client may stop reading at
+/// the end offset, which must therefore cover the current state.
+fn is_from_offsets_topic_reader(context: &Context, request: &ListOffsetsRequest) -> bool {
+    request.topics.iter().any(|topic| &*topic.name == OFFSETS_TOPIC)
+        && context.handle().image().topic(OFFSETS_TOPIC).is_some()
+        && context.authorizer().allows(Operation::Read, ResourceType::Topic, OFFSETS_TOPIC)
+}
+
+async fn search(shared: &Shared, lookups: Lookups, version: i16) -> Outcome<ListOffsetsResponse> {
+    match shared.read_pool.run(move || build_response(lookups, version)).await {
+        Some(response) => Outcome::Response(response),
+        None => Outcome::Close("the offset lookup failed"),
+    }
+}
+
+/// `refreshed` is the result of bringing `__consumer_offsets` up to date.
+fn plan(context: &Context, request: ListOffsetsRequest, refreshed: Result<(), ErrorCode>) -> Lookups {
     let image = context.handle().image();
     let mut occurrences: BTreeMap<(StrBytes, i32), usize> = BTreeMap::new();
     for topic in &request.topics {
@@ -72,7 +93,8 @@ fn plan(context: &Context, request: ListOffsetsRequest) -> Lookups {
     }
     let is_read_committed = request.isolation_level == READ_COMMITTED;
     let topics = request.topics.into_iter().map(|topic| {
-        let topic_lookup = topics::find(&image, TopicRef::Name(&topic.name));
+        let is_ready = if &*topic.name == OFFSETS_TOPIC { refreshed } else { Ok(()) };
+        let topic_lookup = is_ready.and_then(|()| topics::find(&image, TopicRef::Name(&topic.name)));
         let partitions = topic.partitions.iter().filter_map(|partition| {
             // A partition that is listed more than once gets a single entry, with an error.
             let lookup = match occurrences.remove(&(topic.name.clone(), partition.partition_index))? {

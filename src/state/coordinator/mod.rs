@@ -20,6 +20,7 @@ mod list;
 pub(crate) mod members;
 mod meters;
 pub(crate) mod offsets;
+pub(crate) mod offsets_topic;
 mod records;
 pub(crate) mod remote;
 mod replay;

@@ -1,18 +1,42 @@
 //! Kafka's internal coordinator topics, such as `__consumer_offsets`. Our coordinators keep their state in the KV
-//! store, so these topics stay empty.
+//! store, so these topics stay empty, except that `__consumer_offsets` gets a copy while it has readers.
 //!
 //! Clients and health checks assume that these topics exist. Each is created the first time a client requests it by
 //! name, regardless of the auto-creation settings. Until then its partitions cost nothing.
 
-use super::TopicSpec;
+use super::{ClusterMetadata, Record, TopicSpec, TopicValue};
+use crate::config::TopicConfig;
+use crate::state::{Decision, Env};
 use crate::types::TopicName;
+use crate::types::topic_names::OFFSETS_TOPIC;
 
 /// Kafka's default partition count for these topics.
 const PARTITIONS: i32 = 50;
+/// The segment size of `__consumer_offsets`. It bounds the disk usage, because an active segment is not compacted.
+const OFFSETS_SEGMENT_BYTES: i32 = 4 << 20;
 
 /// The settings with which to create the internal topic `name`.
 pub(super) fn topic_spec(name: &TopicName) -> TopicSpec {
     let policy = if name.as_str() == "__share_group_state" { "delete" } else { "compact" };
     let configs = vec![("cleanup.policy".to_owned(), policy.to_owned())];
     TopicSpec { name: name.clone(), partition_count: PARTITIONS, replication_factor: 1, configs }
+}
+
+impl ClusterMetadata {
+    /// Lowers the segment size of `__consumer_offsets` before the topic is filled, unless the topic sets its own. This
+    /// is not done at creation, because a client or an earlier version may have created the topic.
+    pub(crate) fn limit_offsets_topic_segments(&self, env: &Env) -> Decision<Self> {
+        const SEGMENT_BYTES: &str = "segment.bytes";
+        let topic = self.image.topic(OFFSETS_TOPIC).filter(|topic| {
+            !topic.configs.contains_key(SEGMENT_BYTES)
+                && TopicConfig::from_metadata(&env.config, &self.image, topic).segment_bytes > OFFSETS_SEGMENT_BYTES
+        });
+        let record = topic.map(|topic| {
+            let mut configs = (*topic.configs).clone();
+            configs.insert(SEGMENT_BYTES.to_owned(), OFFSETS_SEGMENT_BYTES.to_string());
+            let value = TopicValue { name: topic.name.clone(), partition_count: topic.partition_count, configs };
+            Record::Topic { topic_id: topic.id, value: Some(value) }
+        });
+        Decision { records: record.into_iter().collect(), ..Decision::empty() }
+    }
 }

@@ -19,6 +19,7 @@ use crate::protocol::messages::{
     AddOffsetsToTxnRequest, AddOffsetsToTxnResponse, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
 };
 use crate::state::{Decision, Env, RequestContext};
+use crate::types::topic_names::offsets_partition_of;
 use crate::types::{ErrorCode, MetadataImage, ProducerEpoch, ProducerId, TopicId, TopicPartition, TransactionalId};
 
 /// The placeholder id of `__consumer_offsets`.
@@ -35,9 +36,7 @@ const FIRST_VERSION_WITH_PRODUCER_FENCED: i16 = 2;
 
 /// The `__consumer_offsets` partition in which Kafka would store a group's offsets.
 pub(crate) fn offsets_partition(group_id: &str) -> TopicPartition {
-    // Java's `String.hashCode`, followed by Kafka's `Utils.abs`.
-    let hash = group_id.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    TopicPartition { topic_id: OFFSETS_TOPIC_ID, partition: hash.checked_abs().unwrap_or(0) % OFFSETS_PARTITIONS }
+    TopicPartition { topic_id: OFFSETS_TOPIC_ID, partition: offsets_partition_of(group_id, OFFSETS_PARTITIONS) }
 }
 
 /// How to handle a write to a partition that is not yet in the transaction.

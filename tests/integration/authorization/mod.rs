@@ -12,6 +12,7 @@
 
 mod fixture;
 mod limits;
+mod offsets_topic;
 mod persistence;
 mod quotas;
 mod scenarios;

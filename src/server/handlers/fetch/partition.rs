@@ -54,7 +54,7 @@ pub(super) struct Partition {
 pub(super) enum NoLog {
     /// The partition does not exist, or the client is not authorized to read it.
     Unknown(ErrorCode),
-    /// The fetch came from a replica, and this broker has no followers.
+    /// The fetch came from a replica, and this broker has no followers. Or `__consumer_offsets` is out of date.
     Rejected(ErrorCode),
 }
 

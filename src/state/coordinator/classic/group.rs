@@ -68,6 +68,11 @@ impl ClassicGroup {
         if self.is_empty() { ClassicGroupState::Empty } else { ClassicGroupState::Stable }
     }
 
+    /// The stored group.
+    pub(in crate::state::coordinator) const fn metadata(&self) -> Option<&GroupMetadataValue> {
+        self.metadata.as_ref()
+    }
+
     /// Whether the group's record has been deleted.
     pub(in crate::state::coordinator) fn is_deleted(&self) -> bool {
         self.metadata.is_none()

@@ -25,7 +25,8 @@ mod tests;
 
 pub(crate) use drained_groups::DrainedGroups;
 pub(crate) use pending::{OpenTransactions, PendingOffsets};
-pub(crate) use state::{GroupOffsets, OffsetIndex};
+pub(crate) use state::{GroupOffsets, OffsetIndex, TopicKey};
+pub(crate) use topic_offsets::CommittedOffset;
 
 use super::{Coordinator, OffsetCommitValue};
 use crate::types::{GroupId, Lsn, ProducerId, TopicName};

@@ -59,13 +59,26 @@ impl GroupOffsets {
     }
 
     /// Whether the partition has an offset under this topic name, for any topic id.
-    pub(super) fn contains(&self, name: &TopicName, partition: i32) -> bool {
+    pub(in crate::state::coordinator) fn contains(&self, name: &TopicName, partition: i32) -> bool {
         self.by_name(name).any(|(_, offsets)| offsets.get(partition).is_some())
     }
 
     /// Iterates over all offsets in topic and partition order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&TopicKey, std::slice::Iter<'_, CommittedOffset>)> {
         self.topics.iter().map(|(key, offsets)| (key, offsets.iter()))
+    }
+
+    /// Iterates over the offsets in topic and partition order, beginning at `first`.
+    pub(in crate::state::coordinator) fn iter_from<'a>(
+        &'a self,
+        first: Option<&'a (TopicKey, i32)>,
+    ) -> impl Iterator<Item = (&'a TopicKey, &'a CommittedOffset)> {
+        let start = first.map_or(0, |(topic, _)| self.topics.partition_point(|(key, _)| key < topic));
+        self.topics.range(start..).flat_map(move |(key, offsets)| {
+            let skipped =
+                first.filter(|(topic, _)| topic == key).map_or(0, |(_, partition)| offsets.below(*partition).len());
+            offsets.iter().skip(skipped).map(move |offset| (key, offset))
+        })
     }
 
     /// Returns the offsets stored under a topic name, one entry per topic id.

@@ -36,7 +36,7 @@ struct Expiring {
 
 impl CommittedOffset {
     /// Converts a stored value. The topic id is left out because it is kept once per topic.
-    pub(super) fn new(lsn: Lsn, partition: i32, value: &OffsetCommitValue) -> Self {
+    pub(in crate::state::coordinator) fn new(lsn: Lsn, partition: i32, value: &OffsetCommitValue) -> Self {
         let metadata = Box::from(value.metadata.as_str());
         let extra = match value.expire_timestamp {
             None => Extra::Metadata(metadata),

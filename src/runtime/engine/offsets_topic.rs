@@ -1,0 +1,151 @@
+//! Appends committed offsets and classic groups to `__consumer_offsets` while the topic has readers.
+//!
+//! Each read renews a *subscription*, which is soft state. While it lasts, a coordinator change and its records in the
+//! topic share a journal entry. Changes that are not appended, because there is no subscription or because they are too
+//! large, form a *gap*. `maintenance/offsets_topic.rs` closes the gap before the next read is served.
+//!
+//! Every record states what is true at its own LSN, so changes and catch-up pages can be interleaved in any order.
+
+use super::{Engine, Step};
+use crate::protocol::batch::{BatchHeader, BatchMeta};
+use crate::runtime::Reply;
+use crate::state::coordinator::offsets_topic::{Cursor, Page};
+use crate::state::{ReplyTo, StateMachine, coordinator, partitions};
+use crate::storage::journal::Item;
+use crate::types::topic_names::OFFSETS_TOPIC;
+use crate::types::{Lsn, TimestampMs, TopicId, TopicPartition};
+
+/// How long a subscription lasts after a read.
+const SUBSCRIPTION_MS: i64 = 5 * 60 * 1000;
+
+/// A step of bringing the topic up to date.
+#[derive(Debug)]
+pub(crate) enum Input {
+    /// Starts or renews the subscription. Replies with [`Output::Gap`].
+    Subscribe,
+    /// Appends tombstones for those of a partition's keys that have been deleted. Replies with [`Output::Appended`].
+    AppendTombstones { partition: i32, keys: Vec<Vec<u8>> },
+    /// Appends one page of the groups that last changed at or after `since`. Replies with [`Output::Appended`].
+    AppendState { since: Lsn, cursor: Option<Cursor> },
+}
+
+/// The reply to an [`Input`].
+#[derive(Debug)]
+pub(crate) enum Output {
+    /// The gap that has opened since the last such reply, if any. Closing it is now up to the caller.
+    Gap(Option<Gap>),
+    /// Where the next page of the state begins, if there is one.
+    Appended(Option<Cursor>),
+}
+
+/// The changes that the topic may lack.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Gap {
+    /// The LSN of the first change.
+    pub(crate) since: Lsn,
+    pub(crate) has_deletions: bool,
+}
+
+impl Gap {
+    /// The gap that covers both this one and `other`.
+    pub(crate) fn merge(self, other: Option<Self>) -> Self {
+        let other = other.unwrap_or(self);
+        Self { since: self.since.min(other.since), has_deletions: self.has_deletions || other.has_deletions }
+    }
+}
+
+/// Exists once the topic has been read since startup.
+#[derive(Debug)]
+pub(crate) struct Subscription {
+    /// The topic's id and partition count when the subscription began. A new subscription replaces this one if they
+    /// change.
+    topic: (TopicId, i32),
+    expires: TimestampMs,
+    gap: Option<Gap>,
+}
+
+impl Engine {
+    pub(super) fn step_offsets_topic(&mut self, to: ReplyTo, input: Input, step: &mut Step) {
+        let (mut page, mut next) = (self.offsets_topic_page(), None);
+        match (input, &mut page) {
+            (Input::Subscribe, _) => return self.subscribe(to, step),
+            (Input::AppendTombstones { partition, keys }, Some(page)) => {
+                page.add_missed_tombstones(&self.coordinator.hard, partition, &keys);
+            }
+            (Input::AppendState { since, cursor }, Some(page)) => {
+                next = page.add_state(&self.coordinator.hard, since, cursor.as_ref());
+            }
+            // The topic has been deleted.
+            (_, None) => {}
+        }
+        let mut items = Vec::new();
+        if let Some(page) = page {
+            self.append_page(page, &mut items, step);
+        }
+        self.finish(items, self.last_lsn, vec![(to, Output::Appended(next))], Reply::OffsetsTopic, step);
+    }
+
+    fn subscribe(&mut self, to: ReplyTo, step: &mut Step) {
+        let expires = self.env.now.plus_ms(SUBSCRIPTION_MS);
+        let topic = self.env.image.topic(OFFSETS_TOPIC).map(|topic| (topic.id, topic.partition_count));
+        let previous = self.offsets_subscription.take().filter(|previous| Some(previous.topic) == topic);
+        self.offsets_subscription = topic.map(|topic| Subscription { topic, expires, gap: None });
+        // Nothing is known about the topic's contents at first.
+        let gap = previous.map_or(Some(Gap { since: Lsn(0), has_deletions: true }), |previous| previous.gap);
+        let mut required_lsn = Lsn(0);
+        if gap.is_some() {
+            let decision = self.metadata.hard.limit_offsets_topic_segments(&self.env);
+            self.apply_metadata(decision, step);
+            // The caller is about to read the log, and must see everything that has been appended.
+            required_lsn = self.last_lsn;
+        }
+        self.finish(Vec::new(), required_lsn, vec![(to, Output::Gap(gap))], Reply::OffsetsTopic, step);
+    }
+
+    /// Replays `records` at the next LSN. During a subscription, also appends them to the topic and adds those appends
+    /// to `items`.
+    pub(super) fn replay_and_publish(
+        &mut self,
+        records: &[coordinator::Record],
+        items: &mut Vec<Item>,
+        step: &mut Step,
+    ) {
+        let lsn = self.last_lsn.next();
+        let is_subscribed = self.offsets_subscription.as_ref().is_some_and(|current| self.env.now < current.expires);
+        let mut page = if is_subscribed { self.offsets_topic_page() } else { None };
+        for record in records {
+            page.take_if(|page| !page.add_change(&self.coordinator.hard, record));
+            self.coordinator.hard.replay(lsn, record);
+        }
+        if let Some(page) = page {
+            self.append_page(page, items, step);
+        } else if let Some(subscription) = self.offsets_subscription.as_mut().filter(|_| !records.is_empty()) {
+            let gap = Gap { since: lsn, has_deletions: records.iter().any(Page::is_deletion) };
+            subscription.gap = Some(gap.merge(subscription.gap));
+        }
+    }
+
+    fn offsets_topic_page(&self) -> Option<Page> {
+        let (_, partition_count) = self.offsets_subscription.as_ref()?.topic;
+        Some(Page::new(partition_count, self.env.wall()))
+    }
+
+    fn append_page(&mut self, page: Page, items: &mut Vec<Item>, step: &mut Step) {
+        let Some(Subscription { topic: (topic_id, _), .. }) = self.offsets_subscription else { return };
+        for (partition, builder) in page.into_batches() {
+            // A page is far too small for these to fail.
+            let Ok(batch) = builder.build() else { continue };
+            let Ok(header) = BatchHeader::parse(&batch) else { continue };
+            // The reply is dropped. An append is rejected only if the topic has been deleted.
+            let append = partitions::Input::Append(partitions::Append {
+                to: ReplyTo(0),
+                partition: TopicPartition { topic_id, partition },
+                meta: BatchMeta::from(&header),
+                batch,
+                has_epoch_per_transaction: false,
+            });
+            let decision = self.partitions.hard.decide(&mut self.partitions.soft, &mut self.env, append);
+            self.replay_partitions(decision.records, items, step);
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! Brings `__consumer_offsets` up to date before it is read.
+//!
+//! The engine reports which changes the topic lacks (`engine/offsets_topic.rs`). To catch up, this task first reads the
+//! keys in the topic, so that the deleted ones get their tombstones, and then has the current state appended. It
+//! submits one page at a time, so that other requests are served in between.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::{mpsc, oneshot};
+
+use crate::protocol::batch::{self, BatchHeader, RecordIter};
+use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
+use crate::runtime::{self, Handle, Reply};
+use crate::state::coordinator::offsets_topic::PAGE_BYTES;
+use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
+use crate::types::topic_names::OFFSETS_TOPIC;
+use crate::types::{ErrorCode, Offset};
+
+/// The capacity of the queue of waiting readers.
+pub(crate) const READERS_QUEUED_MAX: usize = 256;
+/// How long a reader waits, in real time. It is well below the request timeout of clients.
+const WAIT_MAX: Duration = Duration::from_secs(10);
+/// How much of a log is read at a time.
+const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: PAGE_BYTES, at_least_one: true, allow_partial: false };
+
+/// A reader that waits until the topic is up to date.
+pub(crate) type Reader = oneshot::Sender<Result<(), ErrorCode>>;
+
+impl Handle {
+    /// Waits until `__consumer_offsets` reflects all acknowledged changes, and keeps it so for the next minutes.
+    ///
+    /// # Errors
+    /// The error for the topic's partitions. It is retriable if the disk is nearly full, the broker is stopping, or
+    /// catching up takes longer than `WAIT_MAX`, in which case it continues.
+    pub(crate) async fn refresh_offsets_topic(&self) -> Result<(), ErrorCode> {
+        let (reader, result) = oneshot::channel();
+        let refresh = async {
+            self.shared.offsets_topic_readers.send(reader).await.ok()?;
+            result.await.ok()
+        };
+        tokio::time::timeout(WAIT_MAX, refresh).await.ok().flatten().unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
+    }
+}
+
+/// Runs until it is cancelled.
+pub(crate) async fn run(handle: &Handle, mut queue: mpsc::Receiver<Reader>) {
+    let (mut readers, mut gap) = (Vec::new(), None);
+    // A reader that arrives during a pass waits for the next one, because this one may miss the latest changes.
+    while queue.recv_many(&mut readers, READERS_QUEUED_MAX).await > 0 {
+        let result = catch_up(handle, &mut gap).await;
+        for reader in readers.drain(..) {
+            let _ = reader.send(result);
+        }
+    }
+}
+
+/// Renews the subscription and closes the gap. After a failure, `open_gap` holds the gap for the next attempt.
+async fn catch_up(handle: &Handle, open_gap: &mut Option<Gap>) -> Result<(), ErrorCode> {
+    if let Output::Gap(Some(gap)) = submit(handle, Input::Subscribe).await? {
+        *open_gap = Some(gap.merge(*open_gap));
+    }
+    let Some(Gap { since, has_deletions }) = *open_gap else { return Ok(()) };
+    if handle.low_disk_space().is_some() {
+        return Err(ErrorCode::KafkaStorageError);
+    }
+    if has_deletions {
+        let topic_id = handle.image().topic(OFFSETS_TOPIC).map(|topic| topic.id);
+        for log in topic_id.map(|id| handle.logs_of(id)).unwrap_or_default() {
+            append_tombstones(handle, log).await?;
+        }
+    }
+    let mut cursor = None;
+    while let Output::Appended(next @ Some(_)) = submit(handle, Input::AppendState { since, cursor }).await? {
+        cursor = next;
+    }
+    *open_gap = None;
+    tracing::debug!(since = since.0, has_deletions, "{OFFSETS_TOPIC} is up to date");
+    Ok(())
+}
+
+async fn append_tombstones(handle: &Handle, log: Arc<PartitionLog>) -> Result<(), ErrorCode> {
+    let (partition, bounds) = (log.partition().partition, log.bounds());
+    let mut next = bounds.log_start;
+    while next < bounds.high_watermark {
+        let log = Arc::clone(&log);
+        let reading = tokio::task::spawn_blocking(move || read_keys(&log, next, bounds.high_watermark));
+        let keys;
+        (keys, next) = reading.await.map_err(|_| ErrorCode::UnknownServerError)??;
+        submit(handle, Input::AppendTombstones { partition, keys }).await?;
+    }
+    Ok(())
+}
+
+/// Reads from `next` until `end`, or until the keys fill a page. Returns the keys whose last record in that range is
+/// not a tombstone, and the offset at which to continue. A key whose tombstone is in a later range gets a second one,
+/// which is harmless and keeps the memory bounded.
+fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(Vec<Vec<u8>>, Offset), ErrorCode> {
+    let (mut keys, mut key_bytes) = (BTreeSet::<Vec<u8>>::new(), 0);
+    while next < end && key_bytes < PAGE_BYTES {
+        let read = log.read(next, READ_LIMIT, end).map_err(|error| {
+            if let ReadError::Log(cause) = &error {
+                log.report(cause);
+            }
+            ErrorCode::KafkaStorageError
+        })?;
+        let mut batches = &read.bytes[..];
+        while let Ok(header) = BatchHeader::parse(batches)
+            && let Some((batch, rest)) = batches.split_at_checked(header.total_len())
+        {
+            // Only a batch from an administrator's producer can be compressed, or have other keys.
+            let records = batch::records(&header, batch, batch.len()).unwrap_or_default();
+            for record in RecordIter::new(&header, &records).map_while(Result::ok) {
+                let key = record.key.unwrap_or_default();
+                if record.value.is_none() {
+                    key_bytes -= keys.take(key).map_or(0, |key| key.len());
+                } else if !keys.contains(key) {
+                    key_bytes += key.len();
+                    keys.insert(key.to_vec());
+                }
+            }
+            batches = rest;
+        }
+        next = if read.next_offset > next { read.next_offset } else { end };
+    }
+    Ok((keys.into_iter().collect(), next))
+}
+
+async fn submit(handle: &Handle, input: Input) -> Result<Output, ErrorCode> {
+    let outcome = async { handle.reserve().await?.submit(|to| runtime::Input::OffsetsTopic { to, input }).await };
+    match outcome.await {
+        Ok(Reply::OffsetsTopic(output)) => Ok(output),
+        Ok(_) => Err(ErrorCode::UnknownServerError),
+        Err(unavailable) => Err(unavailable.error_code(true)),
+    }
+}

@@ -1,0 +1,167 @@
+//! Renders committed offsets and classic groups as the records that Kafka keeps in `__consumer_offsets`.
+//!
+//! This module only reads the coordinator's state. `runtime/engine/offsets_topic.rs` appends the records to the topic.
+
+mod format;
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use super::classic::records::GroupMetadataValue;
+use super::offsets::{CommittedOffset, TopicKey};
+use super::{Coordinator, Group, GroupKind, GroupType, Record};
+use crate::protocol::batch::{BatchBuilder, NewRecord};
+use crate::types::topic_names::offsets_partition_of;
+use crate::types::{GroupId, Lsn, TimestampMs};
+use format::Key;
+
+/// A page is full once its keys and values have this size.
+pub(crate) const PAGE_BYTES: usize = 512 * 1024;
+/// The maximum number of groups that one page of the state visits, including those that it skips.
+const PAGE_GROUPS_MAX: usize = 10_000;
+
+/// The records for one journal entry, as a batch for each partition of the topic.
+#[derive(Debug)]
+pub(crate) struct Page {
+    partition_count: i32,
+    timestamp: TimestampMs,
+    batches: BTreeMap<i32, BatchBuilder>,
+    bytes: usize,
+}
+
+/// Where the next page of the state begins.
+#[derive(Clone, Debug)]
+pub(crate) struct Cursor {
+    group: GroupId,
+    /// The first offset of the group that remains. `None` if the whole group remains, including its metadata.
+    offset: Option<(TopicKey, i32)>,
+}
+
+impl Page {
+    pub(crate) const fn new(partition_count: i32, timestamp: TimestampMs) -> Self {
+        Self { partition_count, timestamp, batches: BTreeMap::new(), bytes: 0 }
+    }
+
+    /// Each partition that has records, with its batch.
+    pub(crate) fn into_batches(self) -> BTreeMap<i32, BatchBuilder> {
+        self.batches
+    }
+
+    /// Whether a change may need tombstones in the topic.
+    pub(crate) const fn is_deletion(record: &Record) -> bool {
+        matches!(
+            record,
+            Record::OffsetCommit { value: None, .. }
+                | Record::GroupMetadata { value: None, .. }
+                | Record::GroupDeleted { .. }
+        )
+    }
+
+    /// Adds the records for a change that `coordinator` is about to replay. Returns `false` if they do not all fit.
+    pub(crate) fn add_change(&mut self, coordinator: &Coordinator, record: &Record) -> bool {
+        match record {
+            Record::OffsetCommit { group, topic, partition, value: Some(value) } => {
+                self.add_offset(group, topic, &CommittedOffset::new(Lsn(0), *partition, value))
+            }
+            Record::OffsetCommit { group, topic, partition, value: None } => {
+                self.add(Key::Offset { group, topic, partition: *partition }, None)
+            }
+            Record::GroupMetadata { group, value } => self.add_group(group, value.as_ref()),
+            Record::GroupDeleted { group: id } => {
+                coordinator.groups.get(id).is_none_or(|group| self.add_tombstones_of(id, group))
+            }
+            _ => true,
+        }
+    }
+
+    /// Adds the state of the groups that last changed at or after `since`, beginning at `cursor`. Returns where to
+    /// continue if the page does not reach the end.
+    pub(crate) fn add_state(
+        &mut self,
+        coordinator: &Coordinator,
+        since: Lsn,
+        cursor: Option<&Cursor>,
+    ) -> Option<Cursor> {
+        let start = cursor.map_or(Bound::Unbounded, |cursor| Bound::Included(&cursor.group));
+        for (visited, (id, group)) in coordinator.groups.range::<GroupId, _>((start, Bound::Unbounded)).enumerate() {
+            if visited == PAGE_GROUPS_MAX || self.is_full() {
+                return Some(Cursor { group: id.clone(), offset: None });
+            }
+            if group.lsn < since {
+                continue;
+            }
+            let first = cursor.filter(|cursor| cursor.group == *id).and_then(|cursor| cursor.offset.as_ref());
+            if let Some(metadata) = classic_metadata(group).filter(|_| first.is_none()) {
+                self.add_group(id, Some(metadata));
+            }
+            for (topic, offset) in group.offsets.iter_from(first) {
+                if !self.add_offset(id, &topic.name, offset) {
+                    return Some(Cursor { group: id.clone(), offset: Some((topic.clone(), offset.partition)) });
+                }
+            }
+        }
+        None
+    }
+
+    /// Adds a tombstone to `partition` for each of its `keys` that no longer has a value there. The caller limits the
+    /// size of `keys`.
+    pub(crate) fn add_missed_tombstones(&mut self, coordinator: &Coordinator, partition: i32, keys: &[Vec<u8>]) {
+        for encoded in keys {
+            let Some(key) = Key::decode(encoded) else { continue };
+            let has_value = coordinator.groups.get(key.group()).is_some_and(|group| match key {
+                Key::Offset { topic, partition, .. } => group.offsets.contains(&topic.into(), partition),
+                Key::Group(_) => classic_metadata(group).is_some(),
+            });
+            // A group moves to another partition if partitions are added to the topic.
+            if !has_value || offsets_partition_of(key.group(), self.partition_count) != partition {
+                self.push(partition, encoded, None);
+            }
+        }
+    }
+
+    const fn is_full(&self) -> bool {
+        self.bytes >= PAGE_BYTES
+    }
+
+    /// As in Kafka, the tombstones of the offsets precede that of the group.
+    fn add_tombstones_of(&mut self, id: &GroupId, group: &Group) -> bool {
+        let mut offsets = group.offsets.iter_from(None);
+        offsets.all(|(key, offset)| {
+            self.add(Key::Offset { group: id, topic: &key.name, partition: offset.partition }, None)
+        }) && (group.kind.group_type() != GroupType::Classic || self.add_group(id, None))
+    }
+
+    fn add_offset(&mut self, group: &str, topic: &str, offset: &CommittedOffset) -> bool {
+        self.add(Key::Offset { group, topic, partition: offset.partition }, format::offset_value(offset).as_deref())
+    }
+
+    fn add_group(&mut self, group: &str, metadata: Option<&GroupMetadataValue>) -> bool {
+        self.add(Key::Group(group), metadata.and_then(format::group_value).as_deref())
+    }
+
+    /// Adds a record unless the page is full, in which case it returns `false`. Skips a key that Kafka's format cannot
+    /// represent.
+    fn add(&mut self, key: Key<'_>, value: Option<&[u8]>) -> bool {
+        if self.is_full() {
+            return false;
+        }
+        if let Some(encoded) = key.encode() {
+            self.push(offsets_partition_of(key.group(), self.partition_count), &encoded, value);
+        }
+        true
+    }
+
+    fn push(&mut self, partition: i32, key: &[u8], value: Option<&[u8]>) {
+        self.bytes += key.len() + value.map_or(0, <[u8]>::len);
+        let record = NewRecord { timestamp: self.timestamp, key: Some(key), value, headers: &[] };
+        // Only a record or batch of gigabytes is rejected.
+        let _ = self.batches.entry(partition).or_default().push(&record);
+    }
+}
+
+fn classic_metadata(group: &Group) -> Option<&GroupMetadataValue> {
+    match &group.kind {
+        GroupKind::Classic(classic) => classic.metadata(),
+        GroupKind::Simple | GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_) => None,
+    }
+}
