@@ -24,7 +24,7 @@ use streamkeeper::{Config, Server, ServerBuilder};
 
 use crate::support::http;
 use crate::support::kafka::{Member, TxnProducer, call, commit_offsets, connect, create_topic, produce};
-use reader::{Reader, TOPIC, end_offset, partition_count};
+use reader::{NOT_LEADER_OR_FOLLOWER, Reader, TOPIC, end_offset, partition_count};
 
 /// Longer than the topic stays up to date after a read.
 const IDLE: Duration = Duration::from_mins(6);
@@ -263,7 +263,9 @@ async fn end_offset_covers_the_current_state_and_a_waiting_fetch_gets_the_next_c
     let mut waiting = connect(server.bootstrap()).await;
     let fetch = async { call!(waiting, Fetch 12, at_latest.fetch_request(50, i32::MAX)) };
     // The manual clock stands still, so the fetch cannot time out.
-    tokio::join!(fetch, commit_offsets(&mut client, "billing", "orders", &[2]));
+    let (fetched, ()) = tokio::join!(fetch, commit_offsets(&mut client, "billing", "orders", &[2]));
+    let partition = &fetched.responses[0].partitions[9];
+    assert!(partition.high_watermark == 3 || partition.error_code == NOT_LEADER_OR_FOLLOWER, "{partition:?}");
     assert_eq!(at_latest.poll(&mut client).await, ["9 billing/orders/0 = 2"]);
 }
 
@@ -347,5 +349,5 @@ async fn web_ui_shows_current_records() {
     let address = server.http_address().expect("an HTTP listener").to_string();
     let page =
         http::get_until(&address, &format!("/api/records?topic={TOPIC}&partition={BILLING}"), "\"offset\":0").await;
-    assert!(page.contains("62696c6c696e67") || page.contains("billing"), "{page}");
+    assert!(page.replace(' ', "").contains("62696c6c696e67"), "the key has the group id in hex: {page}");
 }

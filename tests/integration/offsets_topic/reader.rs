@@ -15,7 +15,7 @@ use crate::support::kafka::call;
 
 pub const TOPIC: &str = "__consumer_offsets";
 /// The retriable error for a catch-up that takes long, as it may on a loaded machine.
-const NOT_LEADER_OR_FOLLOWER: i16 = 6;
+pub const NOT_LEADER_OR_FOLLOWER: i16 = 6;
 
 /// A reader that keeps its positions and its view of the keys across connections, as a lag monitor does.
 #[derive(Default)]

@@ -127,5 +127,5 @@ async fn invalid_lookups_get_per_partition_errors() {
     let twice = vec![topic("orders", &[(0, LATEST), (1, LATEST), (0, EARLIEST)])];
     assert_eq!(list(&fixture, 11, twice).await, [(0, 42, -1, -1, -1), (1, 0, -1, 0, 0)]);
     let topics = vec![topic("orders", &[(0, LATEST)]), topic("orders", &[(0, EARLIEST)]), topic("orders", &[])];
-    assert_eq!(plan(&fixture.context(11), message!(ListOffsetsRequest { topics: topics })).len(), 1);
+    assert_eq!(plan(&fixture.context(11), message!(ListOffsetsRequest { topics: topics }), Ok(())).len(), 1);
 }
