@@ -10,7 +10,7 @@ use crate::storage::disk::Disk;
 use crate::types::{ErrorCode, Offset};
 
 async fn submit(handle: &Handle, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, Unavailable> {
-    handle.reserve().await.unwrap().submit(make_input).await
+    handle.reserve().await?.submit(make_input).await
 }
 
 /// Appends one record of nearly the maximum size that the workload generates.
