@@ -73,6 +73,27 @@ enum Command {
         #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
         arguments: Vec<String>,
     },
+    /// Describe or alter configs and client quotas on any Kafka cluster.
+    #[command(disable_help_flag = true)]
+    Configs {
+        /// The action and options.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
+        arguments: Vec<String>,
+    },
+    /// List, add or remove ACLs on any Kafka cluster.
+    #[command(disable_help_flag = true)]
+    Acls {
+        /// The action and options.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
+        arguments: Vec<String>,
+    },
+    /// List, create, alter or delete SCRAM users on any Kafka cluster.
+    #[command(disable_help_flag = true)]
+    Users {
+        /// The action and options.
+        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
+        arguments: Vec<String>,
+    },
     /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
     Gateway(gateway::GatewayArguments),
     /// Explain a group's state, what it is waiting for, and its assignment.
@@ -117,6 +138,9 @@ pub fn main() -> ExitCode {
         }
         Command::Man => man::run(Arguments::command()).map_err(|error| error.to_string()),
         Command::Topics { arguments } => return tools::run_topics(&arguments),
+        Command::Configs { arguments } => return tools::run_configs(&arguments),
+        Command::Acls { arguments } => return tools::run_acls(&arguments),
+        Command::Users { arguments } => return tools::run_users(&arguments),
         Command::Produce { arguments } => return tools::run_produce(&arguments),
         Command::Consume { arguments } => return tools::run_consume(&arguments),
         Command::Groups { arguments } => return tools::run_groups(&arguments),

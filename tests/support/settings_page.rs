@@ -22,7 +22,7 @@ stands for `_` and `___` for `-`. `CLUSTER_ID` sets `cluster.id`. By default the
 of `advertised.listeners` (or 9092), and serves HTTP on port 9464. `--dev` overrides the file, and the environment overrides `--dev`.
 
 A Kafka broker's properties file works unchanged. An unknown name produces a warning that suggests the closest known one.
-An invalid value stops startup with an error that names the file and line, or the variable. If *Dynamic* is `yes`, `kafka-configs.sh`
+An invalid value stops startup with an error that names the file and line, or the variable. If *Dynamic* is `yes`, `streamkeeper configs`
 or an admin client can change the setting at run time, and the change persists across restarts. Topic and group settings are
 always dynamic.
 ";

@@ -11,6 +11,7 @@ use crate::support::{Launcher, Process};
 
 const PAGES: &[&str] = &[
     "README.md",
+    "docs/admin-tools.md",
     "docs/draft-dialect.md",
     "docs/groups.md",
     "docs/operations.md",
@@ -76,8 +77,10 @@ struct Fixture {
 impl Fixture {
     async fn new() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let server =
-            Launcher::on(&dir.path().join("test-broker")).argument("--dev").argument("--test-control").quiet().start();
+        let launcher = Launcher::on(&dir.path().join("test-broker"))
+            .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+            .set("super.users", "User:ANONYMOUS");
+        let server = launcher.argument("--dev").argument("--test-control").quiet().start();
         create_topic(&mut connect(server.bootstrap()).await, "orders", 3).await;
         let fixture = Self { dir, server };
         fs::create_dir_all(fixture.path("bin")).expect("the directory is created");
@@ -107,6 +110,7 @@ impl Fixture {
         };
         let command =
             ["topics", "produce", "consume", "groups --list"].into_iter().fold(command.to_owned(), add_bootstrap);
+        let command = ["configs", "acls", "users"].into_iter().fold(command, add_bootstrap);
         let command = command
             .replace("localhost:9092", self.server.bootstrap())
             .replace("streamkeeper explain ", &format!("streamkeeper explain --http {} ", self.server.http()))

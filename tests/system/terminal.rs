@@ -1,4 +1,4 @@
-//! `streamkeeper top` and `consume` in a real terminal, driven by tmux.
+//! `streamkeeper top`, `consume` and `users` in a real terminal, driven by tmux.
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -67,4 +67,26 @@ async fn consume_escapes_records_for_a_terminal() {
     let script = r#"printf 'a\033[2Jb\n' | "$0" produce t -b "$1" && "$0" consume t -b "$1"; echo finished; read end"#;
     terminal.run(&["new-session", "-d", "sh", "-c", script, BINARY, server.bootstrap()]);
     assert_eq!(terminal.wait_for_text("finished").await.trim(), "a\\u{1b}[2Jb\nfinished");
+}
+
+#[tokio::test]
+async fn password_prompt_does_not_echo_and_restores_the_terminal() {
+    require(&["tmux"]);
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).start();
+    let terminal = Terminal(dir.path().join("tmux"));
+    let script = r#"modes=$(stty -a); for user in ann bob; do "$0" users create $user -b "$1"; done
+                    [ "$modes" = "$(stty -a)" ] && echo as before; read end"#;
+    terminal.run(&["new-session", "-d", "sh", "-c", script, BINARY, server.bootstrap()]);
+    for prompt in ["Password for ann:", "Repeat the password:"] {
+        terminal.wait_for_text(prompt).await;
+        terminal.run(&["send-keys", "hunter2", "Enter"]);
+    }
+    terminal.wait_for_text("Password for bob:").await;
+    terminal.run(&["send-keys", "hunter2", "C-c"]);
+    let screen = terminal.wait_for_text("as before").await;
+    assert!(
+        screen.contains("Created user ann") && screen.contains("interrupted") && !screen.contains("hunter2"),
+        "{screen}"
+    );
 }

@@ -45,6 +45,7 @@ fn class(code: ErrorCode) -> String {
         ErrorCode::ClusterAuthorizationFailed => "ClusterAuthorizationException".to_owned(),
         ErrorCode::RequestTimedOut => "TimeoutException".to_owned(),
         ErrorCode::InvalidTopicException => "InvalidTopicException".to_owned(),
+        ErrorCode::InvalidConfig => "InvalidConfigurationException".to_owned(),
         other => format!("{other:?}Exception"),
     }
 }
@@ -64,6 +65,7 @@ const fn default_message(code: ErrorCode) -> Option<&'static str> {
         }
         ErrorCode::UnknownMemberId => Some("The coordinator is not aware of this member."),
         ErrorCode::TopicAuthorizationFailed => Some("Topic authorization failed."),
+        ErrorCode::ClusterAuthorizationFailed => Some("Cluster authorization failed."),
         ErrorCode::GroupAuthorizationFailed => Some("Not authorized to access group: Group authorization failed."),
         _ => None,
     }

@@ -8,12 +8,15 @@
 //! parses and validates its options, sends requests through [`crate::client::admin`], and prints its buffered output on
 //! exit.
 
+mod acls;
+mod admin_command;
 mod api_versions;
 mod application_reset;
 mod client_properties;
 mod cluster;
 mod command;
 mod command_tree;
+mod configs;
 mod consume;
 mod csv;
 mod delete;
@@ -43,6 +46,7 @@ mod topics;
 mod topology;
 mod transfer;
 mod usage;
+mod users;
 
 pub(crate) use command_tree::{Actions, with_tools};
 pub(crate) use signals::Signals;
@@ -121,6 +125,8 @@ pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
     let name = program.rsplit('/').next().unwrap_or(program);
     let name = name.strip_suffix(".sh").unwrap_or(name);
     match name {
+        "kafka-acls" => Some(acls::run(topics::Style::Kafka, arguments)),
+        "kafka-configs" => Some(configs::run(topics::Style::Kafka, arguments)),
         "kafka-broker-api-versions" => Some(api_versions::run(arguments)),
         "kafka-cluster" => Some(cluster::run(arguments)),
         "kafka-topics" => Some(topics::run(topics::Style::Kafka, arguments)),
@@ -137,6 +143,24 @@ pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
 #[must_use]
 pub fn run_topics(arguments: &[String]) -> ExitCode {
     topics::run_native(arguments)
+}
+
+/// Runs `streamkeeper configs`.
+#[must_use]
+pub fn run_configs(arguments: &[String]) -> ExitCode {
+    configs::run(topics::Style::Native, arguments)
+}
+
+/// Runs `streamkeeper acls`.
+#[must_use]
+pub fn run_acls(arguments: &[String]) -> ExitCode {
+    acls::run(topics::Style::Native, arguments)
+}
+
+/// Runs `streamkeeper users`.
+#[must_use]
+pub fn run_users(arguments: &[String]) -> ExitCode {
+    users::run(arguments)
 }
 
 /// Runs `streamkeeper produce`.

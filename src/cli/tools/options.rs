@@ -15,6 +15,8 @@ pub(super) struct Options {
     by_name: BTreeMap<&'static str, Vec<String>>,
     /// The positional arguments.
     pub(super) positional: Vec<String>,
+    /// The name of each option on the command line, in order.
+    pub(super) order: Vec<&'static str>,
     client: OnceCell<ClientProperties>,
 }
 
@@ -23,7 +25,7 @@ impl Options {
     /// Kafka's tools also accept unambiguous abbreviations, but native commands do not.
     pub(super) fn parse(spec: &CommandSpec, arguments: &[String]) -> Result<Self, ToolError> {
         let mut by_name: BTreeMap<&'static str, Vec<String>> = BTreeMap::new();
-        let mut positional = Vec::new();
+        let (mut positional, mut order) = (Vec::new(), Vec::new());
         let mut rest = arguments.iter().peekable();
         while let Some(argument) = rest.next() {
             let Some(option) = argument.strip_prefix("--").or_else(|| argument.strip_prefix('-')) else {
@@ -53,8 +55,9 @@ impl Options {
                 return Err(ToolError::Usage(text));
             }
             values.extend(value);
+            order.push(name);
         }
-        Ok(Self { by_name, positional, client: OnceCell::new() })
+        Ok(Self { by_name, positional, order, client: OnceCell::new() })
     }
 
     /// Returns the client properties. Their files are read only once, because they may be pipes.

@@ -2,6 +2,7 @@
 
 pub(super) mod application_reset;
 pub(super) mod log_offsets;
+pub(super) mod admin;
 pub(super) mod records;
 pub(super) mod topics;
 

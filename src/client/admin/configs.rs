@@ -17,8 +17,8 @@ const TOPIC: i8 = 2;
 /// The wire value of the `DEFAULT_CONFIG` config source.
 const DEFAULT_CONFIG: i8 = 5;
 /// The wire values of the `IncrementalAlterConfigs` operations.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
+pub(super) const SET: i8 = 0;
+pub(super) const DELETE: i8 = 1;
 
 /// A config and its effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]

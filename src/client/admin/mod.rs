@@ -21,11 +21,13 @@
 //!
 //! A deletion is retried if its response is lost. The retry may then report that the item does not exist.
 
+mod acls;
 mod cluster;
 mod configs;
 mod connect;
 mod coordinator;
 mod delete_records;
+mod credentials;
 mod describe;
 mod details;
 mod error;
@@ -38,6 +40,9 @@ mod offsets;
 mod permissions;
 mod records;
 mod remove_members;
+mod quotas;
+mod records;
+mod resource_configs;
 mod share_offsets;
 mod static_membership;
 mod topics;
@@ -62,9 +67,13 @@ pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
 pub use self::types::{AclOperation, ByGroup, ByPartition, ByTopic, GroupState, GroupType, Node, TopicPartition, all};
 
+pub(crate) use self::acls::{AclEntry, AclFilter, ResourcePattern};
 use self::cluster::Cluster;
 pub(crate) use self::coordinator::CoordinatorRoute;
+pub(crate) use self::credentials::NewCredential;
 pub(crate) use self::new_topics::creatable_topic;
+pub(crate) use self::quotas::ClientQuotaEntity;
+pub(crate) use self::resource_configs::ConfigResourceType;
 pub(crate) use self::static_membership::{StaticMembership, StaticMembershipOptions};
 pub(crate) use self::transactions::TransactionalWriter;
 use super::Security;

@@ -17,9 +17,16 @@ pub(crate) enum ScramMechanism {
 }
 
 impl ScramMechanism {
+    pub(crate) const ALL: [Self; 2] = [Self::Sha256, Self::Sha512];
+
+    /// Converts from the SASL mechanism name.
+    pub(crate) fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|mechanism| mechanism.name() == name)
+    }
+
     /// Converts from the wire code.
     pub(crate) fn from_code(code: i8) -> Option<Self> {
-        [Self::Sha256, Self::Sha512].into_iter().find(|mechanism| mechanism.code() == code)
+        Self::ALL.into_iter().find(|mechanism| mechanism.code() == code)
     }
 
     /// The wire code.

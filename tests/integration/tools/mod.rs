@@ -1,10 +1,12 @@
 //! End-to-end tests of the command-line tools. They check stdout, stderr and the exit code against the behaviour of
 //! Kafka 4.4.0.
 
+mod access;
 mod api_versions;
 mod application_reset;
 mod broker_errors;
 mod client_properties;
+mod configs;
 mod escapes;
 mod log_offsets;
 mod mirror;
@@ -17,6 +19,7 @@ mod topics;
 mod transfer;
 mod usage;
 
+use std::io::{Seek, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
@@ -35,8 +38,16 @@ const FIRST_TIMESTAMP_MS: i64 = 1_600_000_000_000;
 
 /// Runs a command line. Returns its output, with each line prefixed by `out| ` or `err| `, followed by the exit code.
 fn call(line: &str) -> String {
+    call_with_input(line, b"")
+}
+
+/// Like [`call`], but with `input` on stdin.
+fn call_with_input(line: &str, input: &[u8]) -> String {
+    let mut stdin = tempfile::tempfile().expect("a temporary file");
+    stdin.write_all(input).and_then(|()| stdin.rewind()).expect("the input is written");
     let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
-    let output = Command::new(env!("CARGO_BIN_EXE_streamkeeper")).arg0(name).args(rest.split_whitespace()).output();
+    let output =
+        Command::new(env!("CARGO_BIN_EXE_streamkeeper")).arg0(name).args(rest.split_whitespace()).stdin(stdin).output();
     let output = output.expect("the binary starts");
     let prefix_lines = |bytes: &[u8], prefix: &str| -> String {
         let text = String::from_utf8(bytes.to_vec()).expect("the output is UTF-8");

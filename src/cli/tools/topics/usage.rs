@@ -72,7 +72,7 @@ pub(super) fn check(style: Style, options: &Options) -> Result<Action, ToolError
         if !can_have_configs && options.has("config") {
             return Err(usage_error(
                 "Option \"[config]\" can't be used with option \"[alter]\" (To alter topic configurations, the \
-                 kafka-configs tool or streamkeeper topics alter can be used.)",
+                 streamkeeper configs or streamkeeper topics alter command can be used.)",
             ));
         }
         if !["partitions", "config", "delete-config"].iter().any(|option| options.has(option)) {

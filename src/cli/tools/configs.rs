@@ -1,0 +1,150 @@
+//! `kafka-configs` and `streamkeeper configs`. Kafka's counterpart is `ConfigCommand`.
+
+mod changes;
+mod entity;
+mod quotas;
+mod resources;
+
+use std::process::ExitCode;
+
+use self::changes::Changes;
+use self::entity::{EntityType, Kind, Target};
+use super::admin_command::{reject_if, reject_together, require_address, runner};
+use super::options::Options;
+use super::output::Output;
+use super::specs::admin as specs;
+use super::topics::Style;
+use super::{ToolError, command};
+use crate::types::access::EntityName;
+
+type Session = command::Session<Style>;
+
+/// Runs the command with the given arguments.
+pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
+    let runner = match style {
+        Style::Kafka => runner("kafka-configs", &specs::KAFKA_CONFIGS, reject_positional),
+        Style::Native => runner("streamkeeper-configs", &specs::CONFIGS, short_form),
+    };
+    runner.run(arguments, |options, mut output| {
+        let (entity, changes) = check(style, &options, &mut output)?;
+        let secret = options.value("add-config").filter(|_| changes.as_ref().is_some_and(Changes::may_be_secret));
+        let command_line = command_line(arguments, secret);
+        let (mut output, result) = runner.with_admin(style, options, output, async |session| match &changes {
+            Some(changes) => alter(session, &entity, changes).await,
+            None => describe(session, &entity).await,
+        })?;
+        match (result, style) {
+            (Ok(()), _) => {}
+            (Err(error), Style::Native) => output.stderr_error(format_args!("Error: {error}")),
+            (Err(error), Style::Kafka) => {
+                output.stderr_error(format_args!("Error while executing config command with args '{command_line}'"));
+                output.stderr_error(error);
+            }
+        }
+        Ok(output)
+    })
+}
+
+/// Joins the arguments for an error message, without the value `secret`.
+fn command_line(arguments: &[String], secret: Option<&str>) -> String {
+    let hide = |argument: &String| match secret.and_then(|secret| argument.strip_suffix(secret)) {
+        Some(option) => format!("{option}[hidden]"),
+        None => argument.clone(),
+    };
+    arguments.iter().map(hide).collect::<Vec<_>>().join(" ")
+}
+
+/// Rejects positional arguments without quoting them, because they may be the rest of an unquoted password.
+fn reject_positional(options: &mut Options) -> Result<(), ToolError> {
+    reject_if(!options.positional.is_empty(), "Unexpected argument without an option; quote values that contain spaces")
+}
+
+/// Interprets `describe TYPE [NAME]`, `set TYPE NAME KEY=VALUE…` and `unset TYPE NAME KEY…`. The pairs of `set` remain
+/// as the positional arguments.
+fn short_form(options: &mut Options) -> Result<(), ToolError> {
+    if options.has("describe") || options.has("alter") {
+        return reject_positional(options);
+    }
+    let mut words = std::mem::take(&mut options.positional).into_iter();
+    let action = words.next().unwrap_or_default();
+    reject_if(
+        !["describe", "set", "unset", "alter"].contains(&action.as_str()),
+        "The action must be describe, set or unset, as in: streamkeeper configs describe topic orders",
+    )?;
+    if !entity::is_selected(options) {
+        let entity_type = words.next().and_then(|word| EntityType::from_word(&word)).ok_or_else(|| {
+            let types = "topic, group, broker, broker-logger, client-metrics, user, client or ip";
+            ToolError::Usage(format!("'{action}' must be followed by an entity type: {types}"))
+        })?;
+        options.add("entity-type", [entity_type.plural.to_owned()]);
+        if let Some(name) = words.next() {
+            reject_if(
+                action == "set" && name.contains('=') && words.len() == 0,
+                "'set' needs a name before KEY=VALUE, or an option such as --broker-defaults in place of the type",
+            )?;
+            options.add("entity-name", [name]);
+            options.order.push("entity-name");
+        }
+    }
+    options.add(if action == "describe" { "describe" } else { "alter" }, []);
+    options.positional = words.collect();
+    let has_configs = !options.positional.is_empty();
+    match action.as_str() {
+        "set" => reject_if(!has_configs && !options.has("add-config-file"), "'set' needs at least one KEY=VALUE"),
+        "unset" => {
+            let keys = std::mem::take(&mut options.positional);
+            reject_if(keys.iter().any(|key| key.contains('=')), "'unset' takes config names without values")?;
+            options.add("delete-config", keys);
+            reject_if(!has_configs, "'unset' needs the entity's name and at least one config name")
+        }
+        _ => reject_positional(options),
+    }
+}
+
+/// Validates the options. Returns the entity and, for `--alter`, the changes.
+fn check(style: Style, options: &Options, output: &mut Output) -> Result<(Target, Option<Changes>), ToolError> {
+    let is_alter = options.has("alter");
+    reject_if(is_alter == options.has("describe"), "Command must include exactly one action: --describe, --alter")?;
+    reject_together(options, "describe", &["add-config", "delete-config", "add-config-file"])?;
+    require_address(style, options, "Either --bootstrap-server or --bootstrap-controller must be specified.")?;
+    let entity = Target::parse(style, options)?;
+    if is_alter && options.has("all") {
+        output.warning("WARN --all has no effect with --alter");
+    }
+    let changes = is_alter.then(|| Changes::parse(options, &entity, output)).transpose()?;
+    Ok((entity, changes))
+}
+
+async fn describe(session: &mut Session, entity: &Target) -> Result<(), ToolError> {
+    match entity.entity_type.kind {
+        Kind::Resource(resource_type) => resources::describe(session, entity, resource_type).await,
+        Kind::Quota(_) => quotas::describe(session, entity).await,
+    }
+}
+
+async fn alter(session: &mut Session, entity: &Target, changes: &Changes) -> Result<(), ToolError> {
+    let name = entity.name.as_ref().and_then(EntityName::text);
+    // Kafka's tool reports some of the failed checks of the cluster's state with a bare message.
+    let rejection = match changes {
+        Changes::Configs(resource_type, changes) => {
+            resources::alter(session, *resource_type, name.unwrap_or_default(), changes).await?
+        }
+        Changes::Quotas(changes) => quotas::alter(session, entity, changes).await?,
+        Changes::Credentials(changes) => {
+            session.admin.alter_credentials(name.unwrap_or_default(), changes).await?;
+            None
+        }
+    };
+    let entity_type = entity.entity_type;
+    match (rejection, name) {
+        (Some(text), _) => session.output.stderr_error(text),
+        (None, Some(name)) => {
+            session.output.notice(format_args!("Completed updating config for {} {name}.", entity_type.singular()));
+        }
+        (None, None) => {
+            let plural = entity_type.plural;
+            session.output.notice(format_args!("Completed updating default config for {plural} in the cluster."));
+        }
+    }
+    Ok(())
+}

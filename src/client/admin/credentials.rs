@@ -1,0 +1,92 @@
+//! Describes and alters SCRAM credentials (KIP-554). Passwords are salted and hashed here, and are never sent.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+
+use super::error::{Subject, check};
+use super::{Admin, AdminError};
+use crate::protocol::message;
+use crate::protocol::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
+use crate::protocol::messages::describe_user_scram_credentials_request::UserName;
+use crate::protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use crate::security::scram;
+use crate::types::{ErrorCode, ScramMechanism};
+
+/// A password and the iteration count to hash it with. It does not implement `Debug`, so that it cannot be printed.
+pub(crate) struct NewCredential {
+    pub(crate) password: String,
+    pub(crate) iterations: i32,
+}
+
+impl NewCredential {
+    /// The iteration counts that brokers accept. The lowest is the default.
+    pub(crate) const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
+
+    fn to_upsertion(&self, user: &str, mechanism: ScramMechanism) -> Result<ScramCredentialUpsertion, AdminError> {
+        // A broker cannot recognize an empty password, and hashing with a huge iteration count would take hours.
+        let is_too_slow = self.iterations > *Self::ITERATIONS.end();
+        if self.password.is_empty() || is_too_slow {
+            let message = if is_too_slow { "Too many iterations" } else { "Password must not be empty" };
+            check(ErrorCode::UnacceptableCredential.code(), Some(message), alter_subject)?;
+        }
+        let salt = scram::random_text().into_bytes();
+        let iterations = u32::try_from(self.iterations).unwrap_or_default();
+        Ok(message!(ScramCredentialUpsertion {
+            name: user.into(),
+            mechanism: mechanism.code(),
+            iterations: self.iterations,
+            salted_password: scram::salted_password(mechanism, &self.password, &salt, iterations).into(),
+            salt: salt.into(),
+        }))
+    }
+}
+
+fn alter_subject() -> Subject {
+    Subject::Request("AlterUserScramCredentials")
+}
+
+impl Admin {
+    /// Returns the iteration count of each credential, by user and mechanism, for one user or for all. A user without
+    /// credentials is omitted.
+    pub(crate) async fn describe_credentials(
+        &mut self,
+        user: Option<&str>,
+    ) -> Result<BTreeMap<String, BTreeMap<ScramMechanism, i32>>, AdminError> {
+        let users = user.map(|name| vec![message!(UserName { name: name.into() })]);
+        let response = self.send_to_any(&message!(DescribeUserScramCredentialsRequest { users: users })).await?;
+        let subject = || Subject::Request("DescribeUserScramCredentials");
+        check(response.error_code, response.error_message.as_deref(), subject)?;
+        let mut users = BTreeMap::new();
+        for result in response.results.iter().filter(|result| result.error_code != ErrorCode::ResourceNotFound.code()) {
+            check(result.error_code, result.error_message.as_deref(), subject)?;
+            let infos = result.credential_infos.iter();
+            let credentials =
+                infos.filter_map(|info| Some((ScramMechanism::from_code(info.mechanism)?, info.iterations)));
+            users.insert(result.user.to_string(), credentials.collect());
+        }
+        Ok(users)
+    }
+
+    /// Sets or, for `None`, deletes credentials of one user. Kafka accepts only one change per user and request.
+    pub(crate) async fn alter_credentials(
+        &mut self,
+        user: &str,
+        changes: &[(ScramMechanism, Option<NewCredential>)],
+    ) -> Result<(), AdminError> {
+        let mut request = AlterUserScramCredentialsRequest::default();
+        for (mechanism, credential) in changes {
+            if let Some(credential) = credential {
+                request.upsertions.push(credential.to_upsertion(user, *mechanism)?);
+            } else {
+                request
+                    .deletions
+                    .push(message!(ScramCredentialDeletion { name: user.into(), mechanism: mechanism.code() }));
+            }
+        }
+        let response = self.send_to_node(self.cluster.controller(), &request).await?;
+        let result = response.results.first().ok_or_else(|| AdminError::NotAnswered(alter_subject()))?;
+        check(result.error_code, result.error_message.as_deref(), alter_subject)
+    }
+}

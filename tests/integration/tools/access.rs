@@ -1,0 +1,218 @@
+//! Tests of `kafka-acls`, `streamkeeper acls` and `streamkeeper users`.
+
+use super::{Broker, call, call_with_input, write_file};
+use crate::support::Launcher;
+
+const READ: &str = "(principal=User:ann, host=*, operation=READ, permissionType=ALLOW)";
+const ORDERS: &str = "ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)";
+
+impl Broker {
+    /// Starts a broker with an authorizer. Its first listener is for the super user, and its second one requires SCRAM.
+    fn with_authorizer() -> Self {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let settings = "listeners=PLAINTEXT://127.0.0.1:0,SASL_PLAINTEXT://127.0.0.1:0\n\
+                        http.listen=127.0.0.1:0\n\
+                        sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512\n\
+                        connection.failed.authentication.delay.ms=1\n\
+                        authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
+                        super.users=User:ANONYMOUS\n";
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+        command.args([
+            "serve",
+            "--dev",
+            "--topic=orders",
+            "--config",
+            &write_file(dir.path(), "server.properties", settings),
+        ]);
+        let server = crate::support::Process::spawn(command.current_dir(&dir).stderr(std::process::Stdio::null()));
+        Self { server, _dir: dir }
+    }
+
+    fn call_with_input(&self, line: &str, input: &[u8]) -> String {
+        call_with_input(&format!("{line} --bootstrap-server {}", self.server.bootstrap()), input)
+    }
+
+    /// Runs a command line as the user `ann`.
+    fn call_as_ann(&self, line: &str, mechanism: &str, password: &str) -> String {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let properties = format!(
+            "security.protocol=SASL_PLAINTEXT\nsasl.mechanism={mechanism}\n\
+             sasl.jaas.config=ScramLoginModule required username='ann' password='{password}';\n"
+        );
+        let file = write_file(dir.path(), "ann.properties", &properties);
+        let address = self.server.ready["listeners"][1].as_str().expect("the listener is open");
+        call(&format!("{line} --command-config {file} --bootstrap-server {address}"))
+    }
+
+    fn accepts(&self, mechanism: &str, password: &str) -> bool {
+        self.call_as_ann("streamkeeper topics", mechanism, password).ends_with("exit code 0")
+    }
+}
+
+#[test]
+fn kafka_acls_adds_lists_and_removes() {
+    let broker = Broker::with_authorizer();
+    let add = "kafka-acls.sh --add --allow-principal User:ann --operation Read --topic orders";
+    let listed = format!("out| Current ACLs for resource `{ORDERS}`:\nout| \t{READ}\nout|\nexit code 0");
+    broker.check(&[
+        (add, &format!("out| Adding ACLs for resource `{ORDERS}`:\nout|  \t{READ}\nout|\nexit code 0")),
+        (add, &format!("out| Acl (pattern={ORDERS}, entry={READ}) already exists.\nexit code 0")),
+        ("kafka-acls --list", &listed),
+        ("kafka-acls --list --principal User:ann", &format!("out| ACLs for principal `User:ann`\n{listed}")),
+        ("kafka-acls --list --topic orders --resource-pattern-type prefixed", "exit code 0"),
+        ("kafka-acls --remove --allow-principal User:ann --topic orders --force", "exit code 0"),
+        ("kafka-acls --list --topic orders", &listed),
+    ]);
+    let question = format!("out| Are you sure you want to delete all ACLs for resource filter `{ORDERS}`? (y/n)\n");
+    assert_eq!(broker.call_with_input("kafka-acls --remove --topic orders", b"n\n"), format!("{question}exit code 0"));
+    let unanswered = broker.call_with_input("kafka-acls --remove --topic orders --group g", b"y\n");
+    assert!(unanswered.ends_with("Use --force to remove ACLs without a prompt.\nexit code 1"), "{unanswered}");
+    assert_eq!(broker.call("kafka-acls --list"), listed);
+    assert_eq!(broker.call_with_input("kafka-acls --remove --topic orders", b"Y\n"), format!("{question}exit code 0"));
+    assert_eq!(broker.call("kafka-acls --list"), "exit code 0");
+}
+
+#[test]
+fn roles_expand_to_their_operations() {
+    let broker = Broker::with_authorizer();
+    let header = "out| RESOURCE-TYPE    NAME          PATTERN-TYPE PRINCIPAL HOST     OPERATION        PERMISSION\n";
+    let table = format!(
+        "{header}\
+         out| TOPIC            or            PREFIXED     User:ann  10.0.0.1 READ             ALLOW\n\
+         out| TOPIC            or            PREFIXED     User:ann  10.0.0.1 WRITE            ALLOW\n\
+         out| TOPIC            or            PREFIXED     User:ann  10.0.0.1 CREATE           ALLOW\n\
+         out| TOPIC            or            PREFIXED     User:ann  10.0.0.1 DESCRIBE         ALLOW\n\
+         out| GROUP            g             PREFIXED     User:ann  10.0.0.1 READ             ALLOW\n\
+         out| CLUSTER          kafka-cluster LITERAL      User:ann  10.0.0.1 IDEMPOTENT_WRITE ALLOW\n\
+         out| TRANSACTIONAL_ID tx            PREFIXED     User:ann  10.0.0.1 WRITE            ALLOW\n\
+         out| TRANSACTIONAL_ID tx            PREFIXED     User:ann  10.0.0.1 DESCRIBE         ALLOW\nexit code 0"
+    );
+    let options = "--producer --consumer --idempotent --topic or --group g --transactional-id tx --allow-host 10.0.0.1 \
+                   --resource-pattern-type prefixed";
+    broker.check(&[(&format!("streamkeeper acls allow ann {options}"), &table), ("streamkeeper acls", &table)]);
+    let matching = broker.call("streamkeeper acls list ann --topic orders --resource-pattern-type match --output json");
+    assert_eq!(matching.matches("\"pattern_type\": \"PREFIXED\"").count(), 4, "{matching}");
+    broker.check(&[(&format!("streamkeeper acls remove --allow-principal ann --force {options}"), &table)]);
+    assert_eq!(broker.call("kafka-acls --list"), "exit code 0");
+}
+
+#[test]
+fn created_user_authenticates_and_is_subject_to_acls() {
+    let broker = Broker::with_authorizer();
+    let (old, new) = (" s3crët=,[x] ", "battery staple");
+    let created = broker.call_with_input("streamkeeper users create ann", format!("{old}\r\n").as_bytes());
+    assert_eq!(created, "out| Created user ann (SCRAM-SHA-256, SCRAM-SHA-512).\nexit code 0");
+    assert!(broker.accepts("SCRAM-SHA-512", old));
+    let as_ann = |line| broker.call_as_ann(line, "SCRAM-SHA-256", old);
+    assert_eq!(as_ann("streamkeeper topics"), "exit code 0");
+    broker.call("streamkeeper acls allow ann --topic orders --operation read,write");
+    assert_eq!(as_ann("streamkeeper topics"), "out| orders\nexit code 0");
+    let denied = as_ann("kafka-acls --list");
+    let expected =
+        "out| Error while executing ACL command: org.apache.kafka.common.errors.ClusterAuthorizationException";
+    assert!(denied.starts_with(expected) && denied.ends_with("exit code 1"), "{denied}");
+
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let file = write_file(dir.path(), "password", &format!("\u{feff}{new}\n"));
+    broker.check(&[
+        ("streamkeeper users create ann --if-not-exists", "exit code 0"),
+        (
+            &format!("streamkeeper users alter ann --password-file {file} --mechanism SCRAM-SHA-512 --iterations 5000"),
+            "out| Changed the password of user ann (SCRAM-SHA-512).\n\
+             err| WARN The previous password still works with SCRAM-SHA-256.\nexit code 0",
+        ),
+        (
+            &format!("streamkeeper users alter ann --password-file {file}"),
+            "out| Changed the password of user ann (SCRAM-SHA-256, SCRAM-SHA-512).\nexit code 0",
+        ),
+        (
+            "streamkeeper users",
+            "out| USER MECHANISM     ITERATIONS\nout| ann  SCRAM-SHA-256 4096\nout| ann  SCRAM-SHA-512 5000\nexit code 0",
+        ),
+    ]);
+    assert!(broker.accepts("SCRAM-SHA-256", new) && !broker.accepts("SCRAM-SHA-256", old));
+    broker.check(&[
+        (
+            "streamkeeper users delete ann",
+            "out| Deleted the credentials of user ann (SCRAM-SHA-256, SCRAM-SHA-512).\nexit code 0",
+        ),
+        ("streamkeeper users delete ann", "err| Error: User 'ann' does not exist.\nexit code 1"),
+        ("streamkeeper users delete ann --if-exists", "exit code 0"),
+    ]);
+    assert!(!broker.accepts("SCRAM-SHA-512", new));
+    broker.call("kafka-configs --alter --user ann --add-config SCRAM-SHA-512=[password=a=b,c]");
+    assert!(broker.accepts("SCRAM-SHA-512", "a=b,c"));
+}
+
+#[test]
+fn invalid_password_input_creates_no_user_and_is_not_shown() {
+    let broker = Broker::with_authorizer();
+    for (arguments, input, expected) in [
+        ("ann", &b"\n"[..], "it is empty"),
+        ("ann", b"ann\nhunter2\n", "it has several lines"),
+        ("ann", b"hunter2\xff", "it is not UTF-8"),
+        ("ann --password-file /dev/zero", b"", "it is longer than 4096 bytes"),
+        ("ann hunter2", b"", "takes one user name"),
+        ("ann:hunter2", b"", "Use --user for a name that contains a colon"),
+        ("ann --password=hunter2", b"", "use stdin or --password-file"),
+        ("ann --iterations 2000000000", b"", "must be from 4096 to 16384"),
+    ] {
+        let printed = broker.call_with_input(&format!("streamkeeper users create {arguments}"), input);
+        assert!(
+            printed.contains(expected) && printed.ends_with("exit code 1") && !printed.contains("hunter2"),
+            "{printed}"
+        );
+    }
+    assert_eq!(broker.call("streamkeeper users --output json"), "out| []\nexit code 0");
+}
+
+#[test]
+fn names_from_the_cluster_are_escaped() {
+    let broker = Broker::with_authorizer();
+    let name = "a\x1b[2J\u{202e}";
+    for line in [
+        format!("kafka-acls --add --allow-principal User:{name} --allow-host {name} --group {name}"),
+        format!("kafka-acls --remove --allow-principal User:{name} --group {name}"),
+        format!("streamkeeper users create {name}"),
+        format!("streamkeeper configs set group {name} share.auto.offset.reset=earliest"),
+        "kafka-acls --list".to_owned(),
+        "streamkeeper acls".to_owned(),
+        "streamkeeper users".to_owned(),
+        "kafka-configs --describe --entity-type users".to_owned(),
+        "kafka-configs --describe --entity-type groups".to_owned(),
+    ] {
+        let printed = broker.call_with_input(&line, b"n\n");
+        assert!(printed.contains("a\\u{1b}[2J\\u{202e}") && !printed.contains(['\x1b', '\u{202e}']), "{printed:?}");
+    }
+}
+
+#[test]
+fn acls_report_a_broker_without_an_authorizer() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = Launcher::ephemeral(dir.path()).quiet().start();
+    let printed = call(&format!("streamkeeper acls -b {}", server.bootstrap()));
+    assert_eq!(printed, "err| Error: No Authorizer is configured on the broker\nexit code 1");
+}
+
+#[test]
+fn invalid_acl_options_are_rejected_before_connecting() {
+    for (line, expected) in [
+        ("kafka-acls --list --add", "Command must include exactly one action: --list, --add, --remove."),
+        ("kafka-acls --add --allow-principal User:a", "You must provide at least one resource"),
+        ("kafka-acls --add --topic t", "You must specify one of: --allow-principal, --deny-principal"),
+        ("kafka-acls --add --topic t --allow-principal a", "expected a string in format principalType:principalName"),
+        ("kafka-acls --add --topic t --resource-pattern-type match", "value of 'MATCH' is not valid when adding acls."),
+        ("kafka-acls --add --consumer --topic t", "With --consumer you must specify a --topic and a --group"),
+        ("kafka-acls --add --group g --operation Write", "ResourceType GROUP only supports operations [ALL, READ, "),
+        ("kafka-acls --remove --topic t --operation Write --force", "--operation needs --allow-principal"),
+        ("streamkeeper acls allow --topic t", "'allow' must be followed by a principal"),
+        ("streamkeeper acls remove ann --topic t", "'remove' takes principals as --allow-principal"),
+        (
+            "streamkeeper acls deny ann --topic t --allow-host h",
+            "--allow-host cannot be used without --allow-principal",
+        ),
+    ] {
+        let printed = call(&format!("{line} --bootstrap-server 127.0.0.1:1"));
+        assert!(printed.contains(expected) && printed.ends_with("exit code 1"), "{line}: {printed}");
+    }
+}
