@@ -15,6 +15,7 @@ use super::options::Options;
 use super::specs::admin as specs;
 use super::topics::Style;
 use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
+use crate::types::access::{CLUSTER_NAME, WILDCARD};
 use crate::types::printable::printable;
 
 type Session = command::Session<Style>;
@@ -25,7 +26,7 @@ const REPLY_BYTES_MAX: u64 = 4096;
 /// Runs the command with the given arguments.
 pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
     let runner = match style {
-        Style::Kafka => runner("kafka-acls", &specs::KAFKA_ACLS, no_positional),
+        Style::Kafka => runner("kafka-acls", &specs::KAFKA_ACLS, only_cluster_name),
         Style::Native => runner("streamkeeper-acls", &specs::ACLS, short_form),
     };
     runner.run(arguments, |options, mut output| {
@@ -43,10 +44,19 @@ pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
     })
 }
 
+/// Rejects positional arguments, except in `--cluster kafka-cluster` and `--cluster '*'`, which many scripts use although
+/// the option takes no value.
+fn only_cluster_name(options: &mut Options) -> Result<(), ToolError> {
+    if options.has("cluster") && (options.positional == [CLUSTER_NAME] || options.positional == [WILDCARD]) {
+        return Ok(());
+    }
+    no_positional(options)
+}
+
 /// Interprets `list [PRINCIPAL…]`, `allow PRINCIPAL…`, `deny PRINCIPAL…`, `add` and `remove`. The default is `list`.
 fn short_form(options: &mut Options) -> Result<(), ToolError> {
     if usage::ACTIONS.iter().any(|action| options.has(action)) {
-        return no_positional(options);
+        return only_cluster_name(options);
     }
     let word = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
     let (action, principal_option) = match word.as_str() {

@@ -22,7 +22,7 @@ pub(super) struct Options {
 
 impl Options {
     /// Parses a command line. As in Kafka, an option may have one or two dashes, and its value may follow an `=`.
-    /// Kafka's tools also accept unambiguous abbreviations, but native commands do not.
+    /// Most Kafka tools also accept unambiguous abbreviations, but native commands do not.
     pub(super) fn parse(spec: &CommandSpec, arguments: &[String]) -> Result<Self, ToolError> {
         let mut by_name: BTreeMap<&'static str, Vec<String>> = BTreeMap::new();
         let (mut positional, mut order) = (Vec::new(), Vec::new());
@@ -114,7 +114,7 @@ fn find(spec: &CommandSpec, name: &str) -> Result<&'static OptionSpec, ToolError
     }
     let mut candidates = spec.options().filter(|option| !name.is_empty() && option.name.starts_with(name));
     match (candidates.next(), candidates.next()) {
-        (Some(option), None) if !spec.is_native() => Ok(option),
+        (Some(option), None) if spec.accepts_abbreviations() => Ok(option),
         // Do not guess: treating `--time` as `--timeout`, for example, could silently change the result.
         (Some(option), None) => {
             Err(ToolError::Usage(format!("{name} is not a recognized option. Did you mean --{}?", option.name)))

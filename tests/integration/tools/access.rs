@@ -1,7 +1,9 @@
 //! Tests of `kafka-acls`, `streamkeeper acls` and `streamkeeper users`.
 
+use std::process::{Command, Stdio};
+
 use super::{Broker, call, call_with_input, write_file};
-use crate::support::Launcher;
+use crate::support::{Launcher, Process};
 
 const READ: &str = "(principal=User:ann, host=*, operation=READ, permissionType=ALLOW)";
 const ORDERS: &str = "ResourcePattern(resourceType=TOPIC, name=orders, patternType=LITERAL)";
@@ -16,7 +18,7 @@ impl Broker {
                         connection.failed.authentication.delay.ms=1\n\
                         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer\n\
                         super.users=User:ANONYMOUS\n";
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+        let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
         command.args([
             "serve",
             "--dev",
@@ -24,7 +26,7 @@ impl Broker {
             "--config",
             &write_file(dir.path(), "server.properties", settings),
         ]);
-        let server = crate::support::Process::spawn(command.current_dir(&dir).stderr(std::process::Stdio::null()));
+        let server = Process::spawn(command.current_dir(&dir).stderr(Stdio::null()));
         Self { server, _dir: dir }
     }
 
@@ -58,6 +60,7 @@ fn kafka_acls_adds_lists_and_removes() {
         (add, &format!("out| Adding ACLs for resource `{ORDERS}`:\nout|  \t{READ}\nout|\nexit code 0")),
         (add, &format!("out| Acl (pattern={ORDERS}, entry={READ}) already exists.\nexit code 0")),
         ("kafka-acls --list", &listed),
+        ("kafka-acls --list --cluster kafka-cluster", "exit code 0"),
         ("kafka-acls --list --principal User:ann", &format!("out| ACLs for principal `User:ann`\n{listed}")),
         ("kafka-acls --list --topic orders --resource-pattern-type prefixed", "exit code 0"),
         ("kafka-acls --remove --allow-principal User:ann --topic orders --force", "exit code 0"),
@@ -205,6 +208,7 @@ fn invalid_acl_options_are_rejected_before_connecting() {
         ("kafka-acls --add --consumer --topic t", "With --consumer you must specify a --topic and a --group"),
         ("kafka-acls --add --group g --operation Write", "ResourceType GROUP only supports operations [ALL, READ, "),
         ("kafka-acls --remove --topic t --operation Write --force", "--operation needs --allow-principal"),
+        ("kafka-acls --remove --topic t --user a --force", "user is not a recognized option"),
         ("streamkeeper acls allow --topic t", "'allow' must be followed by a principal"),
         ("streamkeeper acls remove ann --topic t", "'remove' takes principals as --allow-principal"),
         (

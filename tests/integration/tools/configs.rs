@@ -1,8 +1,6 @@
 //! Tests of `kafka-configs` and `streamkeeper configs`.
 
-use streamkeeper::protocol::messages::{
-    DescribeConfigsResponse, ListGroupsResponse, describe_configs_response::DescribeConfigsResult,
-};
+use streamkeeper::protocol::messages::{DescribeConfigsResponse, describe_configs_response::DescribeConfigsResult};
 use streamkeeper::protocol::{ApiKey, Request, Response, message};
 
 use super::{Broker, call, write_file};
@@ -150,10 +148,10 @@ async fn configs_has_short_forms_and_prints_tables() {
 #[tokio::test(flavor = "multi_thread")]
 async fn group_configs_are_described_on_a_broker_that_cannot_list_them() {
     let script = |request: &Request, _, _| match request {
-        Request::ListGroups(_) => Some(Response::ListGroups(ListGroupsResponse::default())),
+        Request::ListGroups(_) => Some(Response::ListGroups(Box::default())),
         Request::DescribeConfigs(_) => {
             let result = message!(DescribeConfigsResult { resource_name: "g".into() });
-            Some(Response::DescribeConfigs(message!(DescribeConfigsResponse { results: vec![result] })))
+            Some(Response::DescribeConfigs(Box::new(message!(DescribeConfigsResponse { results: vec![result] }))))
         }
         _ => None,
     };

@@ -49,7 +49,7 @@ pub(super) enum Action {
 pub(super) fn check(style: Style, options: &Options, output: &mut Output) -> Result<Action, ToolError> {
     require_address(style, options, "One of --bootstrap-server or --bootstrap-controller must be specified")?;
     check_combination(options)?;
-    let pattern = parse_pattern_type(options)?;
+    let pattern = parse_pattern_type(style, options)?;
     reject_if(
         options.has("add") && PatternType::from_code(pattern).is_none(),
         &format!("A '--resource-pattern-type' value of '{}' is not valid when adding acls.", pattern_type(pattern)),
@@ -128,12 +128,12 @@ fn ignored(options: &Options, pattern: i8) -> impl Iterator<Item = (&'static str
     applicable.map(|(option, _, reason)| (option, reason))
 }
 
-fn parse_pattern_type(options: &Options) -> Result<i8, ToolError> {
+fn parse_pattern_type(style: Style, options: &Options) -> Result<i8, ToolError> {
     let name = options.value("resource-pattern-type").unwrap_or("literal");
     let codes = [PatternType::Literal.code(), PatternType::Prefixed.code(), AclFilter::ANY, AclFilter::MATCH];
     codes.into_iter().find(|code| pattern_type(*code).eq_ignore_ascii_case(name)).ok_or_else(|| {
-        let valid = "use literal, prefixed, any or match";
-        ToolError::Failed(format!("Cannot parse argument '{name}' of option resource-pattern-type; {valid}"))
+        let hint = if style == Style::Native { "; use literal, prefixed, any or match" } else { "" };
+        ToolError::Failed(format!("Cannot parse argument '{name}' of option resource-pattern-type{hint}"))
     })
 }
 
@@ -226,7 +226,7 @@ fn operations(style: Style, options: &Options, resource_type: ResourceType) -> R
         ResourceType::User => &[All, CreateTokens, DescribeTokens],
     };
     let parse = |name: &str| {
-        let name = name.trim().replace(['_', '-'], "");
+        let name = name.trim().replace(|char: char| style == Style::Native && "_-".contains(char), "");
         supported.iter().copied().find(|known| format!("{known:?}").eq_ignore_ascii_case(&name)).ok_or_else(|| {
             let names: Vec<String> = supported.iter().map(|known| constant(Some(known))).collect();
             let resource_type = constant(Some(resource_type));
