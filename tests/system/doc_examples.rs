@@ -11,7 +11,6 @@ use crate::support::{Launcher, Process};
 
 const PAGES: &[&str] = &[
     "README.md",
-    "docs/admin-tools.md",
     "docs/draft-dialect.md",
     "docs/groups.md",
     "docs/operations.md",
@@ -75,11 +74,10 @@ struct Fixture {
 }
 
 impl Fixture {
-    async fn new() -> Self {
+    async fn new(settings: &[(&str, &str)]) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let launcher = Launcher::on(&dir.path().join("test-broker"))
-            .set("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer")
-            .set("super.users", "User:ANONYMOUS");
+        let launcher = Launcher::on(&dir.path().join("test-broker"));
+        let launcher = settings.iter().fold(launcher, |launcher, (key, value)| launcher.set(key, value));
         let server = launcher.argument("--dev").argument("--test-control").quiet().start();
         create_topic(&mut connect(server.bootstrap()).await, "orders", 3).await;
         let fixture = Self { dir, server };
@@ -132,7 +130,7 @@ impl Fixture {
 #[tokio::test]
 async fn documented_commands_work() {
     require(&["curl"]);
-    let fixture = Fixture::new().await;
+    let fixture = Fixture::new(&[]).await;
     let _member = Member::join(fixture.server.bootstrap(), "word-count", "m1", "orders").await;
     let examples: Vec<Example> = PAGES.iter().flat_map(|page| examples(page)).collect();
     assert!(examples.len() > 8, "too few examples were found: {examples:#?}");
@@ -154,5 +152,19 @@ async fn documented_commands_work() {
         let printed = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.success(), error.is_none(), "{location}: {command}\n{printed}");
         assert!(error.is_none_or(|error| printed.contains(error)), "{location}: {command}\n{printed}");
+    }
+}
+
+/// This page has its own broker, because the other pages assume one without an authorizer.
+#[tokio::test]
+async fn documented_admin_commands_print_the_shown_output() {
+    let authorizer = ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
+    let fixture = Fixture::new(&[authorizer, ("super.users", "User:ANONYMOUS")]).await;
+    let examples = examples("docs/admin-tools.md");
+    assert!(examples.len() > 8, "too few examples were found: {examples:#?}");
+    for Example { location, command, shown_output } in &examples {
+        let output = fixture.run(command);
+        assert!(output.status.success(), "{location}: {output:?}");
+        assert!(shown_output.is_empty() || output.stdout == shown_output.as_bytes(), "{location}: {output:?}");
     }
 }
