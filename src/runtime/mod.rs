@@ -12,10 +12,9 @@
 //!   syncs it once and then sends the replies. It also appends the record batches to the partition logs.
 //! - `checkpoint`: the thread that syncs the segments and writes changed keys to the KV store, so that the journal can
 //!   be truncated.
-//! - `maintenance`: background tasks for retention, log compaction, dead-letter topics and disk space monitoring.
-//! - `backup`: consistent views of the data for online backups, and the last step of a restore.
 //! - `maintenance`: background tasks for retention, log compaction, dead-letter topics, `__consumer_offsets` and disk
 //!   space monitoring.
+//! - `backup`: consistent views of the data for online backups, and the last step of a restore.
 //! - `persist`: the mapping between records and stored keys and values, recovery at startup, and the dump format.
 //!
 //! In addition, `assignments` runs slow task assignors on separate threads, and `remote` is the gateway's diskless

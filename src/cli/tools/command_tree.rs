@@ -21,6 +21,9 @@ const TOOLS: &[(&str, &CommandSpec, &[&str])] = &[
     ("groups copy-offsets", &specs::COPY, &[]),
     ("groups import-offsets", &specs::IMPORT, &[]),
     ("groups reset-application", &specs::application_reset::NATIVE, &[]),
+    ("configs", &specs::admin::CONFIGS, &["describe", "set", "unset"]),
+    ("acls", &specs::admin::ACLS, &["list", "allow", "deny", "remove"]),
+    ("users", &specs::admin::USERS, &["list", "create", "alter", "delete"]),
 ];
 
 /// Whether positional actions, such as the `create` in `topics create`, become subcommands.

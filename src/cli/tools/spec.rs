@@ -106,15 +106,14 @@ impl CommandSpec {
         !self.command.starts_with("kafka-")
     }
 
-    /// Iterates over the pairs of an alias and the name of its option.
-    pub(super) fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
     /// Whether long options may be abbreviated. In `kafka-acls --remove`, taking `--user` for `--user-principal` would
     /// remove the ACLs of all users.
     pub(super) fn accepts_abbreviations(&self) -> bool {
         !self.is_native() && !["kafka-acls", "kafka-configs"].contains(&self.command)
     }
 
-    fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    /// Iterates over the pairs of an alias and the name of its option.
+    pub(super) fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         ALIASES.into_iter().chain(self.is_native().then_some(SHORT_OPTIONS).into_iter().flatten())
     }
 

@@ -1,8 +1,8 @@
 //! The options and `--help` texts of each command. The option names match Kafka's tools.
 
+pub(super) mod admin;
 pub(super) mod application_reset;
 pub(super) mod log_offsets;
-pub(super) mod admin;
 pub(super) mod records;
 pub(super) mod topics;
 

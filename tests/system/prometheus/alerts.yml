@@ -133,3 +133,15 @@ tests:
         eval_time: 29m
         exp_samples:
           - {labels: '{group="g"}', value: 500}
+
+  # The clock starts at 0. "bad" was last backed up then, "well" is backed up daily, and "new" never has been.
+  - interval: 5m
+    input_series:
+      - {series: 'streamkeeper_last_backup_timestamp_seconds{instance="bad"}', values: "1x380"}
+      - {series: 'streamkeeper_last_backup_timestamp_seconds{instance="well"}', values: "1x287 86400x92"}
+      - {series: 'streamkeeper_last_backup_timestamp_seconds{instance="new"}', values: "0x380"}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 31h
+        exp_samples:
+          - {labels: '{alertname="StreamkeeperBackupOld", instance="bad"}', value: 1}
