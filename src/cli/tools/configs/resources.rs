@@ -49,9 +49,11 @@ pub(super) async fn describe(
     resource_type: ConfigResourceType,
 ) -> Result<(), ToolError> {
     let (shows_all, singular) = (session.options.has("all"), entity.entity_type.singular());
+    // A gateway does not list a group that has configs but does not exist yet.
+    let skips_lookup = shows_all || (session.tool == Style::Native && resource_type == ConfigResourceType::Group);
     let names = match entity.name.as_ref().map(|name| name.text().unwrap_or_default()) {
         None => list(session, resource_type).await?.0,
-        Some(name) if shows_all || name.is_empty() || may_exist(session, resource_type, name).await? => {
+        Some(name) if skips_lookup || name.is_empty() || may_exist(session, resource_type, name).await? => {
             check_broker(session, resource_type, name)?;
             vec![name.to_owned()]
         }
