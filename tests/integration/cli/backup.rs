@@ -5,9 +5,11 @@ use std::path::Path;
 use std::process::Command;
 
 use serde_json::{Value, json};
+use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::InitProducerIdRequest;
 use tempfile::TempDir;
 
-use crate::support::kafka::{TxnProducer, connect, produce};
+use crate::support::kafka::{TxnProducer, call, connect, produce};
 use crate::support::{Launcher, Process, expect_failure, http};
 
 const TOKEN: &str = "0123456789abcdef";
@@ -113,10 +115,8 @@ async fn producer_that_outlives_a_restore_cannot_commit_a_partial_transaction() 
     producer.client = connect(restored.bootstrap()).await;
     assert_ne!(producer.end(true).await, 0);
     assert_eq!(host.read(&restored), "a value\n");
-    TxnProducer::new(restored.bootstrap(), "new").await;
-    restored.kill();
-    let id = host.run("sk dump restored | grep '\"new\"' | grep -o 'producerId\":[0-9]*' | cut -d : -f 2");
-    assert!(id.trim().parse::<u64>().expect("one producer id") > 1 << 32, "{id}");
+    let response = call!(producer.client, InitProducerId 4, message!(InitProducerIdRequest { transactional_id: None }));
+    assert!(response.producer_id > 1 << 32, "the ids that were allocated after the backup are skipped: {response:?}");
 }
 
 #[test]
