@@ -18,6 +18,9 @@ use crate::storage::store::entry_names;
 /// The name of a manifest while it is written.
 const UNFINISHED_MANIFEST: &str = "unfinished";
 
+/// A backup leaves this much space free, or an eighth of a smaller volume. That is more than a broker's default minimum.
+const FREE_BYTES_MIN: u64 = 512 << 20;
+
 /// How to take a backup.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Options {
@@ -121,33 +124,56 @@ impl BackupDir {
     ) -> Result<Summary, BackupError> {
         let mut numbers = self.numbers()?;
         let previous = numbers.last().map(|number| self.manifest(*number)).transpose()?;
-        if let Some(stored) = previous.as_ref().map(|previous| &previous.origin.cluster_id)
-            && *stored != listing.origin.cluster_id
-        {
+        let number = numbers.last().map_or(1, |last| last.saturating_add(1));
+        if let Some(reason) = previous.as_ref().and_then(|previous| plan::conflict(listing, previous)) {
             return Err(BackupError::Rejected(format!(
-                "{} has backups of cluster {stored}, but the broker's cluster id is {}; use another directory, or restore \
-                 a backup first if the broker has lost its data",
-                self.path.display(),
-                listing.origin.cluster_id
+                "{} has the backups of another broker: {reason}; use another directory, or restore a backup first if the \
+                 broker has lost its data",
+                self.path.display()
             )));
         }
-        let number = numbers.last().map_or(1, |last| last.saturating_add(1));
         let mut transfers = plan::full(listing, number, &self.remove_unused_files(&numbers)?)?;
         if let Some(previous) = previous.filter(|_| !options.is_full) {
             plan::reuse(&mut transfers, (listing, &previous), &|file| self.is_present(file), source, progress)?;
         }
         let copied_bytes = plan::missing_bytes(&transfers);
+        self.check_space(copied_bytes)?;
         progress.begin("copying", Some(copied_bytes));
-        let manifest = Manifest::new(number, listing.origin.clone(), self.copy(transfers, source, progress)?);
-        if options.verifies
-            && let Some(problem) = check_files(self, std::slice::from_ref(&manifest), progress).first()
-        {
-            return Err(BackupError::Rejected(format!("{problem}; take a backup with --full")));
-        }
+        let copied = self.copy(transfers, source, progress).and_then(|files| {
+            let manifest = Manifest::new(number, listing.origin.clone(), files);
+            let problems = if options.verifies {
+                check_files(self, std::slice::from_ref(&manifest), progress)
+            } else {
+                Vec::new()
+            };
+            match problems.first() {
+                Some(problem) => Err(BackupError::Rejected(format!("{problem}; take a backup with --full"))),
+                None => Ok(manifest),
+            }
+        });
+        // Free the space of a failed backup now. If this fails too, the next backup does it.
+        let manifest = copied.inspect_err(|_| drop(self.remove_unused_files(&numbers)))?;
         self.commit(&manifest)?;
         numbers.push(number);
         self.remove_oldest(numbers, options.keep)?;
         Ok(Summary { manifest, copied_bytes })
+    }
+
+    /// Fails if `bytes` would nearly fill the disk, which the broker may share.
+    fn check_space(&self, bytes: u64) -> Result<(), BackupError> {
+        // Some network file systems report no size.
+        let Some(volume) = self.disk.volume(&self.path).ok().filter(|volume| volume.total_bytes > 0) else {
+            return Ok(());
+        };
+        let needed = bytes.saturating_add(FREE_BYTES_MIN.min(volume.total_bytes / 8));
+        if needed <= volume.usable_bytes {
+            return Ok(());
+        }
+        let (path, needed, free) = (self.path.display(), needed.div_ceil(1 << 20), volume.usable_bytes >> 20);
+        Err(BackupError::Rejected(format!(
+            "the backup needs {needed} MiB in {path}, including a reserve, and {free} MiB are free; free up space, or delete \
+             the oldest files in {path}/{MANIFESTS_DIR} to discard those backups"
+        )))
     }
 
     fn is_present(&self, file: &StoredFile) -> bool {
@@ -256,7 +282,11 @@ impl BackupDir {
     }
 
     fn sync_dir(&self, dir: &Path) -> Result<(), BackupError> {
-        self.disk.sync_dir(dir).map_err(BackupError::io("sync", dir))
+        match self.disk.sync_dir(dir) {
+            // Some SMB and FUSE mounts cannot sync a directory.
+            Err(error) if matches!(error.kind(), io::ErrorKind::InvalidInput | io::ErrorKind::Unsupported) => Ok(()),
+            result => result.map_err(BackupError::io("sync", dir)),
+        }
     }
 }
 

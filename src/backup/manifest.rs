@@ -132,6 +132,13 @@ impl Manifest {
         Self { backup: VERSION, number, origin, files }
     }
 
+    pub(super) fn segments(&self) -> impl Iterator<Item = (SegmentFile, &StoredFile)> {
+        self.files.iter().filter_map(|file| match FileKind::of(&file.path) {
+            Some(FileKind::Segment(segment)) => Some((segment, file)),
+            _ => None,
+        })
+    }
+
     /// The total size of the files.
     pub(crate) fn bytes(&self) -> u64 {
         self.files.iter().fold(0, |sum, file| sum.saturating_add(file.bytes))

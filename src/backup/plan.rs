@@ -6,10 +6,24 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::manifest::{FileKind, LOGS_DIR, Manifest, STATES_DIR, StoredFile};
+use super::manifest::{LOGS_DIR, Manifest, STATES_DIR, StoredFile};
 use super::source::{Listing, Source, Transfer};
 use super::{BackupError, Progress};
 use crate::storage::log::SegmentFile;
+
+/// Returns the reason why the broker is not the one that `previous` is from, if there is one. An empty broker must not
+/// displace the backups of the one that it replaces, even if both are configured with the same cluster id.
+pub(super) fn conflict(listing: &Listing, previous: &Manifest) -> Option<String> {
+    let (ours, theirs) = (&listing.origin, &previous.origin);
+    if ours.cluster_id != theirs.cluster_id {
+        return Some(format!("their cluster id is {}, and the broker's is {}", theirs.cluster_id, ours.cluster_id));
+    }
+    let topics: BTreeSet<_> = previous.segments().map(|(segment, _)| segment.topic_id()).collect();
+    let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
+    let is_unrelated = !topics.is_empty() && !segments.any(|segment| topics.contains(&segment.topic_id()));
+    (is_unrelated && ours.lsn < theirs.lsn)
+        .then(|| "the broker has a shorter history and none of their records".to_owned())
+}
 
 /// The transfers of a full backup with this number. `taken` has the paths that other backups use.
 pub(super) fn full(listing: &Listing, number: u64, taken: &BTreeSet<String>) -> Result<Vec<Transfer>, BackupError> {
@@ -34,11 +48,7 @@ pub(super) fn reuse(
     source: &mut dyn Source,
     progress: &mut dyn Progress,
 ) -> Result<(), BackupError> {
-    let by_segment = previous.files.iter().filter_map(|file| match FileKind::of(&file.path) {
-        Some(FileKind::Segment(segment)) => Some((segment, file)),
-        _ => None,
-    });
-    let stored: BTreeMap<_, _> = by_segment.collect();
+    let stored: BTreeMap<_, _> = previous.segments().collect();
     let candidates = transfers.iter_mut().filter_map(|transfer| {
         let file = stored.get(&transfer.segment?).filter(|file| file.bytes <= transfer.bytes && is_present(file))?;
         Some((Transfer { stored: (*file).clone(), ..*transfer }, transfer))

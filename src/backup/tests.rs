@@ -59,7 +59,14 @@ impl Broker {
         let (cluster_id, run, writer) = (ClusterId::from(self.cluster_id), self.run.to_owned(), "1".to_owned());
         Listing {
             session: String::new(),
-            origin: Origin { cluster_id, lsn: Lsn(1), time_ms: TimestampMs(0), run, writer, oldest_reader: 2 },
+            origin: Origin {
+                cluster_id,
+                lsn: Lsn(self.segments.len() as u64),
+                time_ms: TimestampMs(0),
+                run,
+                writer,
+                oldest_reader: 2,
+            },
             state_bytes: STATE.len() as u64,
             segments: self.segments.iter().map(|(name, bytes)| ((*name).to_owned(), bytes.len() as u64)).collect(),
         }
@@ -193,8 +200,10 @@ fn corrupt_batch_on_the_broker_fails_the_backup() {
     for position in 0..intact.segments[0].1.len() {
         let mut broker = intact.clone();
         broker.segments[0].1[position] ^= 4;
-        let error = broker.back_up(&SimDisk::new(), OPTIONS).unwrap_err();
+        let disk = SimDisk::new();
+        let error = broker.back_up(&disk, OPTIONS).unwrap_err();
         assert!(error.to_string().contains("has a corrupt batch at position"), "{position}: {error}");
+        assert!(!disk.contents().keys().any(|path| path.contains(".log")), "the partial copy is removed");
     }
 }
 
@@ -208,13 +217,24 @@ fn batches_are_checked_in_pieces_of_any_size() {
 }
 
 #[test]
-fn backup_of_another_cluster_is_rejected() {
+fn backup_of_another_broker_is_rejected() {
     let disk = SimDisk::new();
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
     let before = disk.contents();
-    let error = Broker { cluster_id: "empty", ..Broker::default() }.back_up(&disk, OPTIONS).unwrap_err();
-    assert!(error.to_string().contains("the broker's cluster id is empty"), "{error}");
-    assert_eq!(disk.contents(), before);
+    for (cluster_id, reason) in [("other", "the broker's is other"), ("", "none of their records")] {
+        let error = Broker { cluster_id, ..Broker::default() }.back_up(&disk, OPTIONS).unwrap_err();
+        assert!(error.to_string().contains(reason), "{error}");
+        assert_eq!(disk.contents(), before);
+    }
+}
+
+#[test]
+fn backup_does_not_fill_the_disk() {
+    let (disk, value) = (SimDisk::new(), "x".repeat(9_000));
+    disk.create_dir_all(Path::new(DIR)).unwrap();
+    disk.set_capacity(10_000);
+    let error = Broker::with("a", &[(FIRST, &[&value])]).back_up(&disk, OPTIONS).unwrap_err();
+    assert!(error.to_string().starts_with("the backup needs 1 MiB"), "{error}");
 }
 
 #[test]

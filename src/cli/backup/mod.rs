@@ -6,7 +6,9 @@ mod session;
 use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
 use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use clap::Args;
 use time::OffsetDateTime;
@@ -81,7 +83,7 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), BackupError> {
     let is_archive = destination == Path::new("-");
     if is_archive { check_archive_options(arguments) } else { check_destination(destination) }?;
     let mut session = connect(arguments)?;
-    let mut progress = ProgressBar::new(arguments.max_rate);
+    let mut progress = ProgressBar::new(arguments.max_rate, Arc::clone(&session.has_progressed));
     let summary = if is_archive {
         to_stdout(&mut session, &mut progress)
     } else {
@@ -149,6 +151,7 @@ fn connect(arguments: &BackupArguments) -> Result<BackupSession, BackupError> {
     };
     let LocalAccess { url, secret } = LocalAccess::read(&data_dir)?;
     check_outside(&arguments.destination, &data_dir)?;
+    check_owner(&arguments.destination, &data_dir)?;
     let credentials = Credentials::for_probe(settings).map_err(|error| rejected(&error))?;
     let endpoint: Endpoint = url.parse().map_err(|error| rejected(&error))?;
     if endpoint.is_https() && !credentials.has_tls() {
@@ -169,6 +172,18 @@ fn check_outside(destination: &Path, data_dir: &Path) -> Result<(), BackupError>
         )));
     }
     Ok(())
+}
+
+/// Fails if root would add private files to a directory of the broker's user, who could then neither back up nor restore.
+fn check_owner(destination: &Path, data_dir: &Path) -> Result<(), BackupError> {
+    let owner = |path: &Path| path.metadata().ok().map(|metadata| metadata.uid()).filter(|uid| *uid != 0);
+    match owner(destination) {
+        Some(uid) if rustix::process::geteuid().is_root() && owner(data_dir) == Some(uid) => Err(rejected(&format!(
+            "{} belongs to the broker's user, who could not read root's files in it; run the backup with `sudo -u '#{uid}'`",
+            destination.display()
+        ))),
+        _ => Ok(()),
+    }
 }
 
 fn to_directory(
@@ -212,7 +227,7 @@ fn list(dir: &BackupDir) -> Result<(), BackupError> {
 
 /// Restores a backup into the new data directory `dir`.
 pub(super) fn restore(backup: StoredBackup, number: Option<u64>, dir: &Path) -> Result<(), BackupError> {
-    let restored = backup::restore(backup, number, dir, &mut ProgressBar::new(0))?;
+    let restored = backup::restore(backup, number, dir, &mut ProgressBar::unlimited())?;
     let aborted = match restored.aborted_transactions {
         0 => String::new(),
         1 => "; aborted 1 open transaction".to_owned(),
@@ -229,7 +244,7 @@ pub(super) fn restore(backup: StoredBackup, number: Option<u64>, dir: &Path) -> 
 
 /// Verifies the backups at `path`, and fails if one is corrupt.
 pub(super) fn verify(backup: StoredBackup, path: &Path) -> Result<(), BackupError> {
-    let verified = backup::verify(backup, &mut ProgressBar::new(0))?;
+    let verified = backup::verify(backup, &mut ProgressBar::unlimited())?;
     for problem in &verified.problems {
         print_text(format_args!("corruption: {}\n", printable(problem)))?;
     }

@@ -1,6 +1,8 @@
 //! Shows a progress bar if stderr is a terminal, and limits the rate of a backup.
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use crate::backup::Progress;
@@ -14,6 +16,8 @@ pub(super) struct ProgressBar {
     is_shown: bool,
     /// In bytes per second, or 0 for no limit.
     rate_max: u64,
+    /// Set at each step.
+    has_progressed: Arc<AtomicBool>,
     phase: &'static str,
     total_bytes: Option<u64>,
     bytes: u64,
@@ -24,11 +28,25 @@ pub(super) struct ProgressBar {
 }
 
 impl ProgressBar {
+    pub(super) fn unlimited() -> Self {
+        Self::new(0, Arc::default())
+    }
+
     /// `rate_max` is in MiB per second, or 0 for no limit.
-    pub(super) fn new(rate_max: u32) -> Self {
+    pub(super) fn new(rate_max: u32, has_progressed: Arc<AtomicBool>) -> Self {
         let (is_shown, began) = (io::stderr().is_terminal(), now());
         let rate_max = u64::from(rate_max) * MIB;
-        Self { is_shown, rate_max, phase: "", total_bytes: None, bytes: 0, began, next_redraw: began, resumed: began }
+        Self {
+            is_shown,
+            rate_max,
+            has_progressed,
+            phase: "",
+            total_bytes: None,
+            bytes: 0,
+            began,
+            next_redraw: began,
+            resumed: began,
+        }
     }
 
     fn draw(&mut self) {
@@ -52,6 +70,7 @@ impl Progress for ProgressBar {
     #[allow(clippy::disallowed_methods, reason = "a rate limit has no condition to wait for")]
     fn advance(&mut self, bytes: u64) {
         self.bytes += bytes;
+        self.has_progressed.store(true, Ordering::Relaxed);
         self.draw();
         if let Some(micros) = bytes.saturating_mul(1_000_000).checked_div(self.rate_max) {
             std::thread::sleep(Duration::from_micros(micros).saturating_sub(now() - self.resumed));

@@ -1,6 +1,8 @@
 //! The client of a broker's backup routes.
 
 use std::ops::Range;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
@@ -18,6 +20,8 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a failed backup tries to end its session, which otherwise expires.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
+/// A backup that makes no progress for this long stops renewing its session, so that the broker resumes compaction.
+const STALL_TIMEOUT: Duration = Duration::from_mins(30);
 /// The pauses before a failed read from another host is retried. Together they are shorter than a session's idle timeout.
 const RETRY_PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(4), Duration::from_secs(15)];
 /// Maximum size of a listing, enough for two million segments.
@@ -27,6 +31,8 @@ const RESPONSE_BYTES_MAX: usize = 256 << 20;
 pub(super) struct BackupSession {
     pub(super) listing: Listing,
     pub(super) reader: Reader,
+    /// Set by the caller to report progress, and cleared by the thread that renews the session.
+    pub(super) has_progressed: Arc<AtomicBool>,
     is_complete: bool,
     /// Dropping this stops the thread that renews the session.
     _renewing: mpsc::SyncSender<()>,
@@ -49,15 +55,22 @@ impl BackupSession {
         let path = format!("{ROUTE}/{}", listing.session);
         // The destination may block for a long time, for example while `ssh` asks for a password.
         let (renew_path, (renewing, stopped)) = (format!("{path}/renew"), mpsc::sync_channel(0));
+        let has_progressed = Arc::<AtomicBool>::default();
+        let (progress_flag, mut stalled) = (Arc::clone(&has_progressed), Duration::ZERO);
         let renew = move || {
-            while stopped.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            while stalled < STALL_TIMEOUT && stopped.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                stalled = if progress_flag.swap(false, Ordering::Relaxed) {
+                    Duration::ZERO
+                } else {
+                    stalled + RENEW_INTERVAL
+                };
                 // If the session has ended, the next read reports it.
                 let _ = renewer.request(&Method::POST, &renew_path, RENEW_INTERVAL);
             }
         };
         std::thread::Builder::new().name("renew".to_owned()).spawn(renew).map_err(|error| rejected(&error))?;
         let reader = Reader { connection, path, retry_pauses: if is_remote { &RETRY_PAUSES } else { &[] } };
-        Ok(Self { listing, reader, is_complete: false, _renewing: renewing })
+        Ok(Self { listing, reader, has_progressed, is_complete: false, _renewing: renewing })
     }
 
     /// Reports to the broker that the backup has succeeded.

@@ -15,9 +15,9 @@ mod restore;
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use tokio::sync::{RwLock, mpsc, oneshot};
+use tokio::sync::{OwnedRwLockReadGuard, RwLock, mpsc, oneshot};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub(crate) use restore::finish_restore;
@@ -51,6 +51,8 @@ pub(crate) enum ViewError {
 pub(super) struct Backups {
     /// Backups lock this for reading. The log cleaner locks it for writing, and unlocks it between two steps.
     pub(super) compaction_lock: Arc<RwLock<()>>,
+    /// All backups share one guard. A second reader would queue behind the cleaner, and so wait for the first backup.
+    compaction_guard: tokio::sync::Mutex<Weak<OwnedRwLockReadGuard<()>>>,
     checkpointer: mpsc::WeakSender<Work>,
     space: Arc<DiskMonitor>,
     data_dir: PathBuf,
@@ -72,6 +74,7 @@ impl Backups {
         space.metrics().set_last_backup(last_backup::read(&data_dir).unwrap_or_default());
         Self {
             compaction_lock: Arc::default(),
+            compaction_guard: tokio::sync::Mutex::default(),
             checkpointer: checkpointer.downgrade(),
             space: Arc::clone(space),
             data_dir,
@@ -81,9 +84,19 @@ impl Backups {
         }
     }
 
+    async fn pause_compaction(&self) -> Arc<OwnedRwLockReadGuard<()>> {
+        let mut shared = self.compaction_guard.lock().await;
+        let guard = match shared.upgrade() {
+            Some(guard) => guard,
+            None => Arc::new(Arc::clone(&self.compaction_lock).read_owned().await),
+        };
+        *shared = Arc::downgrade(&guard);
+        guard
+    }
+
     /// Pauses compaction and defers deletions until the guard is dropped, disk space gets low or the runtime stops.
     async fn hold_files(self: &Arc<Self>, logs: &Arc<Logs>) -> DropGuard {
-        let holds = (Arc::clone(&self.compaction_lock).read_owned().await, logs.hold_deletions());
+        let holds = (self.pause_compaction().await, logs.hold_deletions());
         let (released, backups, logs) = (self.stop.child_token(), Arc::clone(self), Arc::clone(logs));
         let guard = released.clone().drop_guard();
         tokio::spawn(async move {

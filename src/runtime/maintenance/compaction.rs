@@ -57,9 +57,11 @@ impl Cleaner {
         while let Some(job) = self.jobs.blocking_recv() {
             let guard = Cell::new(Some(self.lock.blocking_write()));
             let result = job.log.compact(&job.settings, job.wall, &|progress| {
-                // The lock is fair, so a backup that is waiting gets it now, and the compaction continues afterwards.
-                guard.set(None);
-                guard.set(Some(self.lock.blocking_write()));
+                if matches!(progress, Progress::Read(_)) {
+                    // The lock is fair, so a backup that is waiting gets it now, and the compaction continues afterwards.
+                    guard.set(None);
+                    guard.set(Some(self.lock.blocking_write()));
+                }
                 self.on_progress(progress)
             });
             drop(guard);

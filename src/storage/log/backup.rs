@@ -13,7 +13,7 @@ use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_nam
 use super::writer::LogWriter;
 use super::{Logs, Shared, lock};
 use crate::storage::disk::{DiskFile, OpenMode};
-use crate::types::{Offset, TopicPartition};
+use crate::types::{Offset, TopicId, TopicPartition};
 
 /// Identifies the file of a segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +33,10 @@ impl SegmentFile {
     /// The path below the root directory of the logs.
     pub(crate) fn relative_path(self) -> String {
         format!("{}/{}", dir_name(self.partition), self.name.file_name(FileKind::Log))
+    }
+
+    pub(crate) fn topic_id(self) -> TopicId {
+        self.partition.topic_id
     }
 
     pub(crate) fn base_offset(self) -> Offset {

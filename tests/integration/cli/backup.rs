@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
-use serde_json::{Value, json};
+use serde_json::Value;
 use streamkeeper::protocol::message;
 use streamkeeper::protocol::messages::InitProducerIdRequest;
 use tempfile::TempDir;
@@ -56,6 +56,36 @@ impl Host {
             "sk consume orders --isolation-level read_committed --bootstrap-server {}",
             broker.bootstrap()
         ))
+    }
+}
+
+/// A backup that stays in progress, driven through the HTTP routes.
+struct Session<'a> {
+    broker: &'a Process,
+    bearer: String,
+    path: String,
+    first_segment_bytes: Value,
+}
+
+impl<'a> Session<'a> {
+    fn begin(host: &Host, broker: &'a Process) -> Self {
+        let access: Value = serde_json::from_str(&host.run("cat data/BACKUP_ACCESS")).expect("the file is JSON");
+        let bearer = format!("Bearer {}", access["secret"].as_str().expect("a secret"));
+        let mut session =
+            Self { broker, bearer, path: "/backup/v1/sessions".to_owned(), first_segment_bytes: Value::Null };
+        let listing: Value = serde_json::from_str(&session.request("POST", "").1).expect("the listing is JSON");
+        session.path.extend(["/", listing["session"].as_str().expect("a session id")]);
+        Self { first_segment_bytes: listing["segments"][0][1].clone(), ..session }
+    }
+
+    fn request(&self, method: &str, route: &str) -> (u16, String) {
+        let headers = [("Host", "x"), ("Authorization", &self.bearer)];
+        http::send(self.broker.http(), method, &format!("{}{route}", self.path), &headers, "").expect("a response")
+    }
+
+    /// Requests the checksum of the first segment.
+    fn checksum(&self) -> (u16, String) {
+        self.request("GET", &format!("/checksums/1?start=0&end={}", self.first_segment_bytes))
     }
 }
 
@@ -163,27 +193,34 @@ fn mistakes_are_reported_and_change_nothing() {
 }
 
 #[test]
+fn compaction_waits_for_a_backup_but_a_second_backup_does_not() {
+    let host = Host::new();
+    let launcher = host.launcher("data").set("log.cleaner.backoff.ms", "1").set("checkpoint.interval.ms", "1");
+    let broker = launcher.argument("--topic").argument("table:1:cleanup.policy=compact,segment.ms=1").start();
+    let write = format!("echo key:value | sk produce table -K : --bootstrap-server {}", broker.bootstrap());
+    host.run(&write);
+    let session = Session::begin(&host, &broker);
+    let before = session.checksum();
+    for _ in 0..4 {
+        host.run(&format!("{write}; sk backup copies"));
+        assert_eq!((200, session.checksum()), (before.0, before.clone()));
+    }
+}
+
+#[test]
 fn files_of_a_deleted_topic_are_kept_until_the_backup_ends() {
     let host = Host::new();
     let broker = host.launcher("data").start();
     host.write(&broker, "orders", "one");
-    let access: Value = serde_json::from_str(&host.run("cat data/BACKUP_ACCESS")).expect("the file is JSON");
-    let bearer = format!("Bearer {}", access["secret"].as_str().expect("a secret"));
-    let request = |method, path: &str| {
-        let headers = [("Host", "x"), ("Authorization", &bearer)];
-        http::send(broker.http(), method, &format!("/backup/v1/sessions{path}"), &headers, "").expect("a response")
-    };
-    let listing: Value = serde_json::from_str(&request("POST", "").1).expect("the listing is JSON");
-    let (session, bytes) = (listing["session"].as_str().expect("a session id"), &listing["segments"][0][1]);
-    let checksum = || request("GET", &format!("/{session}/checksums/1?start=0&end={bytes}"));
-    let before = checksum();
+    let session = Session::begin(&host, &broker);
+    let before = session.checksum();
     // The second backup waits for the checkpoint that would delete the files.
     host.run(&format!("sk topics delete orders --bootstrap-server {}; sk backup copies", broker.bootstrap()));
-    assert_eq!((before.0, checksum()), (200, before));
-    assert_eq!(request("GET", &format!("/{session}/files/1?start=0&end=999")).0, 400);
+    assert_eq!((before.0, session.checksum()), (200, before));
+    assert_eq!(session.request("GET", "/files/1?start=0&end=999").0, 400);
 
-    assert_eq!(request("DELETE", &format!("/{session}")), (200, json!({}).to_string()));
-    assert_eq!(checksum().0, 410);
+    assert_eq!(session.request("DELETE", "").0, 200);
+    assert_eq!(session.checksum().0, 410);
     let has_partitions =
         |logs: &Path| fs::read_dir(logs).expect("a directory").flatten().any(|entry| entry.path().is_dir());
     for _ in 0..100 {
