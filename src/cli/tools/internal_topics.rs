@@ -1,10 +1,35 @@
-//! `--delete-internal-topic` and `--delete-all-internal-topics`: deletes the repartition and changelog topics of
-//! streams groups.
+//! Finds the repartition and changelog topics of Kafka Streams applications, and deletes them for
+//! `--delete-internal-topic` and `--delete-all-internal-topics`.
+
+use std::sync::LazyLock;
+
+use regex::Regex;
 
 use super::ToolError;
 use super::command::Session;
 use super::exceptions::message;
 use crate::client::admin::{GroupDetails, TopologyDetails};
+
+/// The endings of the names of changelog, repartition and foreign-key join topics.
+static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(
+        r"(?x) - (?: changelog | repartition | subscription-(?:registration|response)-topic
+                   | KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-[0-9]+-topic ) $",
+    )
+    .expect("the regex is valid")
+});
+
+/// Whether a topic has this application's prefix and the ending of an internal topic.
+pub(super) fn is_named_internal(topic: &str, application_id: &str) -> bool {
+    topic.strip_prefix(application_id).is_some_and(|rest| rest.starts_with('-') && INTERNAL_SUFFIX.is_match(rest))
+}
+
+/// Whether a topic has the name of an internal topic of this application. `app-store-changelog` does not belong to
+/// `app-store`, because a changelog's name includes the name of its store.
+pub(super) fn belongs_to(topic: &str, application_id: &str) -> bool {
+    let rest = topic.strip_prefix(application_id).and_then(|rest| rest.strip_prefix('-'));
+    rest.is_some_and(|rest| INTERNAL_SUFFIX.is_match(rest) || rest.starts_with("KTABLE-FK-JOIN-"))
+}
 
 /// Returns the internal topics of a group.
 pub(super) fn of(details: Option<&GroupDetails>) -> Vec<String> {

@@ -160,15 +160,12 @@ impl<'a> Clusters<'a> {
 
     /// Finds the internal topics of a classic group, which has no topology, by the names that Kafka Streams gives them.
     async fn internal_topics_by_name(&mut self) -> Result<Vec<String>, ToolError> {
-        let is_of =
-            |topic: &str, group_id: &str| topic.strip_prefix(group_id).is_some_and(|rest| rest.starts_with('-'));
         let mut groups = self.source.admin.list_groups(&ListGroupsOptions::default()).await?;
         // `shop-eu-counts-changelog` belongs to `shop-eu` if that group exists, and otherwise to `shop`.
-        groups.retain(|other| is_of(&other.group_id, &self.from));
+        groups.retain(|other| other.group_id.starts_with(&format!("{}-", self.from)));
         let is_internal = |topic: &String| {
-            (topic.ends_with("-changelog") || topic.ends_with("-repartition"))
-                && is_of(topic, &self.from)
-                && !groups.iter().any(|other| is_of(topic, &other.group_id))
+            internal_topics::is_named_internal(topic, &self.from)
+                && !groups.iter().any(|other| internal_topics::belongs_to(topic, &other.group_id))
         };
         Ok(self.source.admin.list_topics().await?.into_keys().filter(is_internal).collect())
     }

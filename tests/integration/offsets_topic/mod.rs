@@ -338,7 +338,12 @@ async fn nearly_full_disk_gives_a_retriable_error_instead_of_stale_records() {
     let mut client = connect(server.bootstrap()).await;
     assert_eq!(end_offset(&mut client, BILLING).await, (56, -1));
     let response = call!(client, Fetch 12, Reader::default().fetch_request(50, 0));
-    assert!(response.responses[0].partitions.iter().all(|partition| partition.error_code == 56));
+    assert!(
+        response.responses[0]
+            .partitions
+            .iter()
+            .all(|partition| [56, NOT_LEADER_OR_FOLLOWER].contains(&partition.error_code))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

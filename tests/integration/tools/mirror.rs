@@ -183,6 +183,19 @@ async fn streams_application_needs_its_whole_changelog() {
     clusters.commit("shop-eu", "lines", &[1]).await;
     clusters.commit("shop", "lines", &[1]).await;
     assert!(clusters.copy("--from shop").ends_with("exact\nexit code 0"));
+    // A changelog's name includes its store, so this one does not belong to the group `shop-eu`.
+    clusters.append(source, "shop-eu-changelog", "x");
+    clusters.assert_rejected("--from shop", "topic shop-eu-changelog does not exist");
+}
+
+#[tokio::test]
+async fn records_of_another_producer_are_not_skipped_if_the_source_partition_is_empty() {
+    let clusters = Clusters::start().await;
+    clusters.source.call("streamkeeper topics create orders");
+    clusters.commit("a", "orders", &[0]).await;
+    clusters.append(&clusters.target, "orders", "ab");
+    let output = clusters.copy("--from a");
+    assert!(output.ends_with(" 0           2         0        at-least-once\nexit code 0"), "{output}");
 }
 
 #[tokio::test]

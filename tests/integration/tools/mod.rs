@@ -69,7 +69,12 @@ impl Broker {
     /// Starts a broker with the topic `tour-in`, which has nine records in partition 0 and none in partition 1.
     async fn start() -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
-        let server = Launcher::ephemeral(dir.path()).argument("--dev").quiet().start();
+        // The records are old and the members send no heartbeats. Neither may expire during a slow test.
+        let mut launcher = Launcher::ephemeral(dir.path()).argument("--dev").set("log.retention.hours", "-1");
+        for prefix in ["consumer", "consumer.max", "streams", "streams.max"] {
+            launcher = launcher.set(&format!("group.{prefix}.session.timeout.ms"), "900000");
+        }
+        let server = launcher.quiet().start();
         let mut client = connect(server.bootstrap()).await;
         create_topic(&mut client, "tour-in", 2).await;
         let mut batch = BatchBuilder::new();

@@ -2,23 +2,12 @@
 //! streams groups, and not for applications that use the classic protocol.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::LazyLock;
-
-use regex::Regex;
 
 use super::usage::ResetRequest;
 use crate::cli::tools::ToolError;
 use crate::cli::tools::command::Session;
+use crate::cli::tools::internal_topics::{belongs_to, is_named_internal};
 use crate::client::admin::{ListGroupsOptions, TopicDescription};
-
-/// The endings of the names of changelog, repartition and foreign-key join topics.
-static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
-    Regex::new(
-        r"(?x) - (?: changelog | repartition | subscription-(?:registration|response)-topic
-                   | KTABLE-FK-JOIN-SUBSCRIPTION-(?:REGISTRATION|RESPONSE)-[0-9]+-topic ) $",
-    )
-    .expect("the regex is valid")
-});
 
 /// Returns the topics to delete.
 pub(super) async fn select(
@@ -29,7 +18,7 @@ pub(super) async fn select(
     let prefix = format!("{}-", request.application_id);
     let is_internal = |topic: &&String| {
         let is_input = request.input_topics.contains(topic) || request.intermediate_topics.contains(topic);
-        !is_input && topic.starts_with(&prefix) && INTERNAL_SUFFIX.is_match(topic)
+        !is_input && is_named_internal(topic, &request.application_id)
     };
     if !request.internal_topics.is_empty() {
         let mut specified = request.internal_topics.iter();
@@ -58,11 +47,4 @@ pub(super) async fn select(
         }
     }
     Ok(selected)
-}
-
-/// Whether a topic has the name of an internal topic of this application. `app-store-changelog` does not belong to
-/// `app-store`, because a changelog's name includes the name of its store.
-fn belongs_to(topic: &str, application_id: &str) -> bool {
-    let rest = topic.strip_prefix(application_id).and_then(|rest| rest.strip_prefix('-'));
-    rest.is_some_and(|rest| INTERNAL_SUFFIX.is_match(rest) || rest.starts_with("KTABLE-FK-JOIN-"))
 }

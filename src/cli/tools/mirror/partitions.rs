@@ -68,6 +68,15 @@ impl Clusters<'_> {
         if !(*start..=*end).contains(&committed) {
             return failed(&format!("offset {committed} is outside the source's offsets {start} to {end}"));
         }
+        if *end == 0 {
+            // The mirror had nothing to copy, so whatever the target has is from another producer and is unprocessed.
+            let Range { start, end } = pair.target_log;
+            return Ok(Translation {
+                offset: start,
+                repeated: usize::try_from(end - start).unwrap_or(0),
+                ..Translation::default()
+            });
+        }
         let mut search = Search {
             source: Tail::new(pair.source_log.clone()),
             target: Tail::new(pair.target_log.clone()),
