@@ -34,7 +34,7 @@ pub(crate) fn write_archive(
     let mut files = Vec::new();
     for transfer in transfers {
         archive.write_header(&transfer.stored.path, transfer.bytes)?;
-        let file = transfer.run(source, progress, &mut |bytes, _| archive.write(bytes))?;
+        let file = transfer.run(source, progress, |bytes, _| archive.write(bytes))?;
         archive.write_padding(file.bytes)?;
         files.push(file);
     }
@@ -120,12 +120,12 @@ pub(super) fn read_archive(
         return Err(foreign());
     }
     let mut archive = Archive::new(start.as_slice().chain(input));
-    let (mut received, mut manifest) = (BTreeMap::<String, StoredFile>::new(), None);
+    let (mut found, mut manifest) = (BTreeMap::<String, StoredFile>::new(), None);
     // Raw entries, because the extension headers of other archives would be read into memory.
     for entry in archive.entries().map_err(unreadable)?.raw(true).skip(1).take(ENTRIES_MAX) {
         let mut entry = entry.map_err(unreadable)?;
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        match FileKind::of(&path).filter(|_| manifest.is_none() && !received.contains_key(&path)) {
+        match FileKind::of(&path).filter(|_| manifest.is_none() && !found.contains_key(&path)) {
             None => return Err(foreign()),
             Some(FileKind::Manifest(_)) => {
                 let decoded = Manifest::decode(&mut entry);
@@ -134,15 +134,15 @@ pub(super) fn read_archive(
             Some(kind) => {
                 let mut file = StoredFile::empty(path.clone());
                 read_file(&mut entry, &mut file, receiver.begin_file(kind)?, progress, &unreadable)?;
-                received.insert(path, file);
+                found.insert(path, file);
             }
         }
     }
     // Read the rest, so that the process that writes to the pipe does not fail.
     let _ = io::copy(&mut archive.into_inner().take(1 << 20), &mut io::sink());
     let manifest = manifest.ok_or_else(|| rejected("is incomplete: it has no manifest; use another backup"))?;
-    let mismatch = manifest.files.iter().find(|file| received.remove(&file.path).as_ref() != Some(*file));
-    match mismatch.map(|file| &file.path).or_else(|| received.keys().next()) {
+    let mismatch = manifest.files.iter().find(|file| found.remove(&file.path).as_ref() != Some(*file));
+    match mismatch.map(|file| &file.path).or_else(|| found.keys().next()) {
         Some(path) => Err(rejected(&format!("is corrupt: {path} does not match the manifest; use another backup"))),
         None => Ok(manifest),
     }

@@ -40,8 +40,9 @@ pub(crate) struct BackupDir {
 }
 
 impl BackupDir {
+    /// Whether `path` is a backup directory, even one that has lost its marker.
     pub(crate) fn exists(path: &Path) -> bool {
-        path.join(MARKER).is_file()
+        path.join(MARKER).is_file() || [MANIFESTS_DIR, STATES_DIR].iter().all(|dir| path.join(dir).is_dir())
     }
 
     /// Fails unless `path` is a backup directory, is empty or does not exist.
@@ -62,7 +63,7 @@ impl BackupDir {
         private::create_dir_all(path).map_err(BackupError::io("create", path))?;
         let open = private::options().write(true).create(true).truncate(false).open(&marker);
         let mut file = open.map_err(BackupError::io("write", &marker))?;
-        check_lock(file.try_lock(), path)?;
+        check_lock(&file.try_lock(), path)?;
         file.write_all(MARKER_TEXT.as_bytes())
             .and_then(|()| file.sync_all())
             .map_err(BackupError::io("write", &marker))?;
@@ -72,12 +73,20 @@ impl BackupDir {
     /// Opens a directory for reading, which may be on a read-only mount.
     pub(crate) fn open(path: &Path) -> Result<Self, BackupError> {
         let marker = path.join(MARKER);
-        let file = File::open(&marker).map_err(|error| match error.kind() {
-            io::ErrorKind::NotFound | io::ErrorKind::NotADirectory => BackupError::not_a_backup(path),
-            _ => BackupError::io("open", &marker)(error),
-        })?;
-        check_lock(file.try_lock_shared(), path)?;
-        Ok(Self { disk: Arc::new(RealDisk::new()), path: path.to_owned(), _lock: Some(FileLock::new(file)) })
+        let lock = match File::open(&marker) {
+            Ok(file) => check_lock(&file.try_lock_shared(), path).map(|()| Some(FileLock::new(file)))?,
+            Err(error) if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+                return Err(BackupError::io("open", &marker)(error));
+            }
+            Err(_) if Self::exists(path) => None,
+            Err(_) => {
+                let path = path.display();
+                return Err(BackupError::Rejected(format!(
+                    "{path} is not a backup directory; specify the directory that `streamkeeper backup` wrote"
+                )));
+            }
+        };
+        Ok(Self { disk: Arc::new(RealDisk::new()), path: path.to_owned(), _lock: lock })
     }
 
     #[cfg(test)]
@@ -202,7 +211,7 @@ impl BackupDir {
             let file = self.disk.open(&path, mode).map_err(BackupError::io("write", &path))?;
             // An interrupted backup may have appended to the file.
             file.set_len(transfer.stored.bytes).map_err(BackupError::io("write", &path))?;
-            files.push(transfer.run(source, progress, &mut |bytes, position| {
+            files.push(transfer.run(source, progress, |bytes, position| {
                 write_steadily(&*file, bytes, position).map_err(BackupError::io("write", &path))
             })?);
             file.sync_data().map_err(BackupError::io("sync", &path))?;
@@ -302,7 +311,7 @@ fn write_steadily(file: &dyn DiskFile, bytes: &[u8], mut position: u64) -> io::R
 }
 
 /// Fails if another process holds the lock. A file system without locks is used without one.
-fn check_lock(result: Result<(), TryLockError>, path: &Path) -> Result<(), BackupError> {
+fn check_lock(result: &Result<(), TryLockError>, path: &Path) -> Result<(), BackupError> {
     if let Err(TryLockError::WouldBlock) = result {
         let path = path.display();
         return Err(BackupError::Rejected(format!(

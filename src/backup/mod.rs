@@ -49,13 +49,6 @@ impl BackupError {
     pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io { action, path: path.to_owned(), source }
     }
-
-    pub(crate) fn not_a_backup(path: &Path) -> Self {
-        let path = path.display();
-        Self::Rejected(format!(
-            "{path} is not a backup directory; specify the directory that `streamkeeper backup` wrote"
-        ))
-    }
 }
 
 impl From<StoreError> for BackupError {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, BufReader, Read, Seek, Write};
+use std::io::{self, BufReader, IsTerminal, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use super::archive::{is_archive, read_archive};
@@ -15,7 +15,7 @@ use super::{BackupError, Progress};
 use crate::runtime::finish_restore;
 use crate::storage::disk::{Disk, RealDisk, private};
 use crate::storage::log::partition_dir;
-use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries};
+use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries, last_backup};
 use crate::types::ClusterId;
 
 const BUFFER_BYTES: usize = 256 * 1024;
@@ -30,6 +30,11 @@ impl StoredBackup {
     /// Opens `path`, where `-` is stdin. Returns `None` if it is something else, such as a dump or a data directory.
     pub(crate) fn open(path: &Path) -> Result<Option<Self>, BackupError> {
         if path == Path::new("-") {
+            if io::stdin().is_terminal() {
+                return Err(BackupError::Rejected(
+                    "stdin is a terminal; pipe the archive in, or specify its path".to_owned(),
+                ));
+            }
             return Ok(Some(Self::Archive { input: Box::new(io::stdin()), name: "the archive on stdin".to_owned() }));
         }
         if BackupDir::exists(path) {
@@ -39,7 +44,8 @@ impl StoredBackup {
         let (mut file, mut start) = (File::open(path).map_err(BackupError::io("open", path))?, Vec::new());
         Read::by_ref(&mut file).take(512).read_to_end(&mut start).map_err(BackupError::io("read", path))?;
         // A dump must be a regular file, because it is read twice.
-        let is_backup = is_archive(&start) || !metadata.is_file();
+        let is_backup =
+            is_archive(&start) || !metadata.is_file() || start.is_empty() && path.extension() == Some("tar".as_ref());
         let input = Box::new(io::Cursor::new(start).chain(file));
         Ok(is_backup.then(|| Self::Archive { input, name: path.display().to_string() }))
     }
@@ -89,6 +95,12 @@ pub(crate) fn restore(
     path: &Path,
     progress: &mut dyn Progress,
 ) -> Result<Restored, BackupError> {
+    if DataDir::exists(path) {
+        let path = path.display();
+        return Err(BackupError::Rejected(format!(
+            "{path} is a data directory; stop its broker and move it aside, or use another directory"
+        )));
+    }
     let existed = path.exists();
     let mut dir = DataDir::begin(path, ClusterId::from(""))?;
     let result = fill(&mut dir, backup, number, progress).and_then(|restored| Ok(dir.finish().map(|()| restored)?));
@@ -125,7 +137,10 @@ fn fill(
     dir.set_cluster_id(manifest.origin.cluster_id.clone());
     progress.begin("checking", None);
     let store = files.finish(dir, &manifest)?;
-    Ok(Restored { aborted_transactions: finish_restore(dir, store)?, manifest })
+    let aborted_transactions = finish_restore(dir, store)?;
+    // The alert then fires if the restored broker is not backed up again.
+    let _ = last_backup::write(dir.path(), manifest.origin.time_ms);
+    Ok(Restored { manifest, aborted_transactions })
 }
 
 fn read_directory(

@@ -73,7 +73,7 @@ impl Transfer {
         self,
         source: &mut dyn Source,
         progress: &mut dyn Progress,
-        write: &mut dyn FnMut(&[u8], u64) -> Result<(), BackupError>,
+        mut write: impl FnMut(&[u8], u64) -> Result<(), BackupError>,
     ) -> Result<StoredFile, BackupError> {
         let Self { number, segment, mut stored, bytes } = self;
         let mut checker = segment.map(|segment| BatchChecker::new(segment, stored.bytes));

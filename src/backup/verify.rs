@@ -39,6 +39,9 @@ pub(crate) fn verify(backup: StoredBackup, progress: &mut dyn Progress) -> Resul
     for number in numbers {
         match dir.manifest(number) {
             Ok(manifest) => verified.intact.push(manifest),
+            Err(BackupError::Io { action, path, source }) if source.kind() == io::ErrorKind::PermissionDenied => {
+                return Err(BackupError::Io { action, path, source });
+            }
             Err(error) => verified.problems.push(error.to_string()),
         }
     }

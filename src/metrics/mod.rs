@@ -132,11 +132,7 @@ impl Metrics {
                 "streamkeeper_dump_failed",
                 "1 if the last state dump failed or was abandoned for lack of disk space, otherwise 0",
             )?,
-            last_backup_seconds: gauge(
-                storage_registry,
-                "streamkeeper_last_backup_timestamp_seconds",
-                "Unix time at which the last complete backup began, or 0 if there has been none",
-            )?,
+            last_backup_seconds: last_backup(storage_registry)?,
             compaction: CompactionMetrics::register(storage_registry)?,
             load_seconds: float_gauge(
                 &registry,
@@ -274,6 +270,11 @@ fn histogram(registry: &Registry, name: &str, help: &str) -> Result<Histogram, p
     let options = HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS_SECONDS.to_vec());
     let histogram = Histogram::with_opts(options)?;
     registry.register(Box::new(histogram.clone())).map(|()| histogram)
+}
+
+fn last_backup(registry: &Registry) -> Result<IntGauge, prometheus::Error> {
+    let help = "Unix time at which the last complete backup began, or 0 if there has been none";
+    gauge(registry, "streamkeeper_last_backup_timestamp_seconds", help)
 }
 
 fn time_to_stable(registry: &Registry) -> Result<HistogramVec, prometheus::Error> {

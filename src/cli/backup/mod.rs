@@ -127,6 +127,15 @@ fn check_destination(path: &Path) -> Result<(), BackupError> {
             "{path} would be a directory; for an archive, run `streamkeeper backup - >{path}`"
         )));
     }
+    // As for scp and rclone, a colon in the first component names a host.
+    let is_remote = path.iter().next().is_some_and(|first| first.to_string_lossy().contains(':'));
+    if is_remote && !path.is_dir() {
+        return Err(rejected(&format!(
+            "{} would be a local directory; to reach another host or object storage, pipe `streamkeeper backup -` there, or \
+             copy a backup directory with rclone or rsync",
+            path.display()
+        )));
+    }
     BackupDir::check_destination(path)
 }
 
@@ -174,9 +183,13 @@ fn check_outside(destination: &Path, data_dir: &Path) -> Result<(), BackupError>
     Ok(())
 }
 
+/// The user id of the owner of `path`, unless that is root.
+fn owner(path: &Path) -> Option<u32> {
+    path.metadata().ok().map(|metadata| metadata.uid()).filter(|uid| *uid != 0)
+}
+
 /// Fails if root would add private files to a directory of the broker's user, who could then neither back up nor restore.
 fn check_owner(destination: &Path, data_dir: &Path) -> Result<(), BackupError> {
-    let owner = |path: &Path| path.metadata().ok().map(|metadata| metadata.uid()).filter(|uid| *uid != 0);
     match owner(destination) {
         Some(uid) if rustix::process::geteuid().is_root() && owner(data_dir) == Some(uid) => Err(rejected(&format!(
             "{} belongs to the broker's user, who could not read root's files in it; run the backup with `sudo -u '#{uid}'`",
@@ -227,6 +240,11 @@ fn list(dir: &BackupDir) -> Result<(), BackupError> {
 
 /// Restores a backup into the new data directory `dir`.
 pub(super) fn restore(backup: StoredBackup, number: Option<u64>, dir: &Path) -> Result<(), BackupError> {
+    if let Some(uid) = owner(dir).filter(|_| rustix::process::geteuid().is_root()) {
+        tracing::warn!(
+            "the restored files will belong to root; if the broker runs as user {uid}, change their owner afterwards"
+        );
+    }
     let restored = backup::restore(backup, number, dir, &mut ProgressBar::unlimited())?;
     let aborted = match restored.aborted_transactions {
         0 => String::new(),
@@ -254,7 +272,11 @@ pub(super) fn verify(backup: StoredBackup, path: &Path) -> Result<(), BackupErro
     if verified.problems.is_empty() {
         return Ok(());
     }
-    Err(rejected(&format!("{} is corrupt; check its disk, and take a new backup with --full", path.display())))
+    Err(rejected(&format!(
+        "{} is corrupt; check its disk, discard the affected backups by deleting their files in manifests/, and \
+         take a new backup with --full",
+        path.display()
+    )))
 }
 
 fn describe(manifest: &Manifest) -> String {

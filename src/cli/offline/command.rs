@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Subcommand, ValueEnum};
 
-use crate::backup::{BackupError, StoredBackup};
+use crate::backup::{BackupDir, BackupError, StoredBackup};
 use crate::cli::backup;
 use crate::cli::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
 use crate::cli::serve::{parse_key_value, read_settings};
@@ -131,7 +131,8 @@ fn run_on_backup(command: &OfflineCommand) -> Result<bool, BackupError> {
                 "--config and --override apply only to a dump; a backup keeps its segments as they are".to_owned(),
             ),
             Some(stored) => backup::restore(stored, *number, dir).map(|()| true),
-            None if file.is_dir() => Err(BackupError::not_a_backup(file)),
+            // Opening it reports why the directory is not a backup directory.
+            None if file.is_dir() => BackupDir::open(file).map(|_| false),
             None if number.is_some() && file.exists() => {
                 rejected(format!("--number applies only to a backup directory, and {} is a file", file.display()))
             }

@@ -39,7 +39,9 @@ pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
         let offsets = match file::read(options.value(FILE_OPTION).ok_or_else(missing)?) {
             Ok(offsets) => offsets,
             Err(lines) => {
-                lines.iter().for_each(|line| output.stderr_error(line));
+                for line in &lines {
+                    output.stderr_error(line);
+                }
                 return Ok(output);
             }
         };

@@ -65,7 +65,7 @@ pub(super) fn run_native(arguments: &[String]) -> ExitCode {
         if Options::parse(&specs::NATIVE, before).is_ok_and(|options| options.positional.is_empty())
             && !Options::parse(&specs::NATIVE, arguments).is_ok_and(has_action)
         {
-            return subcommand(Style::Native, &Vec::from_iter(before.iter().chain(rest.iter().skip(1)).cloned()));
+            return subcommand(Style::Native, &before.iter().chain(rest.iter().skip(1)).cloned().collect::<Vec<_>>());
         }
     }
     run(Style::Native, arguments)

@@ -129,7 +129,7 @@ impl ViewRequest {
     /// The checkpointer's part of the request. The KV store must then be at the same LSN as `segments`.
     pub(super) fn into_work(self, segments: Segments) -> Work {
         Work::Task(Box::new(move |store| {
-            drop(self.reply.send((ExportedStore::create(store, &self.temp_dir), segments)))
+            drop(self.reply.send((ExportedStore::create(store, &self.temp_dir), segments)));
         }))
     }
 }

@@ -46,6 +46,7 @@ pub(super) struct Job {
 }
 
 /// An item in the checkpointer's queue.
+#[allow(clippy::large_enum_variant, reason = "the queue is short")]
 pub(super) enum Work {
     Checkpoint(Job),
     /// Blocking work for a backup. It runs between two checkpoints.

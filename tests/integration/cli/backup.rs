@@ -1,5 +1,7 @@
 //! `streamkeeper backup`, and `verify` and `restore` on its results.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -111,8 +113,10 @@ fn each_kept_backup_restores_the_state_of_its_time() {
     assert_eq!(host.run("sk backup --list copies | cut -d ' ' -f 1"), "NUMBER\n2\n3\n");
     assert_eq!(host.run("sk verify copies").matches(") is intact\n").count(), 2);
     host.assert_fails("sk restore copies first --number 1", "copies has no backup 1");
-    host.run("sk restore copies second --number 2; sk restore copies third; sk verify third");
-    assert_eq!(host.read(&host.launcher("second").start()), "one\ntwo\n");
+    host.run("sk restore copies second --number 2; rm copies/BACKUP; sk restore copies third; sk verify third");
+    let second = host.launcher("second").start();
+    assert_eq!(host.read(&second), "one\ntwo\n");
+    assert!((1_700_000_000..=last_backup_seconds(&broker)).contains(&last_backup_seconds(&second)));
     assert_eq!(host.read(&host.launcher("third").start()), "one\ntwo\nthree\n");
 }
 
@@ -180,6 +184,8 @@ fn mistakes_are_reported_and_change_nothing() {
         ("sk backup photos", "photos is not empty and is not a backup directory"),
         ("sk backup data/copies", "is inside the data directory"),
         ("sk backup all.tar", "run `streamkeeper backup - >all.tar`"),
+        ("sk backup s3://bucket/copies", "would be a local directory"),
+        ("sk restore - data </dev/null", "data is a data directory"),
         ("sk backup - --keep 3", "--keep applies only to a backup directory"),
         ("sk backup --list photos", "photos is not a backup directory"),
         ("sk restore photos new", "photos is not a backup directory"),

@@ -1,5 +1,7 @@
 //! Tests of `kafka-acls`, `streamkeeper acls` and `streamkeeper users`.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::process::{Command, Stdio};
 
 use super::{Broker, call, call_with_input, write_file};

@@ -124,7 +124,7 @@ async fn log_offsets(
         return Err(ToolError::Failed(format!("The partition {partition} no longer exists. Nothing was changed.")));
     }
     if request.isolation == Isolation::ReadCommitted {
-        let partitions = Vec::from_iter(partitions.iter().cloned());
+        let partitions = partitions.iter().cloned().collect::<Vec<_>>();
         let [_, stable] = earliest_and_latest_offsets(&mut session.admin, &partitions, request.isolation).await?;
         for (partition, log) in &mut logs {
             log.latest = stable.get(partition).map_or(log.latest, |stable| log.latest.min(*stable));

@@ -151,7 +151,11 @@ impl Model {
 
     fn checkpoint_step(&mut self, node: &mut Node) -> Result<(), Failure> {
         match self.checkpoint.take() {
-            None => self.checkpoint = node.checkpointer.jobs.try_recv().ok().map(|job| (job, false)),
+            None => {
+                if let Ok(checkpoint::Work::Checkpoint(job)) = node.checkpointer.jobs.try_recv() {
+                    self.checkpoint = Some((job, false));
+                }
+            }
             Some((job, false)) => {
                 checkpoint::sync_segments(&job)?;
                 self.checkpoint = Some((job, true));
