@@ -58,7 +58,7 @@ pub(super) struct BackupArguments {
     /// Read the whole backup back before it counts as complete.
     #[arg(long)]
     verify: bool,
-    /// The maximum rate in MiB per second, or 0 for no limit. The limit protects the latency of clients.
+    /// The maximum rate in MiB per second, or 0 for no limit. The limit leaves bandwidth to clients.
     #[arg(long, value_name = "MIB", default_value_t = RATE_DEFAULT)]
     max_rate: u32,
     /// List the backups in the directory instead of taking one.
