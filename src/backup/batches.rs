@@ -49,7 +49,7 @@ impl BatchChecker {
                     return Err(self.corruption());
                 }
                 self.position += header.total_len() as u64;
-                self.expected_offset = Some(header.last_offset().0.saturating_add(1));
+                self.expected_offset = Some(header.next_offset().0);
                 self.header_bytes.clear();
             }
         }

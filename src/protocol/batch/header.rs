@@ -200,6 +200,11 @@ impl BatchHeader {
         Offset(self.base_offset.0.saturating_add(i64::from(self.last_offset_delta)))
     }
 
+    /// The offset after the last record.
+    pub(crate) fn next_offset(&self) -> Offset {
+        Offset(self.last_offset().0.saturating_add(1))
+    }
+
     /// The time after which compaction may remove the batch's tombstones or transaction marker.
     #[must_use]
     pub fn delete_horizon(&self) -> Option<TimestampMs> {

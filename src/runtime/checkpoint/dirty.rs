@@ -80,7 +80,7 @@ impl DirtyState {
     fn append(&mut self, partition: TopicPartition, batch: &[u8]) {
         // The engine journals only valid batches.
         let Ok(header) = BatchHeader::parse(batch) else { return };
-        let end = Offset(header.base_offset.0.saturating_add(i64::from(header.last_offset_delta) + 1));
+        let end = header.next_offset();
         self.appended_bytes += header.total_len() as u64;
         if self.log_ends.insert(partition, end).is_none() {
             self.bytes += KEY_OVERHEAD_BYTES;

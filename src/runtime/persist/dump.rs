@@ -127,8 +127,7 @@ impl<W: Write> DumpWriter<W> {
     pub(crate) fn batch(&mut self, partition: TopicPartition, batch: &[u8]) -> Result<(), DumpError> {
         let header = BatchHeader::parse(batch).map_err(DumpError::other)?;
         let TopicPartition { topic_id, partition } = partition;
-        let base_offset = header.base_offset.0;
-        let last_offset = base_offset.saturating_add(i64::from(header.last_offset_delta));
+        let (base_offset, last_offset) = (header.base_offset.0, header.last_offset().0);
         self.batches += 1;
         self.write_json_line(&BatchLine { topic_id, partition, base_offset, last_offset, batch: base64::encode(batch) })
     }

@@ -199,9 +199,8 @@ impl JournalSuffix {
             if let Item::Reference(reference) = item
                 && let Ok(header) = BatchHeader::parse(&reference.header)
             {
-                let end = header.base_offset.0.saturating_add(i64::from(header.last_offset_delta) + 1);
                 self.has_unsynced_references |= !reference.is_synced;
-                self.referenced_ends.insert(reference.partition, Offset(end));
+                self.referenced_ends.insert(reference.partition, header.next_offset());
             }
             if let Item::Delete { key } = item
                 && let Ok((_, persist::Record::Metadata(crate::state::metadata::Record::Topic { topic_id, .. }))) =

@@ -166,7 +166,7 @@ impl ReadOnlyDataDir {
         let mut next_expected = (TopicPartition::default(), Offset(0));
         let mut write = |partition, batch: &[u8]| {
             let header = BatchHeader::parse(batch).map_err(DumpError::other)?;
-            let next_offset = Offset(header.base_offset.0 + i64::from(header.last_offset_delta) + 1);
+            let next_offset = header.next_offset();
             // The journal may repeat batches that were read from the segments.
             let is_duplicate = next_expected.0 == partition && header.base_offset < next_expected.1;
             if is_duplicate || next_offset <= self.engine.partitions().partition_state(partition).log_start_offset {
