@@ -52,10 +52,10 @@ async fn kafka_topics_matches_kafkas_behaviour_and_output() {
     ]);
     let described = broker.call("kafka-topics --describe --topic tour-in,my.topic");
     let expected = "out| Topic: my.topic\tTopicId: ID\tPartitionCount: 1\tReplicationFactor: 1\t\
-                    Configs: cleanup.policy=compact,min.insync.replicas=1\n\
+                    Configs: cleanup.policy=compact,min.insync.replicas=1,retention.ms=-1\n\
                     out| \tTopic: my.topic\tPartition: 0\tLeader: 1\tReplicas: 1\tIsr: 1\n\
                     out| Topic: tour-in\tTopicId: ID\tPartitionCount: 2\tReplicationFactor: 1\t\
-                    Configs: min.insync.replicas=1\n\
+                    Configs: min.insync.replicas=1,retention.ms=-1\n\
                     out| \tTopic: tour-in\tPartition: 0\tLeader: 1\tReplicas: 1\tIsr: 1\n\
                     out| \tTopic: tour-in\tPartition: 1\tLeader: 1\tReplicas: 1\tIsr: 1\n\
                     exit code 0";
