@@ -36,8 +36,8 @@ impl LocalAccess {
         Some(Self { url: format!("{scheme}://{address}"), secret: base64::encode(&secret) })
     }
 
-    /// Writes the file, or removes an old one if `access` is `None`. A broker must start on a full disk, so a failure is
-    /// only logged.
+    /// Writes the file, or removes an old one if `access` is `None`. A broker must start on a full disk, so a failure
+    /// is only logged.
     pub(crate) fn publish(access: Option<&Self>, data_dir: &Path) {
         let path = data_dir.join(FILE_NAME);
         let Some(access) = access else { return drop(fs::remove_file(path)) };
@@ -68,11 +68,12 @@ impl LocalAccess {
                 path.display()
             ))),
             Err(_) if !DataDir::exists(data_dir) => Err(BackupError::Rejected(format!(
-                "there is no data directory in {dir}; pass the broker's directory as --data-dir, or its address as --http"
+                "there is no data directory in {dir}; pass the broker's directory as --data-dir, or its address as \
+                 --http"
             ))),
             Err(_) => Err(BackupError::Rejected(format!(
-                "the broker on {dir} offers no backups: it is still loading, has no HTTP listener (http.listen) or is of an \
-                 older version"
+                "the broker on {dir} offers no backups: it is still loading, has no HTTP listener (http.listen) or is \
+                 of an older version"
             ))),
             Ok(access) => Ok(access),
         }

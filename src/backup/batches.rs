@@ -73,8 +73,8 @@ impl BatchChecker {
 
     fn corruption(&self) -> BackupError {
         BackupError::Rejected(format!(
-            "the broker's file logs/{} has a corrupt batch at position {}; stop the broker and run `streamkeeper verify` \
-             on its data directory",
+            "the broker's file logs/{} has a corrupt batch at position {}; stop the broker and run `streamkeeper \
+             verify` on its data directory",
             self.segment.relative_path(),
             self.position
         ))

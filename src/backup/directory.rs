@@ -18,7 +18,8 @@ use crate::storage::store::entry_names;
 /// The name of a manifest while it is written.
 const UNFINISHED_MANIFEST: &str = "unfinished";
 
-/// A backup leaves this much space free, or an eighth of a smaller volume. That is more than a broker's default minimum.
+/// A backup leaves this much space free, or an eighth of a smaller volume. That is more than a broker's default
+/// minimum.
 const FREE_BYTES_MIN: u64 = 512 << 20;
 
 /// How to take a backup.
@@ -123,7 +124,8 @@ impl BackupDir {
         self.disk.open(&self.path.join(name), OpenMode::Read).map(Stream::new)
     }
 
-    /// Adds a backup, and then removes the oldest ones. The existing backups stay intact if this fails or is interrupted.
+    /// Adds a backup, and then removes the oldest ones. The existing backups stay intact if this fails or is
+    /// interrupted.
     pub(crate) fn add(
         &self,
         listing: &Listing,
@@ -136,8 +138,8 @@ impl BackupDir {
         let number = numbers.last().map_or(1, |last| last.saturating_add(1));
         if let Some(reason) = previous.as_ref().and_then(|previous| plan::conflict(listing, previous)) {
             return Err(BackupError::Rejected(format!(
-                "{} has the backups of another broker: {reason}; use another directory, or restore a backup first if the \
-                 broker has lost its data",
+                "{} has the backups of another broker: {reason}; use another directory, or restore a backup first if \
+                 the broker has lost its data",
                 self.path.display()
             )));
         }
@@ -180,8 +182,8 @@ impl BackupDir {
         }
         let (path, needed, free) = (self.path.display(), needed.div_ceil(1 << 20), volume.usable_bytes >> 20);
         Err(BackupError::Rejected(format!(
-            "the backup needs {needed} MiB in {path}, including a reserve, and {free} MiB are free; free up space, or delete \
-             the oldest files in {path}/{MANIFESTS_DIR} to discard those backups"
+            "the backup needs {needed} MiB in {path}, including a reserve, and {free} MiB are free; free up space, or \
+             delete the oldest files in {path}/{MANIFESTS_DIR} to discard those backups"
         )))
     }
 
@@ -299,8 +301,8 @@ impl BackupDir {
     }
 }
 
-/// Writes in small pieces and starts write-back after each. If the backup shares a disk with the broker, a large backlog
-/// would delay the journal's fsyncs.
+/// Writes in small pieces and starts write-back after each. If the backup shares a disk with the broker, a large
+/// backlog would delay the journal's fsyncs.
 fn write_steadily(file: &dyn DiskFile, bytes: &[u8], mut position: u64) -> io::Result<()> {
     for piece in bytes.chunks(usize::try_from(WRITEBACK_BYTES).unwrap_or(usize::MAX)) {
         file.write_all_at(piece, position)?;

@@ -1,8 +1,8 @@
 //! Decides which bytes a backup copies, and to which files.
 //!
 //! A segment only grows, so a backup appends to the file of the previous backup, whose manifest stays valid because it
-//! describes a prefix. But a restore or a repair can give a segment other contents under the same name. After the broker
-//! has restarted, a file is therefore reused only if its checksum still matches.
+//! describes a prefix. But a restore or a repair can give a segment other contents under the same name. After the
+//! broker has restarted, a file is therefore reused only if its checksum still matches.
 
 use std::collections::{BTreeMap, BTreeSet};
 

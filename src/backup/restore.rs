@@ -165,7 +165,8 @@ fn read_directory(
         let Some(kind) = FileKind::of(&file.path) else { continue };
         let unusable = |reason: String| {
             BackupError::Rejected(format!(
-                "{shown}/{} {reason}; run `streamkeeper verify {shown}` to find an intact backup, and restore it with --number",
+                "{shown}/{} {reason}; run `streamkeeper verify {shown}` to find an intact backup, and restore it with \
+                 --number",
                 file.path
             ))
         };

@@ -67,8 +67,8 @@ impl Transfer {
         self.bytes - self.stored.bytes
     }
 
-    /// Passes the missing bytes to `write` with their positions, and returns the complete file. Fails if a record batch is
-    /// corrupt, so that a backup never hides corruption.
+    /// Passes the missing bytes to `write` with their positions, and returns the complete file. Fails if a record batch
+    /// is corrupt, so that a backup never hides corruption.
     pub(super) fn run(
         self,
         source: &mut dyn Source,

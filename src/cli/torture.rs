@@ -18,7 +18,8 @@ pub(super) struct TortureArguments {
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
     rounds: u64,
     /// The fault to inject: kill the process, simulate a power loss, fill the disk, or kill the process while it opens
-    /// its data directory. The mode "backup" takes a backup under load before each kill, and checks the restored data too.
+    /// its data directory. The mode "backup" takes a backup under load before each kill, and checks the restored data
+    /// too.
     #[arg(long, default_value = "kill",
         value_parser = PossibleValuesParser::new(Mode::ALL.map(Mode::name).into_iter().chain([Scenario::BACKUP_MODE])))]
     mode: String,

@@ -144,8 +144,8 @@ impl HttpAuth {
                 return None;
             }
             if !self.allows_remote_backups {
-                let message = "backups over the network are disabled; run the backup on the broker's host with --data-dir, \
-                 or set http.backup.enable=true and http.token on the broker\n";
+                let message = "backups over the network are disabled; run the backup on the broker's host with \
+                 --data-dir, or set http.backup.enable=true and http.token on the broker\n";
                 return Some(text(StatusCode::FORBIDDEN, message));
             }
         }

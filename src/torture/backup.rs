@@ -55,7 +55,8 @@ impl Backups {
         Ok((command, path))
     }
 
-    /// Takes a backup at a random moment of the workload, and returns its path. Some backups follow one that was killed.
+    /// Takes a backup at a random moment of the workload, and returns its path. Some backups follow one that was
+    /// killed.
     async fn take(
         &mut self,
         control: &WorkloadControl,

@@ -30,11 +30,12 @@ const RATE_DEFAULT: u32 = 50;
 #[derive(Args, Debug)]
 #[allow(clippy::struct_excessive_bools, reason = "a command line has switches")]
 pub(super) struct BackupArguments {
-    /// The backup directory, which is created if necessary and receives only what is new. With -, a full backup is written
-    /// to stdout as a tar archive.
+    /// The backup directory, which is created if necessary and receives only what is new. With -, a full backup is
+    /// written to stdout as a tar archive.
     #[arg(value_name = "DIR|-")]
     destination: PathBuf,
-    /// The data directory of a broker on this host. Read access to it permits the backup [default: log.dirs, else ./data].
+    /// The data directory of a broker on this host. Read access to it permits the backup [default: log.dirs, else
+    /// ./data].
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
     /// The broker's properties file, for log.dirs and for the certificate if its HTTP listener uses TLS.
@@ -62,7 +63,9 @@ pub(super) struct BackupArguments {
     #[arg(long, value_name = "MIB", default_value_t = RATE_DEFAULT)]
     max_rate: u32,
     /// List the backups in the directory instead of taking one.
-    #[arg(long, conflicts_with_all = ["data_dir", "config", "env", "http", "command_config", "keep", "full", "verify", "max_rate"])]
+    #[arg(long, conflicts_with_all = [
+        "data_dir", "config", "env", "http", "command_config", "keep", "full", "verify", "max_rate",
+    ])]
     list: bool,
 }
 
@@ -131,8 +134,8 @@ fn check_destination(path: &Path) -> Result<(), BackupError> {
     let is_remote = path.iter().next().is_some_and(|first| first.to_string_lossy().contains(':'));
     if is_remote && !path.is_dir() {
         return Err(rejected(&format!(
-            "{} would be a local directory; to reach another host or object storage, pipe `streamkeeper backup -` there, or \
-             copy a backup directory with rclone or rsync",
+            "{} would be a local directory; to reach another host or object storage, pipe `streamkeeper backup -` \
+             there, or copy a backup directory with rclone or rsync",
             path.display()
         )));
     }
@@ -188,11 +191,13 @@ fn owner(path: &Path) -> Option<u32> {
     path.metadata().ok().map(|metadata| metadata.uid()).filter(|uid| *uid != 0)
 }
 
-/// Fails if root would add private files to a directory of the broker's user, who could then neither back up nor restore.
+/// Fails if root would add private files to a directory of the broker's user, who could then neither back up nor
+/// restore.
 fn check_owner(destination: &Path, data_dir: &Path) -> Result<(), BackupError> {
     match owner(destination) {
         Some(uid) if rustix::process::geteuid().is_root() && owner(data_dir) == Some(uid) => Err(rejected(&format!(
-            "{} belongs to the broker's user, who could not read root's files in it; run the backup with `sudo -u '#{uid}'`",
+            "{} belongs to the broker's user, who could not read root's files in it; run the backup with `sudo -u \
+             '#{uid}'`",
             destination.display()
         ))),
         _ => Ok(()),

@@ -22,7 +22,8 @@ const CANCEL_TIMEOUT: Duration = Duration::from_secs(2);
 const RENEW_INTERVAL: Duration = Duration::from_secs(5);
 /// A backup that makes no progress for this long stops renewing its session, so that the broker resumes compaction.
 const STALL_TIMEOUT: Duration = Duration::from_mins(30);
-/// The pauses before a failed read from another host is retried. Together they are shorter than a session's idle timeout.
+/// The pauses before a failed read from another host is retried. Together they are shorter than a session's idle
+/// timeout.
 const RETRY_PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(4), Duration::from_secs(15)];
 /// Maximum size of a listing, enough for two million segments.
 const RESPONSE_BYTES_MAX: usize = 256 << 20;

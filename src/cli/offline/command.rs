@@ -55,8 +55,8 @@ pub(crate) enum OfflineCommand {
         /// Restore this backup of a backup directory instead of the newest. `backup --list` shows the numbers.
         #[arg(long, value_name = "N")]
         number: Option<u64>,
-        /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do not set
-        /// their own.
+        /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do
+        /// not set their own.
         #[arg(long, value_name = "FILE.properties")]
         config: Option<PathBuf>,
         /// For a dump: override a setting from the properties file. May be repeated.

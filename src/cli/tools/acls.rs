@@ -44,8 +44,8 @@ pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
     })
 }
 
-/// Rejects positional arguments, except in `--cluster kafka-cluster` and `--cluster '*'`, which many scripts use although
-/// the option takes no value.
+/// Rejects positional arguments, except in `--cluster kafka-cluster` and `--cluster '*'`, which many scripts use
+/// although the option takes no value.
 fn only_cluster_name(options: &mut Options) -> Result<(), ToolError> {
     if options.has("cluster") && (options.positional == [CLUSTER_NAME] || options.positional == [WILDCARD]) {
         return Ok(());

@@ -84,8 +84,8 @@ impl Admin {
         Ok(response.config_resources.iter().map(|resource| resource.resource_name.to_string()).collect())
     }
 
-    /// Returns all configs of the named resources, with their synonyms. The empty broker name stands for the cluster-wide
-    /// defaults.
+    /// Returns all configs of the named resources, with their synonyms. The empty broker name stands for the
+    /// cluster-wide defaults.
     pub(crate) async fn describe_configs(
         &mut self,
         resource_type: ConfigResourceType,

@@ -16,10 +16,10 @@ use crate::types::Rng;
 /// Completes a data directory that has its KV store and segments. Returns the number of transactions that it aborted.
 ///
 /// - The logs are opened as at startup, which checks that they match the KV store.
-/// - Open transactions are aborted. Their producers may have written more after the backup, so a commit would make a part
-///   of a transaction visible.
-/// - The producer ids that were allocated after the backup are skipped. If two producers had the same id, the broker could
-///   discard the records of one as duplicates.
+/// - Open transactions are aborted. Their producers may have written more after the backup, so a commit would make a
+///   part of a transaction visible.
+/// - The producer ids that were allocated after the backup are skipped. If two producers had the same id, the broker
+///   could discard the records of one as duplicates.
 pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, OpenError> {
     let (options, disk) = (Options::offline(dir.path())?, Arc::new(RealDisk::new()) as Arc<dyn Disk>);
     Journal::create(&journal_options(dir, &disk))?;

@@ -52,7 +52,8 @@ pub(super) struct CommitBatch {
     pub(super) rolls: Vec<(TopicPartition, Offset)>,
     /// A request to pause all writes after this batch.
     pub(super) pause: Option<Pause>,
-    /// Requests for a view of the data after this batch. The last checkpoint, which may be this batch's, covers all of it.
+    /// Requests for a view of the data after this batch. The last checkpoint, which may be this batch's, covers all of
+    /// it.
     pub(super) backups: Vec<ViewRequest>,
 }
 

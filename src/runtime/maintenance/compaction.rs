@@ -58,7 +58,8 @@ impl Cleaner {
             let guard = Cell::new(Some(self.lock.blocking_write()));
             let result = job.log.compact(&job.settings, job.wall, &|progress| {
                 if matches!(progress, Progress::Read(_)) {
-                    // The lock is fair, so a backup that is waiting gets it now, and the compaction continues afterwards.
+                    // The lock is fair, so a backup that is waiting gets it now, and the compaction continues
+                    // afterwards.
                     guard.set(None);
                     guard.set(Some(self.lock.blocking_write()));
                 }

@@ -33,10 +33,11 @@ impl ProducerIds {
         Ok(id)
     }
 
-    /// Advances `next` past every id that a lost future of this state may have allocated, and returns the record for it.
+    /// Advances `next` past every id that a lost future of this state may have allocated, and returns the record for
+    /// it.
     ///
-    /// The new id is at least the time in microseconds, so that a second restore of the same backup skips the ids of the
-    /// first. It stays below 2^53, the limit of JavaScript clients, until the year 2255.
+    /// The new id is at least the time in microseconds, so that a second restore of the same backup skips the ids of
+    /// the first. It stays below 2^53, the limit of JavaScript clients, until the year 2255.
     pub(super) fn skip(&self, next: &mut ProducerId, wall: TimestampMs) -> Record {
         *next = ProducerId(self.reserved_below.0.saturating_add(SKIPPED_MIN).max(wall.0.saturating_mul(1000)));
         Record::ProducerIds { value: ProducerIdsValue { reserved_below: *next } }

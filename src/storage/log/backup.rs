@@ -98,8 +98,8 @@ impl Logs {
         DeletionHold(Arc::clone(&self.shared))
     }
 
-    /// Performs the deferred deletions, unless there is another hold. Blocks. The next startup deletes what is left after
-    /// an error.
+    /// Performs the deferred deletions, unless there is another hold. Blocks. The next startup deletes what is left
+    /// after an error.
     pub(crate) fn run_deferred_deletes(&self) -> Result<(), LogError> {
         let mut deferred = lock(&self.shared.deferred_deletes.0);
         let deletes = if deferred.holds == 0 { std::mem::take(&mut deferred.deletes) } else { Vec::new() };

@@ -58,8 +58,8 @@ impl PendingDelete {
         }
     }
 
-    /// Whether a startup after the checkpoint would delete the file or directory too. It would quarantine a directory that
-    /// could not be renamed.
+    /// Whether a startup after the checkpoint would delete the file or directory too. It would quarantine a directory
+    /// that could not be renamed.
     pub(super) fn is_repeated_by_recovery(&self) -> bool {
         match self {
             Self::File(_) => true,

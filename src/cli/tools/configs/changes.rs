@@ -143,7 +143,8 @@ fn check_names(entity: &Target, changes: &[Change]) -> Result<(), ToolError> {
         let names: Vec<&str> = unexpected.map(|(name, _)| name.as_str()).collect();
         if !names.is_empty() {
             return Err(ToolError::Usage(format!(
-                "Only {configs} configs can be {verb} for '{plural}' using --bootstrap-server. Unexpected config names: {}",
+                "Only {configs} configs can be {verb} for '{plural}' using --bootstrap-server. Unexpected config \
+                 names: {}",
                 names.join(",")
             )));
         }
