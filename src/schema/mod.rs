@@ -1,0 +1,181 @@
+//! Avro, Protobuf and JSON Schema: parsing, printing, compatibility checks, and conversion of records to and from JSON.
+//!
+//! [`Schema`] is the entry point, and each schema language implements [`Language`]. Nothing here does I/O, so a schema
+//! can refer only to the dependencies that its caller passes in. [`wire`] has the framing of serialized records.
+
+mod avro;
+mod json_schema;
+mod protobuf;
+mod value;
+pub(crate) mod wire;
+
+use serde::{Deserialize, Serialize};
+
+use avro::AvroSchema;
+use json_schema::JsonSchema;
+use protobuf::ProtobufSchema;
+pub(crate) use value::Value;
+
+/// Maximum size of a schema's text.
+pub(crate) const SCHEMA_BYTES_MAX: usize = 1 << 20;
+/// Maximum number of schemas that a schema refers to, directly and indirectly.
+pub(crate) const DEPENDENCIES_MAX: usize = 1000;
+/// Maximum total size of those schemas.
+pub(crate) const DEPENDENCY_BYTES_MAX: usize = 16 << 20;
+/// Maximum nesting depth of a schema or a record.
+pub(crate) const DEPTH_MAX: usize = 200;
+/// Maximum size of the JSON that one record decodes to.
+pub(crate) const DECODED_BYTES_MAX: usize = 64 << 20;
+/// Maximum number of incompatibilities that a check reports.
+pub(crate) const INCOMPATIBILITIES_MAX: usize = 100;
+
+/// A schema language. The variants are stored on disk, so their order must not change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "UPPERCASE")]
+pub(crate) enum SchemaType {
+    #[default]
+    Avro,
+    Protobuf,
+    Json,
+}
+
+impl SchemaType {
+    pub(crate) const ALL: [Self; 3] = [Self::Json, Self::Protobuf, Self::Avro];
+
+    /// The name in the registry's API.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Avro => "AVRO",
+            Self::Protobuf => "PROTOBUF",
+            Self::Json => "JSON",
+        }
+    }
+}
+
+/// A schema that another one refers to, directly or indirectly.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Dependency<'a> {
+    /// The name of the reference: an Avro type name, a Protobuf import path or a `$ref` URL.
+    pub(crate) name: &'a str,
+    pub(crate) text: &'a str,
+}
+
+/// An invalid schema, or a record that does not match its schema. The message says what is wrong and where.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub(crate) struct SchemaError(pub(crate) String);
+
+/// The operations of one schema language.
+trait Language: Sized + Send + Sync {
+    /// Parses a schema. Each of the `dependencies` comes after those that it refers to.
+    fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Self, SchemaError>;
+
+    /// Runs the checks that only newly registered schemas must pass.
+    fn validate(&self) -> Result<(), SchemaError> {
+        Ok(())
+    }
+
+    /// The form in which the registry stores and returns the schema. Parsing and printing it again changes nothing.
+    fn text(&self) -> String;
+
+    /// Like `text`, but without the differences that `normalize=true` ignores.
+    fn normalized_text(&self) -> String;
+
+    /// The schema in the form that the `format` query parameter names, or `None` if the language has no such form.
+    fn formatted(&self, _format: &str) -> Option<String> {
+        None
+    }
+
+    /// The reasons why this schema cannot read data that was written with `writer`. Each names the field concerned.
+    fn incompatibilities(&self, writer: &Self) -> Vec<String>;
+
+    /// Converts a serialized record, without its schema id, to compact JSON.
+    fn decode(&self, payload: &[u8]) -> Result<String, SchemaError>;
+
+    /// The inverse of `decode`. `message` selects a Protobuf message other than the first.
+    fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, SchemaError>;
+}
+
+/// A parsed schema together with its dependencies. See [`Language`] for the methods.
+#[derive(Debug)]
+pub(crate) enum Schema {
+    Avro(AvroSchema),
+    Protobuf(ProtobufSchema),
+    Json(JsonSchema),
+}
+
+macro_rules! dispatch {
+    ($schema:expr, $inner:ident => $call:expr) => {
+        match $schema {
+            Schema::Avro($inner) => $call,
+            Schema::Protobuf($inner) => $call,
+            Schema::Json($inner) => $call,
+        }
+    };
+}
+
+impl Schema {
+    pub(crate) fn parse(
+        schema_type: SchemaType,
+        text: &str,
+        dependencies: &[Dependency<'_>],
+    ) -> Result<Self, SchemaError> {
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+        match schema_type {
+            SchemaType::Avro => AvroSchema::parse(text, dependencies).map(Self::Avro),
+            SchemaType::Protobuf => ProtobufSchema::parse(text, dependencies).map(Self::Protobuf),
+            SchemaType::Json => JsonSchema::parse(text, dependencies).map(Self::Json),
+        }
+    }
+
+    pub(crate) fn schema_type(&self) -> SchemaType {
+        match self {
+            Self::Avro(_) => SchemaType::Avro,
+            Self::Protobuf(_) => SchemaType::Protobuf,
+            Self::Json(_) => SchemaType::Json,
+        }
+    }
+
+    pub(crate) fn validate(&self) -> Result<(), SchemaError> {
+        dispatch!(self, schema => schema.validate())
+    }
+
+    pub(crate) fn text(&self) -> String {
+        dispatch!(self, schema => schema.text())
+    }
+
+    pub(crate) fn normalized_text(&self) -> String {
+        dispatch!(self, schema => schema.normalized_text())
+    }
+
+    pub(crate) fn formatted(&self, format: &str) -> Option<String> {
+        dispatch!(self, schema => schema.formatted(format))
+    }
+
+    pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<String> {
+        let mut reasons = match (self, writer) {
+            (Self::Avro(reader), Self::Avro(writer)) => reader.incompatibilities(writer),
+            (Self::Protobuf(reader), Self::Protobuf(writer)) => reader.incompatibilities(writer),
+            (Self::Json(reader), Self::Json(writer)) => reader.incompatibilities(writer),
+            _ => vec![format!(
+                "Incompatible because of different schema type: the reader is {} and the writer is {}",
+                self.schema_type().name(),
+                writer.schema_type().name()
+            )],
+        };
+        reasons.truncate(INCOMPATIBILITIES_MAX);
+        reasons
+    }
+
+    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, SchemaError> {
+        dispatch!(self, schema => schema.decode(payload))
+    }
+
+    pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, SchemaError> {
+        if message.is_some() && self.schema_type() != SchemaType::Protobuf {
+            let schema_type = self.schema_type().name();
+            return Err(SchemaError(format!("only a Protobuf schema has messages, but this schema is {schema_type}")));
+        }
+        dispatch!(self, schema => schema.encode(json, message))
+    }
+}

@@ -1,0 +1,78 @@
+//! The framing that Confluent's serializers put around a record: which schema wrote it, and where its payload starts.
+
+use std::borrow::Cow;
+use std::fmt;
+
+use uuid::Uuid;
+
+/// The headers that name the schema of a record's key and value, if the serializer is configured to use headers.
+pub(crate) const KEY_HEADER: &str = "__key_schema_id";
+pub(crate) const VALUE_HEADER: &str = "__value_schema_id";
+
+const ID_MAGIC: u8 = 0;
+const GUID_MAGIC: u8 = 1;
+
+/// Identifies the schema of a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SchemaKey {
+    Id(i32),
+    Guid(Uuid),
+}
+
+impl fmt::Display for SchemaKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Id(id) => id.fmt(f),
+            Self::Guid(guid) => guid.fmt(f),
+        }
+    }
+}
+
+/// Splits a key or value into its schema and the payload for `Schema::decode`. `header` is the value of the record's
+/// last `KEY_HEADER` or `VALUE_HEADER`. Returns `None` if the data is not framed.
+pub(crate) fn split<'a>(data: &'a [u8], header: Option<&[u8]>) -> Option<(SchemaKey, Cow<'a, [u8]>)> {
+    match header.and_then(split_prefix) {
+        Some((key, [])) => Some((key, Cow::Borrowed(data))),
+        // The rest of the header is the Protobuf message indexes.
+        Some((key, indexes)) => Some((key, Cow::Owned([indexes, data].concat()))),
+        None => split_prefix(data).map(|(key, payload)| (key, Cow::Borrowed(payload))),
+    }
+}
+
+fn split_prefix(data: &[u8]) -> Option<(SchemaKey, &[u8])> {
+    match data.split_first()? {
+        (&ID_MAGIC, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaKey::Id(i32::from_be_bytes(*id)), rest)),
+        (&GUID_MAGIC, rest) => {
+            rest.split_first_chunk().map(|(guid, rest)| (SchemaKey::Guid(Uuid::from_bytes(*guid)), rest))
+        }
+        _ => None,
+    }
+}
+
+/// Prefixes the result of `Schema::encode` with the schema's id.
+pub(crate) fn frame(id: i32, payload: &[u8]) -> Vec<u8> {
+    [&[ID_MAGIC][..], &id.to_be_bytes(), payload].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn schema_is_named_by_the_prefix_or_by_a_header() {
+        let framed = frame(258, b"abc");
+        assert_eq!(framed, b"\0\0\0\x01\x02abc");
+        assert_eq!(split(&framed, None), Some((SchemaKey::Id(258), b"abc"[..].into())));
+
+        let header = [&[GUID_MAGIC][..], &[7; 16], &[2, 4]].concat();
+        let guid = SchemaKey::Guid(Uuid::from_bytes([7; 16]));
+        assert_eq!(split(b"abc", Some(&header)), Some((guid, b"\x02\x04abc"[..].into())));
+    }
+
+    #[test]
+    fn other_data_is_not_framed() {
+        for data in [&b""[..], b"\0\0\0\x01", b"\x01short", b"{\"id\":1}"] {
+            assert_eq!(split(data, None), None);
+        }
+    }
+}
