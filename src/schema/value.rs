@@ -3,12 +3,9 @@
 //! `serde_json::Value` sorts keys, and its `preserve_order` feature would change all other JSON output of the binary.
 
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::fmt;
 
-use serde::Deserialize;
-use serde::de::{Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
+use serde::de::IgnoredAny;
 
 use super::{DEPTH_MAX, SchemaError};
 
@@ -27,27 +24,8 @@ pub(crate) enum Value {
 impl Value {
     /// Parses JSON that is nested at most `DEPTH_MAX` deep. Of duplicate keys, the last value counts.
     pub(crate) fn parse(text: &str) -> Result<Self, SchemaError> {
-        Self::from_raw(from_str(text)?, DEPTH_MAX)
-    }
-
-    fn from_raw(raw: &RawValue, depth_left: usize) -> Result<Self, SchemaError> {
-        let text = raw.get();
-        let child = |raw| match depth_left.checked_sub(1) {
-            Some(depth_left) => Self::from_raw(raw, depth_left),
-            None => Err(SchemaError(format!("the JSON is nested more than {DEPTH_MAX} levels deep"))),
-        };
-        Ok(match text.bytes().next() {
-            Some(b'n') => Self::Null,
-            Some(b't') => Self::Bool(true),
-            Some(b'f') => Self::Bool(false),
-            Some(b'"') => Self::String(from_str(text)?),
-            Some(b'[') => Self::Array(from_str::<Vec<_>>(text)?.into_iter().map(child).collect::<Result<_, _>>()?),
-            Some(b'{') => {
-                let members = from_str::<Members>(text)?.0.into_iter().map(|(key, raw)| Ok((key, child(raw)?)));
-                Self::Object(members.collect::<Result<_, _>>()?)
-            }
-            _ => Self::Number(text.to_owned()),
-        })
+        serde_json::from_str::<IgnoredAny>(text).map_err(|error| SchemaError(format!("invalid JSON: {error}")))?;
+        Builder { rest: text }.value(0)
     }
 
     /// The member `key` of an object.
@@ -74,43 +52,88 @@ impl Value {
     }
 }
 
-fn from_str<'a, T: Deserialize<'a>>(text: &'a str) -> Result<T, SchemaError> {
-    serde_json::from_str(text).map_err(|error| SchemaError(format!("invalid JSON: {error}")))
+/// Builds a value in one pass over text whose syntax `serde_json` has checked.
+struct Builder<'a> {
+    rest: &'a str,
 }
 
-/// The members of an object, in order, with their values still unparsed.
-struct Members<'a>(Vec<(String, &'a RawValue)>);
-
-impl<'de> Deserialize<'de> for Members<'de> {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_map(Members(Vec::new()))
+impl<'a> Builder<'a> {
+    fn value(&mut self, depth: usize) -> Result<Value, SchemaError> {
+        match self.token() {
+            "[" | "{" if depth == DEPTH_MAX => {
+                Err(SchemaError(format!("the JSON is nested more than {DEPTH_MAX} levels deep")))
+            }
+            "[" => self.array(depth + 1),
+            "{" => self.object(depth + 1),
+            "null" => Ok(Value::Null),
+            "true" => Ok(Value::Bool(true)),
+            "false" => Ok(Value::Bool(false)),
+            token if token.starts_with('"') => unquote(token).map(Value::String),
+            token => Ok(Value::Number(token.to_owned())),
+        }
     }
-}
 
-impl<'de> Visitor<'de> for Members<'de> {
-    type Value = Self;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an object")
+    fn array(&mut self, depth: usize) -> Result<Value, SchemaError> {
+        let mut items = Vec::new();
+        while !self.closes() {
+            items.push(self.value(depth)?);
+        }
+        Ok(Value::Array(items))
     }
 
-    fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
+    fn object(&mut self, depth: usize) -> Result<Value, SchemaError> {
+        let mut members: Vec<(String, Value)> = Vec::new();
         let mut positions = BTreeMap::new();
-        while let Some((key, raw)) = map.next_entry::<String, _>()? {
-            match positions.entry(key.clone()) {
-                Entry::Occupied(position) => self
-                    .0
-                    .get_mut(*position.get())
-                    .into_iter()
-                    .for_each(|member: &mut (String, &RawValue)| member.1 = raw),
-                Entry::Vacant(position) => {
-                    position.insert(self.0.len());
-                    self.0.push((key, raw));
-                }
+        while !self.closes() {
+            let key = unquote(self.token())?;
+            let value = self.value(depth)?;
+            let position = *positions.entry(key.clone()).or_insert(members.len());
+            match members.get_mut(position) {
+                Some(member) => member.1 = value,
+                None => members.push((key, value)),
             }
         }
-        Ok(self)
+        Ok(Value::Object(members))
     }
+
+    /// Consumes the end of an array or object, if that comes next.
+    fn closes(&mut self) -> bool {
+        self.skip_separators();
+        self.rest.starts_with([']', '}']) && !self.token().is_empty()
+    }
+
+    fn skip_separators(&mut self) {
+        self.rest = self.rest.trim_start_matches([' ', '\t', '\r', '\n', ',', ':']);
+    }
+
+    fn token(&mut self) -> &'a str {
+        self.skip_separators();
+        let length = match self.rest.bytes().next() {
+            Some(b'[' | b']' | b'{' | b'}') => 1,
+            Some(b'"') => string_length(self.rest),
+            _ => self.rest.find([' ', '\t', '\r', '\n', ',', ']', '}']).unwrap_or(self.rest.len()),
+        };
+        let (token, rest) = self.rest.split_at(length);
+        self.rest = rest;
+        token
+    }
+}
+
+/// The length of the JSON string at the start of `text`, with its quotes. An unterminated string takes all of `text`.
+pub(super) fn string_length(text: &str) -> usize {
+    let mut is_escaped = true;
+    let end = text.bytes().position(|byte| {
+        let is_end = byte == b'"' && !is_escaped;
+        is_escaped = byte == b'\\' && !is_escaped;
+        is_end
+    });
+    end.map_or(text.len(), |end| end + 1)
+}
+
+/// Fails only on unpaired surrogates, which the syntax check lets pass.
+fn unquote(token: &str) -> Result<String, SchemaError> {
+    serde_json::from_str(token)
+        .map_err(|_| SchemaError(format!("invalid JSON: unpaired surrogate in the string {token:.60}")))
 }
 
 impl fmt::Display for Value {
@@ -136,6 +159,65 @@ impl fmt::Display for Value {
                 }
                 f.write_str("}")
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    #[test]
+    fn keeps_the_order_of_keys_and_the_text_of_numbers() {
+        let value = Value::parse(r#" { "b" : [1.50, -0, 1e999, {}], "a\\": "\u0041\"", "": null } "#).unwrap();
+        assert_eq!(value.to_string(), r#"{"b":[1.50,-0,1e999,{}],"a\\":"A\"","":null}"#);
+        assert_eq!(value.sorted().to_string(), r#"{"":null,"a\\":"A\"","b":[1.50,-0,1e999,{}]}"#);
+    }
+
+    #[test]
+    fn a_duplicate_key_has_its_first_position_and_its_last_value() {
+        assert_eq!(Value::parse(r#"{"a":1,"b":2,"\u0061":3}"#).unwrap().to_string(), r#"{"a":3,"b":2}"#);
+    }
+
+    #[test]
+    fn rejects_invalid_json() {
+        for text in ["", "[1,]", "{\"a\" 1}", "1 2", "01", "\"a\nb\"", r#"["\ud800"]"#, "[", "nul"] {
+            assert!(Value::parse(text).unwrap_err().0.starts_with("invalid JSON"), "{text}");
+        }
+    }
+
+    #[test]
+    fn limits_the_depth() {
+        let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
+        assert_eq!(Value::parse(&nested(DEPTH_MAX)).unwrap().to_string(), nested(DEPTH_MAX));
+        for depth in [DEPTH_MAX + 1, 100_000] {
+            assert!(Value::parse(&nested(depth)).unwrap_err().0.contains("nested more than"));
+        }
+    }
+
+    fn any_json() -> impl Strategy<Value = serde_json::Value> {
+        let text = "[a\"\\\\,:\\]} \n\u{1}é😀]{0,5}";
+        let leaf = prop_oneof![
+            any::<Option<bool>>().prop_map(serde_json::Value::from),
+            any::<i64>().prop_map(serde_json::Value::from),
+            text.prop_map(serde_json::Value::from),
+        ];
+        leaf.prop_recursive(4, 24, 4, move |inner| {
+            prop_oneof![
+                prop::collection::vec(inner.clone(), 0..4).prop_map(serde_json::Value::from),
+                prop::collection::vec((text, inner), 0..4).prop_map(serde_json::Value::from_iter),
+            ]
+        })
+    }
+
+    proptest! {
+        #![proptest_config(crate::types::property::seeded(200))]
+
+        #[test]
+        fn agrees_with_serde_json(json in any_json()) {
+            prop_assert_eq!(Value::parse(&format!("{json:#}")).unwrap().to_string(), json.to_string());
         }
     }
 }

@@ -1,0 +1,274 @@
+//! Converts Avro's binary encoding to JSON. This is the hot path of a search, so it writes straight to the output.
+
+use std::fmt::{Display, Write as _};
+
+use uuid::Uuid;
+
+use super::error::{PathError, Result, Step};
+use super::json::{DOUBLE_NAN, FLOAT_NAN, non_finite_name, push_bytes, push_string};
+use super::logical::Logical;
+use super::model::{Body, Field, Primitive, Type};
+use super::{AvroSchema, union};
+use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX};
+
+pub(super) fn decode(schema: &AvroSchema, payload: &[u8]) -> Result<String> {
+    let out = String::with_capacity(payload.len().saturating_mul(3).clamp(64, 1 << 16));
+    let mut decoder = Decoder { schema, input: Input(payload), out, depth: 0 };
+    if let Type::Primitive(Primitive::Bytes, logical, _) = schema.root {
+        // Confluent's serializers write top-level bytes without a length.
+        decoder.bytes(payload.len(), logical, false)?;
+    } else {
+        decoder.value(&schema.root)?;
+    }
+    decoder.check_room(0)?;
+    match decoder.input.0.len() {
+        0 => Ok(decoder.out),
+        left => {
+            Err(PathError::new(format!("the record ends after {} of {} bytes", payload.len() - left, payload.len())))
+        }
+    }
+}
+
+/// The bytes that are not yet read.
+#[derive(Clone, Copy)]
+struct Input<'a>(&'a [u8]);
+
+impl<'a> Input<'a> {
+    fn take(&mut self, length: usize) -> Result<&'a [u8]> {
+        self.0.split_off(..length).ok_or_else(truncated)
+    }
+
+    fn array<const N: usize>(&mut self) -> Result<[u8; N]> {
+        let (bytes, rest) = self.0.split_first_chunk().ok_or_else(truncated)?;
+        self.0 = rest;
+        Ok(*bytes)
+    }
+
+    fn long(&mut self) -> Result<i64> {
+        let (mut zigzag, mut shift) = (0_u64, 0);
+        loop {
+            let [byte] = self.array()?;
+            if shift == 63 && byte > 1 {
+                return Err(PathError::new("an integer has more than 64 bits"));
+            }
+            zigzag |= u64::from(byte & 0x7f) << shift;
+            if byte < 0x80 {
+                return Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed());
+            }
+            shift += 7;
+        }
+    }
+
+    fn length(&mut self) -> Result<usize> {
+        let length = self.long()?;
+        usize::try_from(length).map_err(|_| PathError::new(format!("invalid length {length}")))
+    }
+
+    fn string(&mut self) -> Result<&'a str> {
+        let length = self.length()?;
+        str::from_utf8(self.take(length)?).map_err(|_| PathError::new("the string is not valid UTF-8"))
+    }
+
+    /// Reads an index into `options`.
+    fn choice<'o, T>(&mut self, what: &str, options: &'o [T]) -> Result<&'o T> {
+        let index = self.long()?;
+        let option = usize::try_from(index).ok().and_then(|index| options.get(index));
+        option.ok_or_else(|| PathError::new(format!("invalid index {index} for {} {what}", options.len())))
+    }
+
+    /// Reads the header of a block of an array or map, and returns its number of items.
+    fn block(&mut self) -> Result<usize> {
+        let count = self.long()?;
+        if count < 0 {
+            // A negative count is followed by the block's size in bytes.
+            self.length()?;
+        }
+        Ok(usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX))
+    }
+}
+
+fn truncated() -> PathError {
+    PathError::new("unexpected end of the data")
+}
+
+struct Decoder<'a> {
+    schema: &'a AvroSchema,
+    input: Input<'a>,
+    out: String,
+    /// The nesting depth of the JSON.
+    depth: usize,
+}
+
+impl Decoder<'_> {
+    /// Every value adds to the output, so the limit on the output also bounds the time for values of zero bytes.
+    fn value(&mut self, of: &Type) -> Result<()> {
+        self.check_room(0)?;
+        match of {
+            Type::Primitive(primitive, logical, _) => self.primitive(*primitive, *logical),
+            Type::Array(items, _) => self.nested('[', ']', |decoder| {
+                decoder.blocks(|decoder, index| decoder.value(items).map_err(|error| error.at(Step::Index(index))))
+            }),
+            Type::Map(values, _) => self.nested('{', '}', |decoder| {
+                decoder.blocks(|decoder, _| {
+                    let key = decoder.input.string()?;
+                    decoder.member(key, values).map_err(|error| error.at(Step::Key(key)))
+                })
+            }),
+            Type::Union(branches) => self.union(branches),
+            Type::Named(id) => match &self.schema.definition(*id).body {
+                Body::Record { fields, .. } => self.nested('{', '}', |decoder| decoder.fields(fields)),
+                Body::Enum { symbols, .. } => {
+                    push_string(&mut self.out, self.input.choice("enum symbols", symbols)?);
+                    Ok(())
+                }
+                Body::Fixed { size, logical } => self.bytes(*size, *logical, true),
+            },
+        }
+    }
+
+    fn primitive(&mut self, primitive: Primitive, logical: Option<Logical>) -> Result<()> {
+        match primitive {
+            Primitive::Null => self.out.push_str("null"),
+            Primitive::Boolean => match self.input.array()? {
+                [0] => self.out.push_str("false"),
+                [1] => self.out.push_str("true"),
+                [byte] => return Err(PathError::new(format!("invalid boolean {byte}"))),
+            },
+            Primitive::Int | Primitive::Long => {
+                let value = self.input.long()?;
+                if primitive == Primitive::Int && i32::try_from(value).is_err() {
+                    return Err(PathError::new(format!("{value} is too large for an int")));
+                }
+                if !matches!(logical, Some(Logical::Temporal(temporal)) if temporal.push(&mut self.out, value).is_some())
+                {
+                    self.display(value);
+                }
+            }
+            Primitive::Float => {
+                let value = f32::from_le_bytes(self.input.array()?);
+                let bits = Some(value.to_bits()).filter(|bits| *bits != FLOAT_NAN);
+                self.floating_point(value, bits.map(u64::from));
+            }
+            Primitive::Double => {
+                let value = f64::from_le_bytes(self.input.array()?);
+                self.floating_point(value, Some(value.to_bits()).filter(|bits| *bits != DOUBLE_NAN));
+            }
+            Primitive::Bytes => {
+                let length = self.input.length()?;
+                self.bytes(length, logical, false)?;
+            }
+            Primitive::String => {
+                let text = self.input.string()?;
+                self.check_room(text.len())?;
+                push_string(&mut self.out, text);
+            }
+        }
+        Ok(())
+    }
+
+    /// `bits` is `None` for the standard NaN. Other NaNs, such as Go's, are printed with their bits.
+    fn floating_point(&mut self, value: impl Into<f64> + std::fmt::Debug + Copy, bits: Option<u64>) {
+        match (non_finite_name(value.into()), bits) {
+            (None, _) => self.display(format_args!("{value:?}")),
+            (Some("NaN"), Some(bits)) => self.display(format_args!("\"NaN({bits:#x})\"")),
+            (Some(name), _) => push_string(&mut self.out, name),
+        }
+    }
+
+    fn bytes(&mut self, length: usize, logical: Option<Logical>, is_fixed: bool) -> Result<()> {
+        let bytes = self.input.take(length)?;
+        self.check_room(length)?;
+        let converted = match logical {
+            Some(Logical::Decimal(decimal)) => decimal.push(&mut self.out, bytes, is_fixed),
+            Some(Logical::Uuid) => Uuid::from_slice(bytes).ok().map(|uuid| self.display(format_args!("\"{uuid}\""))),
+            _ => None,
+        };
+        if converted.is_none() {
+            push_bytes(&mut self.out, bytes);
+        }
+        Ok(())
+    }
+
+    fn fields(&mut self, fields: &[Field]) -> Result<()> {
+        for (index, field) in fields.iter().enumerate() {
+            if index > 0 {
+                self.out.push(',');
+            }
+            self.member(&field.name, &field.of).map_err(|error| error.at(Step::Field(&field.name)))?;
+        }
+        Ok(())
+    }
+
+    fn blocks(&mut self, item: impl Fn(&mut Self, usize) -> Result<()>) -> Result<()> {
+        let mut index = 0;
+        loop {
+            let count = self.input.block()?;
+            if count == 0 {
+                return Ok(());
+            }
+            self.check_room(count.saturating_mul(2))?;
+            for _ in 0..count {
+                if index > 0 {
+                    self.out.push(',');
+                }
+                item(self, index)?;
+                index += 1;
+            }
+        }
+    }
+
+    fn union(&mut self, branches: &[Type]) -> Result<()> {
+        let branch = self.input.choice("union branches", branches)?;
+        if union::is_ambiguous(self.schema, branches, branch) || self.next_needs_wrapper(branches, branch) {
+            self.nested('{', '}', |decoder| decoder.member(decoder.schema.type_name(branch), branch))
+        } else {
+            self.value(branch)
+        }
+    }
+
+    /// Whether the next value is a number that prints as a string, or an object that could be taken for a wrapper.
+    fn next_needs_wrapper(&self, branches: &[Type], branch: &Type) -> bool {
+        let mut input = self.input;
+        let names_a_branch = |key| union::named_branch(self.schema, branches, key).is_some();
+        match branch {
+            Type::Primitive(Primitive::Float, ..) => input.array().is_ok_and(|b| !f32::from_le_bytes(b).is_finite()),
+            Type::Primitive(Primitive::Double, ..) => input.array().is_ok_and(|b| !f64::from_le_bytes(b).is_finite()),
+            Type::Map(..) => input.block().is_ok_and(|count| count > 0) && input.string().is_ok_and(names_a_branch),
+            Type::Named(id) => match &self.schema.definition(*id).body {
+                Body::Record { fields, .. } => matches!(&**fields, [only] if names_a_branch(&only.name)),
+                _ => false,
+            },
+            _ => false,
+        }
+    }
+
+    fn member(&mut self, key: &str, of: &Type) -> Result<()> {
+        push_string(&mut self.out, key);
+        self.out.push(':');
+        self.value(of)
+    }
+
+    fn nested(&mut self, open: char, close: char, contents: impl FnOnce(&mut Self) -> Result<()>) -> Result<()> {
+        if self.depth == DEPTH_MAX {
+            return Err(PathError::too_deep());
+        }
+        self.depth += 1;
+        self.out.push(open);
+        contents(self)?;
+        self.out.push(close);
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn display(&mut self, value: impl Display) {
+        let _ = write!(self.out, "{value}");
+    }
+
+    /// Checks that the output has room for `length` more bytes.
+    fn check_room(&self, length: usize) -> Result<()> {
+        if self.out.len().saturating_add(length) > DECODED_BYTES_MAX {
+            return Err(PathError::new(format!("the record takes more than {DECODED_BYTES_MAX} bytes as JSON")));
+        }
+        Ok(())
+    }
+}

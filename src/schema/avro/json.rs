@@ -1,0 +1,142 @@
+//! JSON as Java's Avro library reads and writes it: with comments, and with Java's spelling of escapes and numbers.
+
+use std::borrow::Cow;
+
+use crate::schema::Value;
+use crate::schema::value::string_length;
+
+/// The bits of the NaNs that the string `"NaN"` stands for.
+pub(super) const FLOAT_NAN: u32 = 0x7fc0_0000;
+pub(super) const DOUBLE_NAN: u64 = 0x7ff8_0000_0000_0000;
+
+/// Replaces `//` and `/* */` comments with spaces, so that error positions stay valid. As in Java, no comment may
+/// follow the schema.
+pub(super) fn without_comments(text: &str) -> Cow<'_, str> {
+    if !text.contains('/') {
+        return Cow::Borrowed(text);
+    }
+    let mut out = String::with_capacity(text.len());
+    let (mut rest, mut depth) = (text, 0_usize);
+    while let Some(first) = rest.chars().next() {
+        let comment_length = if rest.starts_with("//") {
+            Some(rest.find(['\n', '\r']).unwrap_or(rest.len()))
+        } else if let Some(comment) = rest.strip_prefix("/*") {
+            let Some(length) = comment.find("*/") else { break };
+            Some(length + "/**/".len())
+        } else {
+            None
+        };
+        let length = if first == '"' { string_length(rest) } else { comment_length.unwrap_or(first.len_utf8()) };
+        let (token, after) = rest.split_at(length);
+        rest = after;
+        if comment_length.is_some() {
+            out.extend(token.bytes().map(|byte| if byte == b'\n' { '\n' } else { ' ' }));
+            continue;
+        }
+        out.push_str(token);
+        match first {
+            '[' | '{' => depth += 1,
+            ']' | '}' if depth > 1 => depth -= 1,
+            ']' | '}' | '"' if depth == 0 || first != '"' => break,
+            _ => {}
+        }
+    }
+    Cow::Owned(out + rest)
+}
+
+/// Appends a JSON string.
+pub(super) fn push_string(out: &mut String, text: &str) {
+    out.push('"');
+    let mut rest = text;
+    while let Some(position) = rest.bytes().position(needs_escape) {
+        let (plain, special) = rest.split_at(position);
+        out.push_str(plain);
+        let (special, after) = special.split_at(1);
+        special.bytes().for_each(|byte| push_escape(out, byte));
+        rest = after;
+    }
+    out.push_str(rest);
+    out.push('"');
+}
+
+/// Appends bytes in Avro's JSON encoding: a string with one character from U+0000 to U+00FF per byte.
+pub(super) fn push_bytes(out: &mut String, bytes: &[u8]) {
+    out.push('"');
+    for &byte in bytes {
+        if needs_escape(byte) || byte > b'~' {
+            push_escape(out, byte);
+        } else {
+            out.push(char::from(byte));
+        }
+    }
+    out.push('"');
+}
+
+fn needs_escape(byte: u8) -> bool {
+    byte < b' ' || byte == b'"' || byte == b'\\'
+}
+
+fn push_escape(out: &mut String, byte: u8) {
+    out.push('\\');
+    match byte {
+        b'"' | b'\\' => out.push(char::from(byte)),
+        0x08 => out.push('b'),
+        b'\t' => out.push('t'),
+        b'\n' => out.push('n'),
+        0x0c => out.push('f'),
+        b'\r' => out.push('r'),
+        _ => {
+            out.push_str("u00");
+            let digits = [byte >> 4, byte & 0xf].into_iter().filter_map(|digit| char::from_digit(digit.into(), 16));
+            out.extend(digits.map(|digit| digit.to_ascii_uppercase()));
+        }
+    }
+}
+
+/// A copy in which all numbers have Java's spelling.
+pub(super) fn with_java_numbers(value: &Value) -> Value {
+    match value {
+        Value::Number(text) if text == "-0" => Value::Number("0".to_owned()),
+        Value::Number(text) if text.contains(['.', 'e', 'E']) => {
+            text.parse().map_or_else(|_| value.clone(), java_double)
+        }
+        Value::Array(items) => Value::Array(items.iter().map(with_java_numbers).collect()),
+        Value::Object(members) => {
+            Value::Object(members.iter().map(|(key, value)| (key.clone(), with_java_numbers(value))).collect())
+        }
+        _ => value.clone(),
+    }
+}
+
+/// Parses a decimal number like Java's `Double.parseDouble`.
+pub(super) fn parse_java_double(text: &str) -> Option<Value> {
+    let text = text.trim_matches(|c| c <= ' ');
+    let number = match text.trim_start_matches(['+', '-']) {
+        "NaN" | "Infinity" => text,
+        digits if digits.starts_with(char::is_alphabetic) => return None,
+        _ => text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text),
+    };
+    number.parse().ok().map(java_double)
+}
+
+/// Prints like `Double.toString` of Java 19 and later. Values that are not finite become strings.
+fn java_double(number: f64) -> Value {
+    if let Some(name) = non_finite_name(number) {
+        return Value::String(name.to_owned());
+    }
+    if number == 0.0 || (1e-3..1e7).contains(&number.abs()) {
+        return Value::Number(format!("{number:?}"));
+    }
+    let shortest = format!("{number:E}");
+    Value::Number(if shortest.contains('.') { shortest } else { format!("{number:.1E}") })
+}
+
+pub(super) fn non_finite_name(number: f64) -> Option<&'static str> {
+    if number.is_finite() {
+        None
+    } else if number.is_nan() {
+        Some("NaN")
+    } else {
+        Some(if number > 0.0 { "Infinity" } else { "-Infinity" })
+    }
+}
