@@ -1,0 +1,199 @@
+//! The rules by which one Protobuf schema can read the records of another.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use prost_reflect::{Cardinality, FieldDescriptor, FileDescriptor, Kind, MessageDescriptor, OneofDescriptor, Syntax};
+
+use crate::schema::INCOMPATIBILITIES_MAX;
+
+/// Compares all messages of the writer's file, and the imported messages that their fields use.
+pub(super) fn check(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<String> {
+    let mut check = Check { reader, writer, pending: VecDeque::new(), seen: BTreeSet::new(), reasons: Vec::new() };
+    let packages = (reader.package_name(), writer.package_name());
+    if packages.0 != packages.1 {
+        check.report(format!(
+            "PACKAGE_CHANGED: the package is {:?} in the reader and {:?} in the writer",
+            packages.0, packages.1
+        ));
+    }
+    for message in writer.parent_pool().all_messages() {
+        if message.parent_file() != *writer || message.is_map_entry() {
+            continue;
+        }
+        match reader.parent_pool().get_message_by_name(&check.name_in_reader(&message)) {
+            Some(found) if found.parent_file() == *reader => check.enqueue(found, message),
+            _ => check.report(format!("MESSAGE_REMOVED: the reader lacks the message {}", message.full_name())),
+        }
+    }
+    while let Some((reader, writer)) = check.pending.pop_front() {
+        check.fields(&reader, &writer);
+        check.oneofs(&reader, &writer);
+    }
+    check.reasons
+}
+
+struct Check<'a> {
+    reader: &'a FileDescriptor,
+    writer: &'a FileDescriptor,
+    /// Pairs of the reader's and the writer's message that remain to be compared.
+    pending: VecDeque<(MessageDescriptor, MessageDescriptor)>,
+    seen: BTreeSet<String>,
+    reasons: Vec<String>,
+}
+
+impl Check<'_> {
+    fn report(&mut self, reason: String) {
+        if self.reasons.len() < INCOMPATIBILITIES_MAX {
+            self.reasons.push(reason);
+        }
+    }
+
+    fn enqueue(&mut self, reader: MessageDescriptor, writer: MessageDescriptor) {
+        if self.seen.insert(writer.full_name().to_owned()) {
+            self.pending.push_back((reader, writer));
+        }
+    }
+
+    /// The name that a message of the writer has in the reader. A changed package is reported once, not per message.
+    fn name_in_reader(&self, message: &MessageDescriptor) -> String {
+        match message.full_name().strip_prefix(self.writer.package_name()) {
+            Some(name) if message.parent_file() == *self.writer => {
+                super::join(self.reader.package_name(), name.trim_start_matches('.'))
+            }
+            _ => message.full_name().to_owned(),
+        }
+    }
+
+    fn fields(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
+        for written in writer.fields() {
+            match reader.get_field(written.number()) {
+                Some(read) => self.field(&read, &written),
+                None if written.is_required() => {
+                    self.report(format!(
+                        "REQUIRED_FIELD_REMOVED: the reader lacks the required {}",
+                        describe(&written)
+                    ));
+                }
+                None => {}
+            }
+        }
+        for read in reader.fields().filter(|field| field.is_required() && writer.get_field(field.number()).is_none()) {
+            self.report(format!("REQUIRED_FIELD_ADDED: the writer lacks the required {}", describe(&read)));
+        }
+    }
+
+    fn field(&mut self, read: &FieldDescriptor, written: &FieldDescriptor) {
+        let mut change = self.type_change(read, written).map(|kind| (kind, type_name(read), type_name(written)));
+        if let (None, Some(read_label), Some(written_label)) = (&change, label(read), label(written))
+            && read_label != written_label
+            && !matches!(read.kind(), Kind::String | Kind::Bytes | Kind::Message(_))
+        {
+            change = Some(("FIELD_NUMERIC_LABEL_CHANGED", read_label.to_owned(), written_label.to_owned()));
+        }
+        if let Some((kind, new, old)) = change {
+            self.report(format!("{kind}: the {} is {new} in the reader and {old} in the writer", describe(read)));
+        }
+    }
+
+    fn type_change(&mut self, read: &FieldDescriptor, written: &FieldDescriptor) -> Option<&'static str> {
+        if let (Some(read), Some(written)) = (key_and_value(read), key_and_value(written)) {
+            return self.type_change(&read.0, &written.0).or_else(|| self.type_change(&read.1, &written.1));
+        }
+        match (read.kind(), written.kind()) {
+            _ if read.is_map() != written.is_map() || read.is_group() != written.is_group() => {
+                Some("FIELD_KIND_CHANGED")
+            }
+            (Kind::Message(read), Kind::Message(written)) if read.full_name() == self.name_in_reader(&written) => {
+                self.enqueue(read, written);
+                None
+            }
+            (Kind::Message(_), Kind::Message(_)) => Some("FIELD_NAMED_TYPE_CHANGED"),
+            (Kind::Message(_), _) | (_, Kind::Message(_)) => Some("FIELD_KIND_CHANGED"),
+            (read, written) => (family(read) != family(written)).then_some("FIELD_SCALAR_KIND_CHANGED"),
+        }
+    }
+
+    fn oneofs(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
+        let written_oneofs: BTreeMap<_, _> = oneofs(writer).map(|oneof| (oneof.name().to_owned(), oneof)).collect();
+        for oneof in oneofs(reader) {
+            let is_member = |field: &FieldDescriptor| oneof_of(field).is_some_and(|other| other.name() == oneof.name());
+            let name = oneof.name();
+            let moved = oneof.fields().filter_map(|field| writer.get_field(field.number()));
+            let moved: Vec<_> = moved.filter(|field| !is_member(field)).collect();
+            if let Some(written) = written_oneofs.get(name) {
+                for field in written
+                    .fields()
+                    .filter(|field| !reader.get_field(field.number()).is_some_and(|read| is_member(&read)))
+                {
+                    self.report(format!(
+                        "ONEOF_FIELD_REMOVED: the reader's oneof {name} lacks the {}",
+                        describe(&field)
+                    ));
+                }
+                for field in &moved {
+                    let field = describe(field);
+                    self.report(format!(
+                        "FIELD_MOVED_TO_EXISTING_ONEOF: the {field} is in oneof {name} only in the reader"
+                    ));
+                }
+            } else if let Some((first, others)) = moved.split_first()
+                // Fields that already excluded each other can move together, as when a oneof is renamed.
+                && let Some(second) = others.iter().find(|other| oneof_of(first).is_none() || oneof_of(other) != oneof_of(first))
+            {
+                let (first, second) = (describe(first), describe(second));
+                self.report(format!(
+                    "MULTIPLE_FIELDS_MOVED_TO_ONEOF: the {first} and the {second} are in oneof {name} only in the reader"
+                ));
+            }
+        }
+    }
+}
+
+fn oneofs(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescriptor> {
+    message.oneofs().filter(|oneof| !oneof.is_synthetic())
+}
+
+fn oneof_of(field: &FieldDescriptor) -> Option<OneofDescriptor> {
+    field.containing_oneof().filter(|oneof| !oneof.is_synthetic())
+}
+
+fn key_and_value(field: &FieldDescriptor) -> Option<(FieldDescriptor, FieldDescriptor)> {
+    let kind = field.kind();
+    let entry = kind.as_message().filter(|_| field.is_map())?;
+    Some((entry.map_entry_key_field(), entry.map_entry_value_field()))
+}
+
+/// The label that is written before the field, if any.
+fn label(field: &FieldDescriptor) -> Option<&'static str> {
+    let is_labeled = field.field_descriptor_proto().proto3_optional()
+        || (field.parent_file().syntax() == Syntax::Proto2 && field.containing_oneof().is_none());
+    match field.cardinality() {
+        Cardinality::Repeated => Some("repeated"),
+        Cardinality::Required => Some("required"),
+        Cardinality::Optional => is_labeled.then_some("optional"),
+    }
+}
+
+/// One type that stands for all types with the same encoding.
+fn family(kind: Kind) -> Kind {
+    match kind {
+        Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => Kind::Int32,
+        Kind::Sint64 => Kind::Sint32,
+        Kind::Bytes => Kind::String,
+        Kind::Sfixed32 => Kind::Fixed32,
+        Kind::Sfixed64 => Kind::Fixed64,
+        other => other,
+    }
+}
+
+fn describe(field: &FieldDescriptor) -> String {
+    format!("field {} = {}", field.full_name(), field.number())
+}
+
+fn type_name(field: &FieldDescriptor) -> String {
+    match key_and_value(field) {
+        Some((key, value)) => format!("map<{:?}, {:?}>", key.kind(), value.kind()),
+        None if field.is_group() => format!("group {:?}", field.kind()),
+        None => format!("{:?}", field.kind()),
+    }
+}

@@ -1,0 +1,388 @@
+//! Converts a serialized message to Protobuf's JSON mapping.
+//!
+//! This reads the wire format directly. A `DynamicMessage` can take 200 times the memory of its encoding, and its JSON
+//! output orders maps randomly, fails on an `Any` of an unknown type and follows nested `Any` values without limit.
+
+use std::collections::BTreeMap;
+use std::fmt::{Display, Write};
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use prost_reflect::prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
+use prost_reflect::prost_types::{Duration, Timestamp};
+use prost_reflect::{Kind, MessageDescriptor};
+
+use super::{Result, SchemaError, camel_case, fail};
+use crate::schema::DECODED_BYTES_MAX;
+
+/// Maximum nesting depth of messages, as in Protobuf's own libraries.
+pub(super) const MESSAGE_DEPTH_MAX: usize = 100;
+/// The seconds of the years 1 to 9999.
+const TIMESTAMP_SECONDS: std::ops::RangeInclusive<i64> = -62_135_596_800..=253_402_300_799;
+const DURATION_SECONDS_MAX: u64 = 315_576_000_000;
+const NANOS_PER_SECOND: u32 = 1_000_000_000;
+
+pub(super) fn to_json(message: &MessageDescriptor, payload: &[u8]) -> Result<String> {
+    let mut decoder = Decoder { json: String::new(), path: Vec::new(), depth: 0, fields_visited: 0 };
+    match decoder.message(message, &[Wire::Bytes(payload)]) {
+        Ok(()) => Ok(decoder.json),
+        Err(error) => fail(format!("{}: {error}", decoder.locate(message))),
+    }
+}
+
+/// One value on the wire.
+#[derive(Clone, Copy)]
+enum Wire<'a> {
+    Varint(u64),
+    Fixed32(u32),
+    Fixed64(u64),
+    Bytes(&'a [u8]),
+    /// The fields of a group, with its end marker.
+    Group(&'a [u8]),
+}
+
+impl<'a> Wire<'a> {
+    fn read(wire_type: WireType, number: u32, input: &mut &'a [u8]) -> Option<Self> {
+        Some(match wire_type {
+            WireType::Varint => Self::Varint(decode_varint(input).ok()?),
+            WireType::ThirtyTwoBit => Self::Fixed32(u32::from_le_bytes(input.split_off(..4)?.try_into().ok()?)),
+            WireType::SixtyFourBit => Self::Fixed64(u64::from_le_bytes(input.split_off(..8)?.try_into().ok()?)),
+            WireType::LengthDelimited => {
+                let length = usize::try_from(decode_varint(input).ok()?).ok()?;
+                Self::Bytes(input.split_off(..length)?)
+            }
+            WireType::StartGroup => {
+                let start = *input;
+                skip_field(wire_type, number, input, DecodeContext::default()).ok()?;
+                Self::Group(start.get(..start.len() - input.len())?)
+            }
+            WireType::EndGroup => return None,
+        })
+    }
+
+    /// The value of a field that is absent.
+    fn default(kind: &Kind) -> Self {
+        match kind.wire_type() {
+            WireType::Varint => Self::Varint(0),
+            WireType::ThirtyTwoBit => Self::Fixed32(0),
+            WireType::SixtyFourBit => Self::Fixed64(0),
+            _ => Self::Bytes(&[]),
+        }
+    }
+}
+
+/// The values of a message by field number, in the order of the wire.
+struct Fields<'a>(BTreeMap<u32, Vec<Wire<'a>>>);
+
+impl<'a> Fields<'a> {
+    /// Reads a message. One that occurs several times is merged, and of the fields of a oneof the last counts.
+    fn read(descriptor: &MessageDescriptor, parts: &[Wire<'a>]) -> Result<Self> {
+        let malformed = || SchemaError("the message is truncated or malformed".to_owned());
+        let (mut fields, mut chosen) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        for part in parts {
+            let (Wire::Bytes(mut input) | Wire::Group(mut input)) = *part else { return mismatch(&"a message") };
+            while !input.is_empty() {
+                let (number, wire_type) = decode_key(&mut input).map_err(|_| malformed())?;
+                if wire_type == WireType::EndGroup && matches!(part, Wire::Group(_)) {
+                    break;
+                }
+                let value = Wire::read(wire_type, number, &mut input).ok_or_else(malformed)?;
+                let field = descriptor.get_field(number);
+                if let Some(oneof) = field.as_ref().and_then(|field| field.field_descriptor_proto().oneof_index)
+                    && let Some(previous) = chosen.insert(oneof, number).filter(|&previous| previous != number)
+                {
+                    fields.remove(&previous);
+                }
+                if field.is_some() || descriptor.get_extension(number).is_some() {
+                    fields.entry(number).or_default().push(value);
+                }
+            }
+        }
+        Ok(Self(fields))
+    }
+
+    fn get(&self, number: u32) -> &[Wire<'a>] {
+        self.0.get(&number).map_or(&[], Vec::as_slice)
+    }
+
+    fn bytes(&self, number: u32) -> &'a [u8] {
+        if let Some(Wire::Bytes(bytes)) = self.get(number).last() { bytes } else { &[] }
+    }
+
+    fn integer(&self, number: u32) -> i64 {
+        if let Some(Wire::Varint(value)) = self.get(number).last() { value.cast_signed() } else { 0 }
+    }
+}
+
+struct Decoder {
+    json: String,
+    /// The numbers of the fields around the current value. An error leaves them in place.
+    path: Vec<u32>,
+    depth: usize,
+    /// Absent fields take time even if they produce no output.
+    fields_visited: usize,
+}
+
+impl Decoder {
+    /// The name of the field at `path`, as far as the schema tells.
+    fn locate(&self, root: &MessageDescriptor) -> String {
+        let (mut name, mut kind) = (root.full_name().to_owned(), Kind::Message(root.clone()));
+        for &number in &self.path {
+            let Some(field) = kind.as_message().and_then(|message| message.get_field(number)) else { break };
+            name.extend([".", field.name()]);
+            kind = field.kind();
+        }
+        name
+    }
+
+    fn message(&mut self, descriptor: &MessageDescriptor, parts: &[Wire<'_>]) -> Result<()> {
+        let fields = self.enter(descriptor, parts)?;
+        if !self.well_known(descriptor, &fields)? {
+            self.json.push('{');
+            self.members(descriptor, &fields)?;
+            self.json.push('}');
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    fn enter<'a>(&mut self, descriptor: &MessageDescriptor, parts: &[Wire<'a>]) -> Result<Fields<'a>> {
+        self.depth += 1;
+        self.fields_visited += descriptor.fields().len();
+        if self.depth > MESSAGE_DEPTH_MAX {
+            return fail(format!("messages are nested more than {MESSAGE_DEPTH_MAX} levels deep"));
+        }
+        self.check_size()?;
+        Fields::read(descriptor, parts)
+    }
+
+    fn check_size(&self) -> Result<()> {
+        if self.json.len().max(self.fields_visited) > DECODED_BYTES_MAX {
+            return fail(format!("the record decodes to more than {DECODED_BYTES_MAX} bytes or fields"));
+        }
+        Ok(())
+    }
+
+    fn separate(&mut self) {
+        if !self.json.ends_with(['{', '[']) {
+            self.json.push(',');
+        }
+    }
+
+    fn key(&mut self, key: &str) {
+        self.separate();
+        self.json.extend([&quoted(key), ":"]);
+    }
+
+    /// Writes the fields that are present, and those that cannot be absent, such as numbers in proto3.
+    fn members(&mut self, descriptor: &MessageDescriptor, fields: &Fields<'_>) -> Result<()> {
+        for field in descriptor.fields() {
+            let values = fields.get(field.number());
+            if !values.is_empty() || !field.supports_presence() {
+                self.key(field.json_name());
+                self.field(descriptor, field.number(), fields)?;
+            }
+        }
+        for &number in fields.0.keys().filter(|&&number| descriptor.get_field(number).is_none()) {
+            if let Some(extension) = descriptor.get_extension(number) {
+                self.key(extension.json_name());
+                self.field(descriptor, number, fields)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes the value of a field or an extension.
+    fn field(&mut self, descriptor: &MessageDescriptor, number: u32, fields: &Fields<'_>) -> Result<()> {
+        let Some((kind, is_list, is_map)) = shape(descriptor, number) else {
+            return fail(format!("{} lacks its standard field {number}", descriptor.full_name()));
+        };
+        let values = fields.get(number);
+        self.path.push(number);
+        match &kind {
+            Kind::Message(entry) if is_map => self.map(entry, values)?,
+            _ if is_list => self.list(&kind, values)?,
+            Kind::Message(message) => self.message(message, values)?,
+            _ => self.scalar(&kind, values.last().copied().unwrap_or(Wire::default(&kind)))?,
+        }
+        self.path.pop();
+        Ok(())
+    }
+
+    fn list(&mut self, kind: &Kind, values: &[Wire<'_>]) -> Result<()> {
+        self.json.push('[');
+        for &value in values {
+            match (kind, value) {
+                (Kind::Message(message), _) => {
+                    self.separate();
+                    self.message(message, &[value])?;
+                }
+                (_, Wire::Bytes(mut packed)) if kind.wire_type() != WireType::LengthDelimited => {
+                    while !packed.is_empty() {
+                        let Some(item) = Wire::read(kind.wire_type(), 0, &mut packed) else {
+                            return mismatch(&"a packed list");
+                        };
+                        self.separate();
+                        self.scalar(kind, item)?;
+                    }
+                }
+                _ => {
+                    self.separate();
+                    self.scalar(kind, value)?;
+                }
+            }
+        }
+        self.json.push(']');
+        Ok(())
+    }
+
+    /// Writes a map in the order of the wire. Of entries with the same key, the last counts.
+    fn map(&mut self, entry: &MessageDescriptor, values: &[Wire<'_>]) -> Result<()> {
+        let mut last = BTreeMap::new();
+        for (position, &value) in values.iter().enumerate() {
+            let start = self.json.len();
+            self.field(entry, 1, &Fields::read(entry, &[value])?)?;
+            last.insert(self.json.split_off(start), (position, value));
+        }
+        let mut entries: Vec<_> = last.into_iter().collect();
+        entries.sort_by_key(|&(_, (position, _))| position);
+        self.json.push('{');
+        for (key, (_, value)) in entries {
+            self.separate();
+            let quote = if key.starts_with('"') { "" } else { "\"" };
+            self.json.extend([quote, &key, quote, ":"]);
+            self.field(entry, 2, &Fields::read(entry, &[value])?)?;
+        }
+        self.json.push('}');
+        Ok(())
+    }
+
+    fn scalar(&mut self, kind: &Kind, value: Wire<'_>) -> Result<()> {
+        #[expect(clippy::cast_possible_truncation, reason = "Protobuf reads a 32-bit number from the low bits")]
+        let low = |value: u64| value as u32;
+        let unzigzag = |value: u64| (value >> 1).cast_signed() ^ -(value & 1).cast_signed();
+        let json = &mut self.json;
+        let written = match (kind, value) {
+            (Kind::Bool, Wire::Varint(value)) => write!(json, "{}", value != 0),
+            (Kind::Int32, Wire::Varint(value)) => write!(json, "{}", low(value).cast_signed()),
+            (Kind::Uint32, Wire::Varint(value)) => write!(json, "{}", low(value)),
+            (Kind::Sint32, Wire::Varint(value)) => write!(json, "{}", unzigzag(low(value).into())),
+            (Kind::Sint64, Wire::Varint(value)) => write!(json, "\"{}\"", unzigzag(value)),
+            (Kind::Int64, Wire::Varint(value)) | (Kind::Sfixed64, Wire::Fixed64(value)) => {
+                write!(json, "\"{}\"", value.cast_signed())
+            }
+            (Kind::Uint64, Wire::Varint(value)) | (Kind::Fixed64, Wire::Fixed64(value)) => write!(json, "\"{value}\""),
+            (Kind::Fixed32, Wire::Fixed32(value)) => write!(json, "{value}"),
+            (Kind::Sfixed32, Wire::Fixed32(value)) => write!(json, "{}", value.cast_signed()),
+            (Kind::Float, Wire::Fixed32(bits)) => json.write_str(float(&format!("{:?}", f32::from_bits(bits)))),
+            (Kind::Double, Wire::Fixed64(bits)) => json.write_str(float(&format!("{:?}", f64::from_bits(bits)))),
+            (Kind::String, Wire::Bytes(bytes)) => json.write_str(&quoted(&String::from_utf8_lossy(bytes))),
+            (Kind::Bytes, Wire::Bytes(bytes)) => write!(json, "\"{}\"", BASE64_STANDARD.encode(bytes)),
+            (Kind::Enum(enumeration), Wire::Varint(value)) => match enumeration.get_value(low(value).cast_signed()) {
+                _ if enumeration.full_name() == "google.protobuf.NullValue" => json.write_str("null"),
+                Some(value) => write!(json, "\"{}\"", value.name()),
+                None => write!(json, "{}", low(value).cast_signed()),
+            },
+            _ => return mismatch(&format_args!("{kind:?}")),
+        };
+        written.unwrap_or_default();
+        self.check_size()
+    }
+
+    /// Writes a message that has a special JSON form. Returns false for other messages, and for values that the
+    /// special form cannot express, such as a timestamp after the year 9999.
+    fn well_known(&mut self, descriptor: &MessageDescriptor, fields: &Fields<'_>) -> Result<bool> {
+        match special_form(descriptor) {
+            None => return Ok(false),
+            Some("Any") => return self.any(descriptor, fields),
+            Some("Value") => match fields.0.keys().next() {
+                Some(&number) => self.field(descriptor, number, fields)?,
+                None => self.json.push_str("null"),
+            },
+            Some(name @ ("Timestamp" | "Duration" | "FieldMask")) => {
+                let Some(text) = string_form(name, fields) else { return Ok(false) };
+                self.json.push_str(&quoted(&text));
+            }
+            Some(_) => self.field(descriptor, 1, fields)?,
+        }
+        Ok(true)
+    }
+
+    /// Writes an `Any` with the fields of its content, or with base64 if the schema does not define the type.
+    fn any(&mut self, any: &MessageDescriptor, fields: &Fields<'_>) -> Result<bool> {
+        let (url, content) = (String::from_utf8_lossy(fields.bytes(1)), [Wire::Bytes(fields.bytes(2))]);
+        self.json.push('{');
+        if !fields.0.is_empty() {
+            self.key("@type");
+            self.json.push_str(&quoted(&url));
+            // Field numbers from here on belong to another message than the path tells.
+            self.path.push(0);
+            match url.rsplit('/').next().and_then(|name| any.parent_pool().get_message_by_name(name)) {
+                Some(descriptor) if special_form(&descriptor).is_some() => {
+                    self.key("value");
+                    self.message(&descriptor, &content)?;
+                }
+                Some(descriptor) => {
+                    let fields = self.enter(&descriptor, &content)?;
+                    self.members(&descriptor, &fields)?;
+                    self.depth -= 1;
+                }
+                None => {
+                    self.key("value");
+                    self.scalar(&Kind::Bytes, Wire::Bytes(fields.bytes(2)))?;
+                }
+            }
+            self.path.pop();
+        }
+        self.json.push('}');
+        Ok(true)
+    }
+}
+
+/// The type of a field or an extension, and whether it is a list and a map.
+fn shape(message: &MessageDescriptor, number: u32) -> Option<(Kind, bool, bool)> {
+    (message.get_field(number).map(|field| (field.kind(), field.is_list(), field.is_map())))
+        .or_else(|| message.get_extension(number).map(|field| (field.kind(), field.is_list(), field.is_map())))
+}
+
+/// The name of a well-known type that has its own JSON form.
+fn special_form(message: &MessageDescriptor) -> Option<&str> {
+    const NAMES: &str = "Any BoolValue BytesValue DoubleValue Duration FieldMask FloatValue Int32Value Int64Value \
+        ListValue StringValue Struct Timestamp UInt32Value UInt64Value Value";
+    message.full_name().strip_prefix("google.protobuf.").filter(|&name| NAMES.split(' ').any(|known| known == name))
+}
+
+fn string_form(name: &str, fields: &Fields<'_>) -> Option<String> {
+    if name == "FieldMask" {
+        let paths = fields.get(1).iter().map(|path| match path {
+            Wire::Bytes(path) => str::from_utf8(path).ok().map(camel_case),
+            _ => None,
+        });
+        return Some(paths.collect::<Option<Vec<_>>>()?.join(","));
+    }
+    let seconds = fields.integer(1);
+    let nanos = i32::try_from(fields.integer(2)).ok().filter(|nanos| nanos.unsigned_abs() < NANOS_PER_SECOND)?;
+    if name == "Timestamp" {
+        (TIMESTAMP_SECONDS.contains(&seconds) && nanos >= 0).then(|| Timestamp { seconds, nanos }.to_string())
+    } else {
+        let is_valid = seconds.unsigned_abs() <= DURATION_SECONDS_MAX && seconds.signum() * i64::from(nanos) >= 0;
+        is_valid.then(|| Duration { seconds, nanos }.to_string())
+    }
+}
+
+fn float(debug: &str) -> &str {
+    match debug {
+        "NaN" => "\"NaN\"",
+        "inf" => "\"Infinity\"",
+        "-inf" => "\"-Infinity\"",
+        number => number,
+    }
+}
+
+fn quoted(text: &str) -> String {
+    serde_json::to_string(text).unwrap_or_default()
+}
+
+fn mismatch<T>(expected: &dyn Display) -> Result<T> {
+    fail(format!("the value is not encoded as {expected}"))
+}

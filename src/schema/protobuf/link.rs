@@ -1,0 +1,307 @@
+//! Loads the imports of a file and resolves its type names.
+//!
+//! `prost-reflect` trusts its input, so this module first checks what would make it panic or take quadratic time.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::prost_types::{
+    DescriptorProto, EnumDescriptorProto, EnumOptions, FieldDescriptorProto, FieldOptions, FileDescriptorProto,
+    MessageOptions, SourceCodeInfo,
+};
+use prost_reflect::{DescriptorPool, FileDescriptor};
+
+use super::parse::{self, Input};
+use super::symbols::Symbols;
+use super::{Dependency, NAME_BYTES_MAX, Result, SchemaError, builtin, fail, join, options, print};
+
+/// The file name of the schema itself. No import can have it.
+const ROOT: &str = "";
+/// Maximum number of reserved and extension ranges in a message or enum. Each field is compared with each range.
+const RANGES_MAX: usize = 1000;
+/// Limit on the declarations in a schema and its imports. Each costs `DECLARATION_COST` plus the length of its name.
+const COST_MAX: usize = 16 << 20;
+const DECLARATION_COST: usize = 64;
+/// The extra cost of an extension or an enum default, which `prost-reflect` looks up by linear search.
+const SEARCH_COST: usize = 2048;
+/// Maximum number of source locations with which a link error gets a position. Each error searches all locations.
+const LOCATIONS_MAX: usize = 20_000;
+
+/// Returns the source and the linked form of a schema. Of several dependencies with one name, the last counts.
+pub(super) fn link(text: &str, dependencies: &[Dependency<'_>]) -> Result<(FileDescriptorProto, FileDescriptor)> {
+    let texts = dependencies.iter().map(|dependency| (dependency.name, dependency.text)).collect();
+    let mut linker = Linker { texts, pool: DescriptorPool::new(), exports: BTreeMap::new(), cost: 0 };
+    let root = parse::input(text)?;
+    for (index, name) in root.file.dependency.iter().enumerate() {
+        let positions = root.file.source_code_info.as_ref();
+        linker.load(name).map_err(|error| located(positions, &[IMPORTS, tag(index)], &error.0))?;
+    }
+    let source = linker.add(ROOT, root)?;
+    let linked = linker.pool.get_file_by_name(ROOT);
+    linked.map_or_else(|| fail("the schema could not be linked"), |linked| Ok((source, linked)))
+}
+
+struct Linker<'a> {
+    texts: BTreeMap<&'a str, &'a str>,
+    pool: DescriptorPool,
+    /// For each loaded file, the files that importing it makes visible. `prost-reflect` mishandles chains of public
+    /// imports, so it gets these as direct imports.
+    exports: BTreeMap<String, BTreeSet<String>>,
+    cost: usize,
+}
+
+impl Linker<'_> {
+    /// Adds the file `name` after all that it imports. Does not recurse, because chains of imports can be long.
+    fn load(&mut self, name: &str) -> Result<()> {
+        let mut pending: Vec<(String, Input, usize)> = Vec::new();
+        let mut next = Some(name.to_owned());
+        loop {
+            if let Some(name) = next.take().filter(|name| !self.exports.contains_key(name)) {
+                if pending.iter().any(|(importer, ..)| *importer == name) {
+                    return fail(format!("\"{name}\" imports itself, directly or indirectly"));
+                }
+                let input = self.open(&name)?;
+                pending.push((name, input, 0));
+            }
+            let Some((name, input, imported)) = pending.pop() else { return Ok(()) };
+            next = input.file.dependency.get(imported).cloned();
+            if next.is_some() {
+                pending.push((name, input, imported + 1));
+            } else {
+                self.add(&name, input).map_err(|error| in_import(&name, &error))?;
+            }
+        }
+    }
+
+    fn open(&self, name: &str) -> Result<Input> {
+        match self.texts.get(name).filter(|_| name != ROOT) {
+            Some(text) => parse::input(text).map_err(|error| in_import(name, &error)),
+            None => match builtin::file(name) {
+                Some(file) => Ok(Input { file: file?, encoded: None }),
+                None => fail(format!("the import \"{name}\" is not built in; add a reference with this name")),
+            },
+        }
+    }
+
+    /// Adds a file whose imports are loaded, and returns its source.
+    fn add(&mut self, name: &str, input: Input) -> Result<FileDescriptorProto> {
+        let Some(encoded) = input.encoded else { return self.add_source(name, input.file) };
+        let source = self.add_source(name, decompile(&encoded, &self.pool)?)?;
+        // The file can use options that it defines itself, and these are known only now.
+        let defines_options = self.pool.all_extensions().any(|extension| extension.parent_file().name() == name);
+        if defines_options { decompile(&encoded, &self.pool) } else { Ok(source) }
+    }
+
+    fn add_source(&mut self, name: &str, mut source: FileDescriptorProto) -> Result<FileDescriptorProto> {
+        let positions = source.source_code_info.take();
+        let (mut visible, mut exports) = (BTreeSet::new(), BTreeSet::from([name.to_owned()]));
+        let public: BTreeSet<_> = source.public_dependency.iter().collect();
+        for (index, import) in source.dependency.iter().enumerate() {
+            if !visible.insert(import) && source.dependency.iter().take(index).any(|earlier| earlier == import) {
+                let message = format!("\"{import}\" is imported twice");
+                return Err(located(positions.as_ref(), &[IMPORTS, tag(index)], &message));
+            }
+            let files = self.exports.get(import).into_iter().flatten();
+            visible.extend(files.clone());
+            if public.contains(&tag(index)) {
+                exports.extend(files.cloned());
+            }
+        }
+        self.cost += visible.iter().map(|import| DECLARATION_COST + import.len()).sum::<usize>();
+        let mut file = FileDescriptorProto {
+            name: Some(name.to_owned()),
+            dependency: visible.into_iter().cloned().collect(),
+            public_dependency: Vec::new(),
+            weak_dependency: Vec::new(),
+            options: None,
+            ..source.clone()
+        };
+        let mut checker = Checker { cost: &mut self.cost, path: Vec::new() };
+        checker.file(&mut file).map_err(|error| located(positions.as_ref(), &checker.path, &error.0))?;
+        if let Err(error) = self.pool.add_file_descriptor_proto(file.clone()) {
+            file.source_code_info = positions.filter(|positions| positions.location.len() <= LOCATIONS_MAX);
+            let error = self.pool.add_file_descriptor_proto(file).err().unwrap_or(error);
+            let message = error.to_string().replace('\'', "\"");
+            return Err(match error.line().zip(error.column()) {
+                Some((line, column)) => parse::at(line + 1, column + 1, &message),
+                None => SchemaError(message),
+            });
+        }
+        self.exports.insert(name.to_owned(), exports);
+        Ok(source)
+    }
+}
+
+/// Converts a binary descriptor to source form by printing and parsing it.
+fn decompile(encoded: &[u8], pool: &DescriptorPool) -> Result<FileDescriptorProto> {
+    let text = print::file(&options::deserialize(encoded, &Symbols::new(pool))?)?;
+    let file = parse::text(&text).map_err(|error| {
+        // The position is in text that the caller has never seen.
+        SchemaError(format!("the descriptor is invalid: {}", error.0.split_once(": ").unwrap_or_default().1))
+    })?;
+    Ok(FileDescriptorProto { source_code_info: None, ..file })
+}
+
+fn in_import(name: &str, error: &SchemaError) -> SchemaError {
+    SchemaError(format!("in \"{name}\": {error}"))
+}
+
+// The field numbers in `descriptor.proto` that make up the path of a source location.
+const IMPORTS: i32 = 3;
+const FILE_MESSAGES: i32 = 4;
+const FILE_ENUMS: i32 = 5;
+const NESTED_MESSAGES: i32 = 3;
+const NESTED_ENUMS: i32 = 4;
+
+fn tag(index: usize) -> i32 {
+    i32::try_from(index).unwrap_or(i32::MAX)
+}
+
+fn located(positions: Option<&SourceCodeInfo>, path: &[i32], message: &str) -> SchemaError {
+    let location = positions.and_then(|positions| positions.location.iter().find(|location| location.path == path));
+    let number = |index| usize::try_from(*location?.span.get(index)? + 1).ok();
+    number(0)
+        .zip(number(1))
+        .map_or_else(|| SchemaError(message.to_owned()), |(line, column)| parse::at(line, column, message))
+}
+
+/// Checks the declarations of a file, and removes the options that do not affect linking or the wire format.
+struct Checker<'a> {
+    cost: &'a mut usize,
+    /// The location of the current message or enum. An error leaves it in place.
+    path: Vec<i32>,
+}
+
+impl Checker<'_> {
+    fn file(&mut self, file: &mut FileDescriptorProto) -> Result<()> {
+        let package = self.declare("", file.package())?;
+        // Each parent of the package is a declaration too.
+        *self.cost += package.matches('.').count() * package.len();
+        self.each(FILE_MESSAGES, &mut file.message_type, &package, Self::message)?;
+        self.each(FILE_ENUMS, &mut file.enum_type, &package, Self::enumeration)?;
+        self.fields(&package, &mut file.extension, &file.message_type)?;
+        for service in &mut file.service {
+            let scope = self.declare(&package, service.name())?;
+            service.options = None;
+            for method in &mut service.method {
+                self.declare(&scope, method.name())?;
+                method.options = None;
+            }
+        }
+        Ok(())
+    }
+
+    fn each<T>(
+        &mut self,
+        field: i32,
+        items: &mut [T],
+        scope: &str,
+        check: fn(&mut Self, &str, &mut T) -> Result<()>,
+    ) -> Result<()> {
+        for (index, item) in items.iter_mut().enumerate() {
+            self.path.extend([field, tag(index)]);
+            check(self, scope, item)?;
+            self.path.truncate(self.path.len() - 2);
+        }
+        Ok(())
+    }
+
+    fn declare(&mut self, scope: &str, name: &str) -> Result<String> {
+        let name = join(scope, name);
+        *self.cost += DECLARATION_COST + name.len();
+        if name.len() > NAME_BYTES_MAX {
+            return fail(format!("the name {name} is longer than {NAME_BYTES_MAX} bytes"));
+        } else if *self.cost > COST_MAX {
+            return fail("the schema and its imports have too many declarations");
+        }
+        Ok(name)
+    }
+
+    fn message(&mut self, scope: &str, message: &mut DescriptorProto) -> Result<()> {
+        let name = self.declare(scope, message.name())?;
+        let is_map_entry = options::is_map_entry(message.options.as_ref());
+        message.options = is_map_entry.then(|| MessageOptions { map_entry: Some(true), ..MessageOptions::default() });
+        if is_map_entry && !has_key_and_value(message) {
+            return fail(format!("the map entry {name} needs exactly a scalar key = 1 and a value = 2"));
+        }
+        let reserved = message.reserved_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
+        let extensions = message.extension_range.iter().map(|range| (range.start(), range.end().saturating_sub(1)));
+        check_ranges(&name, reserved.chain(extensions).collect())?;
+        check_reserved_names(&name, &message.reserved_name, message.field.iter().map(FieldDescriptorProto::name))?;
+        message.extension_range.iter_mut().for_each(|range| range.options = None);
+        for oneof in &mut message.oneof_decl {
+            self.declare(&name, oneof.name())?;
+            oneof.options = None;
+        }
+        self.fields(&name, &mut message.field, &message.nested_type)?;
+        self.fields(&name, &mut message.extension, &message.nested_type)?;
+        self.each(NESTED_MESSAGES, &mut message.nested_type, &name, Self::message)?;
+        self.each(NESTED_ENUMS, &mut message.enum_type, &name, Self::enumeration)
+    }
+
+    fn fields(&mut self, scope: &str, fields: &mut [FieldDescriptorProto], types: &[DescriptorProto]) -> Result<()> {
+        let entries = types.iter().filter(|message| options::is_map_entry(message.options.as_ref()));
+        let entries: BTreeSet<_> = entries.map(DescriptorProto::name).collect();
+        for field in fields {
+            if field.extendee.is_some() || (field.type_name.is_some() && field.default_value.is_some()) {
+                *self.cost += SEARCH_COST;
+            }
+            let name = self.declare(scope, field.name())?;
+            if field.r#type() == Type::Group && entries.contains(field.type_name()) {
+                return fail(format!("the group {name} cannot be a map entry"));
+            }
+            let options = field.options.take().unwrap_or_default();
+            let packed = options.packed.or_else(|| options::flag(&options.uninterpreted_option, "packed"));
+            field.options = packed.is_some().then(|| FieldOptions { packed, ..FieldOptions::default() });
+        }
+        Ok(())
+    }
+
+    fn enumeration(&mut self, scope: &str, enumeration: &mut EnumDescriptorProto) -> Result<()> {
+        let name = self.declare(scope, enumeration.name())?;
+        let options = enumeration.options.take().unwrap_or_default();
+        let allow_alias = options.allow_alias.or_else(|| options::flag(&options.uninterpreted_option, "allow_alias"));
+        enumeration.options = allow_alias.is_some().then(|| EnumOptions { allow_alias, ..EnumOptions::default() });
+        check_ranges(&name, enumeration.reserved_range.iter().map(|range| (range.start(), range.end())).collect())?;
+        for value in &mut enumeration.value {
+            self.declare(&name, value.name())?;
+            value.options = None;
+        }
+        check_reserved_names(
+            &name,
+            &enumeration.reserved_name,
+            enumeration.value.iter().filter_map(|value| value.name.as_deref()),
+        )
+    }
+}
+
+fn has_key_and_value(entry: &DescriptorProto) -> bool {
+    let field = |number| entry.field.iter().find(|field| field.number() == number && field.label() == Label::Optional);
+    let is_key = |key: &FieldDescriptorProto| {
+        key.type_name.is_none() && !matches!(key.r#type(), Type::Float | Type::Double | Type::Bytes)
+    };
+    entry.field.len() == 2
+        && field(1).is_some_and(is_key)
+        && field(2).is_some_and(|value| value.r#type() != Type::Group)
+}
+
+/// Checks inclusive ranges.
+fn check_ranges(owner: &str, mut ranges: Vec<(i32, i32)>) -> Result<()> {
+    if ranges.len() > RANGES_MAX {
+        return fail(format!("{owner} has more than {RANGES_MAX} reserved and extension ranges"));
+    }
+    ranges.sort_unstable();
+    let mut previous_end = None;
+    for (start, end) in ranges {
+        if start > end || previous_end.replace(end) >= Some(start) {
+            return fail(format!("the range {start} to {end} of {owner} is empty or overlaps another"));
+        }
+    }
+    Ok(())
+}
+
+fn check_reserved_names<'a>(owner: &str, reserved: &[String], mut used: impl Iterator<Item = &'a str>) -> Result<()> {
+    let reserved: BTreeSet<_> = reserved.iter().map(String::as_str).collect();
+    used.find(|name| reserved.contains(name))
+        .map_or(Ok(()), |name| fail(format!("{owner} uses the reserved name {name}")))
+}

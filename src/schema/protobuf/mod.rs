@@ -1,0 +1,119 @@
+//! Protobuf schemas, given as `.proto` text or as a base64 `FileDescriptorProto`.
+//!
+//! A schema is held in two forms. The *source* is the descriptor as `protox` parses it: type names are as written and
+//! options are uninterpreted, so it can be printed even if an option is not defined anywhere. The *linked* descriptor
+//! has resolved types and only the options that affect the wire format. A base64 descriptor is printed and then parsed
+//! like any other text, so both inputs pass the same checks.
+
+mod builtin;
+mod canonical;
+mod compatibility;
+mod decode;
+mod encode;
+mod indexes;
+mod link;
+mod literal;
+mod options;
+mod parse;
+mod print;
+mod symbols;
+#[cfg(test)]
+mod tests;
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use prost_reflect::FileDescriptor;
+use prost_reflect::prost_types::FileDescriptorProto;
+
+use super::{Dependency, Language, SchemaError};
+use canonical::Form;
+use symbols::Symbols;
+
+/// Maximum length of a fully qualified name.
+const NAME_BYTES_MAX: usize = 512;
+/// The file name in a serialized descriptor. Clients replace it with the name of the reference.
+const SERIALIZED_NAME: &str = "default";
+
+type Result<T> = std::result::Result<T, SchemaError>;
+
+#[derive(Debug)]
+pub(crate) struct ProtobufSchema {
+    text: String,
+    source: Box<FileDescriptorProto>,
+    linked: FileDescriptor,
+}
+
+impl ProtobufSchema {
+    fn normalize(&self) -> Result<String> {
+        let symbols = Symbols::new(self.linked.parent_pool());
+        let mut file = options::normalize(&self.source, &symbols)?;
+        canonical::rewrite(&mut file, &self.linked, Form::Normalized);
+        print::file(&file)
+    }
+
+    fn serialize(&self) -> Result<String> {
+        let mut file = FileDescriptorProto { name: Some(SERIALIZED_NAME.to_owned()), ..(*self.source).clone() };
+        canonical::rewrite(&mut file, &self.linked, Form::Serialized);
+        Ok(BASE64_STANDARD.encode(options::serialize(&file, &Symbols::new(self.linked.parent_pool()))?))
+    }
+}
+
+impl Language for ProtobufSchema {
+    fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Self> {
+        let (mut source, linked) = link::link(text, dependencies)?;
+        canonical::rewrite(&mut source, &linked, Form::Stored);
+        Ok(Self { text: print::file(&source)?, source: Box::new(source), linked })
+    }
+
+    fn text(&self) -> String {
+        self.text.clone()
+    }
+
+    fn normalized_text(&self) -> String {
+        // Qualified names and merged options can exceed a limit that the stored form meets.
+        self.normalize().unwrap_or_else(|_| self.text())
+    }
+
+    fn formatted(&self, format: &str) -> Option<String> {
+        format.eq_ignore_ascii_case("serialized").then(|| self.serialize().ok())?
+    }
+
+    fn incompatibilities(&self, writer: &Self) -> Vec<String> {
+        compatibility::check(&self.linked, &writer.linked)
+    }
+
+    fn decode(&self, mut payload: &[u8]) -> Result<String> {
+        let message = indexes::read(&self.linked, &mut payload)?;
+        decode::to_json(&message, payload)
+    }
+
+    fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
+        let message = indexes::find(&self.linked, message)?;
+        Ok([indexes::write(&message), encode::from_json(&message, json)?].concat())
+    }
+}
+
+fn fail<T>(message: impl Into<String>) -> Result<T> {
+    Err(SchemaError(message.into()))
+}
+
+/// The fully qualified name of `name` in `scope`.
+fn join(scope: &str, name: &str) -> String {
+    if scope.is_empty() { name.to_owned() } else { format!("{scope}.{name}") }
+}
+
+/// The default JSON name of a field.
+fn camel_case(name: &str) -> String {
+    let mut words = name.split('_');
+    words.next().into_iter().map(str::to_owned).chain(words.map(capitalize)).collect()
+}
+
+/// The name of the message that `protoc` generates for the entries of a map field.
+fn map_entry_name(field: &str) -> String {
+    capitalize(&camel_case(field)) + "Entry"
+}
+
+fn capitalize(word: &str) -> String {
+    let mut letters = word.chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+}

@@ -1,0 +1,223 @@
+//! Converts options between their source form and their binary form in a descriptor.
+//!
+//! The structs of `prost-types` drop custom options, so the conversions work on a descriptor as a dynamic message.
+
+use std::collections::BTreeMap;
+
+use prost_reflect::prost::Message;
+use prost_reflect::prost_types::uninterpreted_option::NamePart;
+use prost_reflect::prost_types::{FileDescriptorProto, MessageOptions, OneofOptions, UninterpretedOption};
+use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage, Value};
+
+use super::literal::{self, OPTION_DEPTH_MAX};
+use super::print::{TEXT_BYTES_MAX, too_large};
+use super::symbols::Symbols;
+use super::{NAME_BYTES_MAX, Result, SchemaError, fail, join};
+
+/// The number of the field `uninterpreted_option` in all kinds of options.
+const UNINTERPRETED: u32 = 999;
+
+/// Decodes a descriptor and converts its options to source form. Options that `symbols` does not define are dropped.
+pub(super) fn deserialize(encoded: &[u8], symbols: &Symbols) -> Result<FileDescriptorProto> {
+    let mut file = DynamicMessage::decode(FileDescriptorProto::default().descriptor(), encoded).map_err(invalid)?;
+    let mut printer = Printer { symbols, bytes: 0 };
+    visit(&mut file, "", symbols, &mut |scope, options| Ok(source_form(printer.options(scope, options)?)))?;
+    file.transcode_to().map_err(invalid)
+}
+
+/// Encodes a file with its options in binary form. Options that `symbols` does not define are dropped.
+pub(super) fn serialize(file: &FileDescriptorProto, symbols: &Symbols) -> Result<Vec<u8>> {
+    let mut file = file.transcode_to_dynamic();
+    visit(&mut file, "", symbols, &mut |scope, options| Ok(interpret(scope, options, symbols)?.0.encode_to_vec()))?;
+    Ok(file.encode_to_vec())
+}
+
+/// Sorts the options of all declarations and gives each value one spelling.
+pub(super) fn normalize(file: &FileDescriptorProto, symbols: &Symbols) -> Result<FileDescriptorProto> {
+    let mut file = file.transcode_to_dynamic();
+    let mut printer = Printer { symbols, bytes: 0 };
+    visit(&mut file, "", symbols, &mut |scope, options| {
+        let (defined, mut all) = interpret(scope, options, symbols)?;
+        all.extend(printer.options(scope, &defined)?);
+        all.sort_by_cached_key(literal::option_name);
+        Ok(source_form(all))
+    })?;
+    file.transcode_to().map_err(invalid)
+}
+
+/// Whether the boolean option `name` is set in source form, and to what.
+pub(super) fn flag(options: &[UninterpretedOption], name: &str) -> Option<bool> {
+    let option = options.iter().find(|option| literal::option_name(option) == name)?;
+    option.identifier_value().parse().ok()
+}
+
+pub(super) fn is_map_entry(options: Option<&MessageOptions>) -> bool {
+    options.is_some_and(|options| options.map_entry() || flag(&options.uninterpreted_option, "map_entry") == Some(true))
+}
+
+fn invalid(error: impl std::fmt::Display) -> SchemaError {
+    SchemaError(format!("the descriptor is invalid: {error}"))
+}
+
+/// Encodes options of any kind. `OneofOptions` has only the field that all kinds share.
+fn source_form(uninterpreted_option: Vec<UninterpretedOption>) -> Vec<u8> {
+    OneofOptions { uninterpreted_option }.encode_to_vec()
+}
+
+fn uninterpreted(options: &DynamicMessage) -> Result<Vec<UninterpretedOption>> {
+    Ok(options.transcode_to::<OneofOptions>().map_err(invalid)?.uninterpreted_option)
+}
+
+type Convert<'a> = dyn FnMut(&str, &DynamicMessage) -> Result<Vec<u8>> + 'a;
+
+/// Replaces the options of `declaration`, and of all declarations in it, with the bytes that `convert` returns for
+/// them and their scope.
+fn visit(declaration: &mut DynamicMessage, outer: &str, symbols: &Symbols, convert: &mut Convert<'_>) -> Result<()> {
+    let name = declaration.get_field_by_name("package").or_else(|| declaration.get_field_by_name("name"));
+    let scope = name.as_deref().and_then(Value::as_str).map_or_else(|| outer.to_owned(), |name| join(outer, name));
+    if scope.len() > NAME_BYTES_MAX {
+        return fail(format!("a name in \"{outer}\" is longer than {NAME_BYTES_MAX} bytes"));
+    }
+    for (field, value) in declaration.fields_mut() {
+        match value {
+            Value::Message(options) if field.name() == "options" => {
+                let standard = options.descriptor();
+                let extended = symbols.pool.get_message_by_name(standard.full_name()).unwrap_or(standard.clone());
+                let decoded = DynamicMessage::decode(extended, options.encode_to_vec().as_slice()).map_err(invalid)?;
+                *options = DynamicMessage::decode(standard, convert(&scope, &decoded)?.as_slice()).map_err(invalid)?;
+            }
+            Value::List(children) => {
+                for child in children.iter_mut().filter_map(Value::as_message_mut) {
+                    visit(child, &scope, symbols, convert)?;
+                }
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// Returns the options in binary form, and those that are not defined or do not match their definition.
+fn interpret(
+    scope: &str,
+    options: &DynamicMessage,
+    symbols: &Symbols,
+) -> Result<(DynamicMessage, Vec<UninterpretedOption>)> {
+    let mut defined = options.clone();
+    defined.clear_field_by_number(UNINTERPRETED);
+    let mut undefined = uninterpreted(options)?;
+    undefined.retain(|option| {
+        let value = interpret_one(scope, option, options.descriptor(), symbols);
+        value.is_none_or(|value| defined.merge(value.encode_to_vec().as_slice()).is_err())
+    });
+    Ok((defined, undefined))
+}
+
+/// Reads `(a).b = 1` as `[a] { b: 1 }` in the text format.
+fn interpret_one(
+    scope: &str,
+    option: &UninterpretedOption,
+    kind: MessageDescriptor,
+    symbols: &Symbols,
+) -> Option<DynamicMessage> {
+    let depth = option.name.len().checked_sub(1).filter(|&depth| depth < OPTION_DEPTH_MAX)?;
+    let names = option.name.iter().map(|NamePart { name_part, is_extension }| {
+        Some(if *is_extension {
+            symbols.extension(scope, name_part)?.json_name().to_owned()
+        } else {
+            name_part.clone()
+        })
+    });
+    let path = names.collect::<Option<Vec<_>>>()?.join(" { ");
+    let text = format!("{path}: {}{}", literal::option_value(option).ok()?, " }".repeat(depth));
+    DynamicMessage::parse_text_format(kind, &text).ok()
+}
+
+/// Converts binary options to source form. The text format printer of `prost-reflect` is of no use here: it orders
+/// maps randomly and expands nested `Any` values without limit.
+struct Printer<'a> {
+    symbols: &'a Symbols,
+    /// The size of the names and values so far. One byte of input can stand for a long name.
+    bytes: usize,
+}
+
+impl Printer<'_> {
+    fn options(&mut self, scope: &str, options: &DynamicMessage) -> Result<Vec<UninterpretedOption>> {
+        let standard = options.fields().filter(|(field, _)| field.number() != UNINTERPRETED);
+        let standard = standard.map(|(field, value)| (field.name().to_owned(), false, field.kind(), value));
+        let symbols = self.symbols;
+        let custom = options.extensions();
+        let custom =
+            custom.map(|(field, value)| (symbols.full_name(scope, field.full_name()), true, field.kind(), value));
+        let mut printed = uninterpreted(options)?;
+        for (name_part, is_extension, kind, value) in standard.chain(custom) {
+            for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
+                let name = vec![NamePart { name_part: self.count(name_part.clone())?, is_extension }];
+                let mut option = UninterpretedOption { name, ..UninterpretedOption::default() };
+                match item {
+                    Value::Message(message) => option.aggregate_value = Some(self.fields(message)?),
+                    // The printer copies an identifier, so it can carry any literal.
+                    _ => option.identifier_value = Some(self.value(item, &kind)?),
+                }
+                printed.push(option);
+            }
+        }
+        Ok(printed)
+    }
+
+    fn count(&mut self, text: String) -> Result<String> {
+        self.bytes += text.len();
+        if self.bytes > TEXT_BYTES_MAX { too_large() } else { Ok(text) }
+    }
+
+    /// The fields of a message, with spaces between all tokens.
+    fn fields(&mut self, message: &DynamicMessage) -> Result<String> {
+        let fields = message.fields().map(|(field, value)| match field.kind() {
+            Kind::Message(group) if field.is_group() => (group.name().to_owned(), field.kind(), value),
+            kind => (field.name().to_owned(), kind, value),
+        });
+        let extensions = message.extensions();
+        let extensions = extensions.map(|(field, value)| (format!("[ {} ]", field.full_name()), field.kind(), value));
+        let mut tokens = Vec::new();
+        for (name, kind, value) in fields.chain(extensions) {
+            tokens.extend([self.count(name)?, self.value(value, &kind)?]);
+        }
+        Ok(tokens.join(" "))
+    }
+
+    fn value(&mut self, value: &Value, kind: &Kind) -> Result<String> {
+        let text = match value {
+            Value::Bool(value) => value.to_string(),
+            Value::I32(value) => value.to_string(),
+            Value::I64(value) => value.to_string(),
+            Value::U32(value) => value.to_string(),
+            Value::U64(value) => value.to_string(),
+            Value::F32(value) => literal::float(value.to_string().parse().unwrap_or(f64::NAN)),
+            Value::F64(value) => literal::float(*value),
+            Value::String(value) => literal::quote(value.as_bytes()),
+            Value::Bytes(value) => literal::quote(value),
+            Value::EnumNumber(number) => (kind.as_enum().and_then(|enumeration| enumeration.get_value(*number)))
+                .map_or_else(|| number.to_string(), |value| value.name().to_owned()),
+            Value::Message(message) => return Ok(format!("{{ {} }}", self.fields(message)?)),
+            Value::List(items) => {
+                let items: Result<Vec<_>> = items.iter().map(|item| self.value(item, kind)).collect();
+                return Ok(format!("[ {} ]", items?.join(" ")));
+            }
+            Value::Map(entries) => return self.map(&entries.iter().collect(), kind),
+        };
+        self.count(text)
+    }
+
+    fn map(&mut self, entries: &BTreeMap<&MapKey, &Value>, entry: &Kind) -> Result<String> {
+        let kind = entry.as_message().map_or(Kind::Bytes, |entry| entry.map_entry_value_field().kind());
+        let mut items = Vec::new();
+        for (&key, value) in entries {
+            items.push(format!(
+                "{{ key {} value {} }}",
+                self.value(&key.clone().into(), &kind)?,
+                self.value(value, &kind)?
+            ));
+        }
+        Ok(format!("[ {} ]", items.join(" ")))
+    }
+}

@@ -1,0 +1,138 @@
+//! Reads one file, without its imports, from `.proto` text or a base64 descriptor.
+
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD_NO_PAD;
+use prost_reflect::prost::Message;
+use prost_reflect::prost_types::FileDescriptorProto;
+use protox::file::File;
+
+use super::{NAME_BYTES_MAX, Result, SchemaError, fail};
+
+/// Maximum number of ranges in an `extensions` statement with options, which the parser copies for each range.
+const RANGES_WITH_OPTIONS_MAX: usize = 16;
+const NO_EDITIONS: &str = "Protobuf editions are not supported; use syntax \"proto2\" or \"proto3\"";
+
+/// A file whose imports are not loaded yet.
+pub(super) struct Input {
+    pub(super) file: FileDescriptorProto,
+    /// The bytes of a descriptor. They have the custom options, which `file` lacks.
+    pub(super) encoded: Option<Vec<u8>>,
+}
+
+pub(super) fn input(schema: &str) -> Result<Input> {
+    let schema = schema.trim_end();
+    if schema.is_empty() {
+        return fail("the schema is empty");
+    }
+    if !schema.trim_start().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte)) {
+        return Ok(Input { file: text(schema)?, encoded: None });
+    }
+    let invalid = |error: &dyn std::fmt::Display| {
+        SchemaError(format!("the schema is neither .proto text nor a base64 FileDescriptorProto: {error}"))
+    };
+    let digits: String = schema.trim_end_matches('=').split_whitespace().collect();
+    let encoded = BASE64_STANDARD_NO_PAD.decode(digits).map_err(|error| invalid(&error))?;
+    let file = FileDescriptorProto::decode(encoded.as_slice()).map_err(|error| invalid(&error))?;
+    if file.syntax() == "editions" {
+        return fail(NO_EDITIONS);
+    }
+    Ok(Input { file: FileDescriptorProto { source_code_info: None, ..file }, encoded: Some(encoded) })
+}
+
+/// Parses `.proto` text. The parser limits the nesting of messages to 31 levels, like `protoc`.
+pub(super) fn text(text: &str) -> Result<FileDescriptorProto> {
+    let text = blank_comments(text)?;
+    check_tokens(&text)?;
+    File::from_source("", &text).map(Into::into).map_err(|error| {
+        // Only the debug format, "FILE:LINE:COLUMN: MESSAGE", has the position.
+        let debug = format!("{error:?}");
+        let mut numbers = debug.split(':').skip(1).map(str::parse::<usize>);
+        match (numbers.next(), numbers.next()) {
+            (Some(Ok(line)), Some(Ok(column))) => at(line, column, &error.to_string()),
+            _ => at_offset(&text, text.len(), &error.to_string()),
+        }
+    })
+}
+
+/// An error at a position that counts from 1.
+pub(super) fn at(line: usize, column: usize, message: &str) -> SchemaError {
+    SchemaError(format!("line {line}, column {column}: {message}"))
+}
+
+fn at_offset(text: &str, offset: usize, message: &str) -> SchemaError {
+    let lines = text.get(..offset).unwrap_or(text).split('\n');
+    at(lines.clone().count(), lines.last().map_or(0, str::len) + 1, message)
+}
+
+/// The length of the string literal, comment, word or single character at the start of `text`.
+fn token_length(text: &str) -> usize {
+    let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
+    let end = match text.chars().next() {
+        Some(quote @ ('"' | '\'')) => {
+            let mut escaped = false;
+            let closing = text.char_indices().skip(1).find(|&(_, c)| {
+                let closes = c == '\n' || (c == quote && !escaped);
+                escaped = c == '\\' && !escaped;
+                closes
+            });
+            closing.map(|(index, _)| index + 1)
+        }
+        _ if text.starts_with("//") || text.starts_with('#') => text.find('\n'),
+        _ if text.starts_with("/*") => text.get(2..).and_then(|rest| rest.find("*/")).map(|index| index + 4),
+        Some(first) if is_word(first) => text.find(|c| !is_word(c)),
+        first => first.map(char::len_utf8),
+    };
+    end.unwrap_or(text.len())
+}
+
+/// The tokens of `text` with their offsets, including comments and whitespace.
+pub(super) fn tokens(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let mut offset = 0;
+    std::iter::from_fn(move || {
+        let rest = text.get(offset..).filter(|rest| !rest.is_empty())?;
+        let token = (offset, rest.get(..token_length(rest))?);
+        offset += token.1.len();
+        Some(token)
+    })
+}
+
+/// Replaces comments with spaces, which keeps all positions. The parser would reject `/*` inside a comment.
+fn blank_comments(text: &str) -> Result<String> {
+    let mut blanked = String::with_capacity(text.len());
+    for (offset, token) in tokens(text) {
+        if token.strip_prefix("/*").is_some_and(|rest| !rest.ends_with("*/")) {
+            return Err(at_offset(text, offset, "the comment is not closed"));
+        } else if token.starts_with("//") || token.starts_with("/*") {
+            blanked.extend(token.chars().map(|c| if c == '\n' { c } else { ' ' }));
+        } else {
+            blanked.push_str(token);
+        }
+    }
+    Ok(blanked)
+}
+
+/// Rejects editions, and text for which the parser would need memory quadratic in its size.
+fn check_tokens(text: &str) -> Result<()> {
+    let (mut previous, mut name_length, mut ranges) = ("", 0, None);
+    for (offset, token) in tokens(text).filter(|(_, token)| !token.trim().is_empty() && !token.starts_with('#')) {
+        let error = |message: &str| Err(at_offset(text, offset, message));
+        name_length = token.len() + if token == "." || previous == "." { name_length } else { 0 };
+        match token {
+            "edition" if previous.is_empty() => return error(NO_EDITIONS),
+            _ if token.starts_with(['"', '\'']) => {}
+            // A fully qualified name also has a leading dot, and the keyword before that is counted too.
+            _ if name_length > 2 * NAME_BYTES_MAX => {
+                return error(&format!("the name is longer than {NAME_BYTES_MAX} bytes"));
+            }
+            "extensions" => ranges = Some(1),
+            "," => ranges = ranges.map(|count| count + 1),
+            "[" if ranges.take() > Some(RANGES_WITH_OPTIONS_MAX) => {
+                return error(&format!("more than {RANGES_WITH_OPTIONS_MAX} extension ranges share their options"));
+            }
+            ";" | ":" | "=" | "{" | "}" => ranges = None,
+            _ => {}
+        }
+        previous = token;
+    }
+    Ok(())
+}
