@@ -1,0 +1,122 @@
+//! JSON Schema, drafts 4, 6, 7, 2019-09 and 2020-12.
+//!
+//! [`parse`] turns a schema and its dependencies into a graph of [`node`]s, with [`resolve`] finding the target of
+//! each `$ref`. [`compatibility`] compares two such graphs, and [`validate`] checks a record against one.
+
+mod budget;
+mod compatibility;
+mod decimal;
+mod node;
+mod parse;
+mod pattern;
+mod resolve;
+#[cfg(test)]
+mod tests;
+mod uri;
+mod validate;
+
+use std::fmt::Display;
+
+use serde_json::value::RawValue;
+
+use super::{DECODED_BYTES_MAX, DEPTH_MAX, Dependency, Language, SchemaError, Value};
+use node::Graph;
+use pattern::Patterns;
+
+/// Maximum number of characters of a name or value that a message quotes.
+const EXCERPT_CHARS_MAX: usize = 200;
+
+#[derive(Debug)]
+pub(crate) struct JsonSchema {
+    text: Box<str>,
+    graph: Graph,
+    /// Empty until `encode` needs a pattern.
+    patterns: Patterns,
+}
+
+impl Language for JsonSchema {
+    fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Self, SchemaError> {
+        let root = Value::parse(text)?;
+        let dependencies = dependencies.iter().map(|&Dependency { name, text }| match Value::parse(text) {
+            Ok(value) => Ok((name, value)),
+            Err(error) => Err(SchemaError(format!("reference {}: {error}", excerpt(name)))),
+        });
+        let graph = parse::parse(&root, &dependencies.collect::<Result<Vec<_>, _>>()?)?;
+        Ok(Self { text: root.to_string().into(), graph, patterns: Patterns::default() })
+    }
+
+    fn text(&self) -> String {
+        self.text.to_string()
+    }
+
+    fn normalized_text(&self) -> String {
+        Value::parse(&self.text).map_or_else(|_| self.text(), |value| value.sorted().to_string())
+    }
+
+    fn incompatibilities(&self, writer: &Self) -> Vec<String> {
+        compatibility::check(&self.graph, &writer.graph)
+    }
+
+    /// Does not validate the record, because a record that violates its schema should still be readable.
+    fn decode(&self, payload: &[u8]) -> Result<String, SchemaError> {
+        if payload.len() > DECODED_BYTES_MAX {
+            return Err(SchemaError(format!("the record is larger than {DECODED_BYTES_MAX} bytes")));
+        }
+        let json: &RawValue =
+            serde_json::from_slice(payload).map_err(|error| SchemaError(format!("invalid JSON: {error}")))?;
+        compact(json.get())
+    }
+
+    fn encode(&self, json: &str, _message: Option<&str>) -> Result<Vec<u8>, SchemaError> {
+        let record = Value::parse(json)?;
+        validate::check(&self.graph, &self.patterns, &record, json.len())?;
+        Ok(record.to_string().into_bytes())
+    }
+}
+
+/// Removes the whitespace between the tokens of valid JSON, and checks its depth.
+fn compact(json: &str) -> Result<String, SchemaError> {
+    let mut compact = String::with_capacity(json.len());
+    let (mut copied, mut depth, mut in_string) = (0, 0_usize, false);
+    let mut bytes = json.bytes().enumerate();
+    while let Some((position, byte)) = bytes.next() {
+        match byte {
+            b'"' => in_string = !in_string,
+            b'\\' => _ = bytes.next(),
+            _ if in_string => {}
+            b'[' | b'{' if depth == DEPTH_MAX => {
+                return Err(SchemaError(format!("the JSON is nested more than {DEPTH_MAX} levels deep")));
+            }
+            b'[' | b'{' => depth += 1,
+            b']' | b'}' => depth = depth.saturating_sub(1),
+            b' ' | b'\t' | b'\n' | b'\r' => {
+                compact.push_str(json.get(copied..position).unwrap_or_default());
+                copied = position + 1;
+            }
+            _ => {}
+        }
+    }
+    compact.push_str(json.get(copied..).unwrap_or_default());
+    Ok(compact)
+}
+
+/// The start of a name or value, for a message.
+fn excerpt(text: &str) -> String {
+    match text.char_indices().nth(EXCERPT_CHARS_MAX) {
+        Some((end, _)) => format!("{}...", text.get(..end).unwrap_or_default()),
+        None => text.to_owned(),
+    }
+}
+
+/// The first few of `items`, for a message.
+fn list(items: impl IntoIterator<Item = impl AsRef<str>>) -> String {
+    let mut items = items.into_iter();
+    let mut shown: Vec<_> = items.by_ref().take(10).map(|item| excerpt(item.as_ref())).collect();
+    shown.extend(items.next().map(|_| "...".to_owned()));
+    shown.join(", ")
+}
+
+/// The part of a JSON pointer that selects the member `name` of `keyword`.
+fn member_path(keyword: impl Display, name: &str) -> String {
+    format!("{keyword}/{}", excerpt(name).replace('~', "~0").replace('/', "~1"))
+}

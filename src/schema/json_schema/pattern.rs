@@ -1,0 +1,97 @@
+//! The regular expressions of `pattern` and `patternProperties`.
+//!
+//! Schemas use the dialects of ECMAScript and Java. The `regex` crate matches in linear time and therefore has no
+//! lookaround or backreferences. A pattern that it cannot compile is valid in a schema, but is not evaluated.
+
+use std::collections::HashMap;
+use std::sync::{Mutex, PoisonError};
+
+use regex::{Regex, RegexBuilder};
+use regex_syntax::ast::ErrorKind;
+use regex_syntax::ast::parse::Parser;
+
+use super::budget::Budget;
+
+/// Longer patterns are not evaluated.
+const PATTERN_BYTES_MAX: usize = 8 << 10;
+/// Limits on the size of a compiled pattern. Most fit in the first, which costs less of the budget.
+const COMPILED_BYTES: [usize; 2] = [64 << 10, 4 << 20];
+/// The cache is emptied when the size limits of its patterns add up to more than this.
+const CACHE_BYTES_MAX: usize = 32 << 20;
+
+/// A cache of compiled patterns.
+#[derive(Debug, Default)]
+pub(super) struct Patterns(Mutex<Cache>);
+
+#[derive(Debug, Default)]
+struct Cache {
+    /// Each pattern with the size limit that it fits in.
+    compiled: HashMap<Box<str>, Option<(Regex, usize)>>,
+    bytes: usize,
+}
+
+impl Patterns {
+    /// Whether `pattern` matches somewhere in `text`, or `None` if it cannot be evaluated.
+    pub(super) fn is_match(&self, pattern: &str, text: &str, budget: &mut Budget) -> Option<bool> {
+        if !budget.spend_on(pattern) || pattern.len() > PATTERN_BYTES_MAX {
+            return None;
+        }
+        let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if !cache.compiled.contains_key(pattern) {
+            if cache.bytes > CACHE_BYTES_MAX {
+                *cache = Cache::default();
+            }
+            let compiled = compile(pattern, budget);
+            cache.bytes += compiled.as_ref().map_or(PATTERN_BYTES_MAX, |(_, bytes)| *bytes);
+            cache.compiled.insert(pattern.into(), compiled);
+        }
+        let (regex, bytes) = cache.compiled.get(pattern)?.as_ref()?;
+        budget.spend(text.len().saturating_mul(bytes >> 16)).then(|| regex.is_match(text))
+    }
+}
+
+fn compile(pattern: &str, budget: &mut Budget) -> Option<(Regex, usize)> {
+    let pattern = translate(pattern);
+    COMPILED_BYTES.into_iter().find_map(|bytes| {
+        budget.spend(pattern.len() + bytes / 64);
+        let regex = RegexBuilder::new(&pattern).size_limit(bytes).dfa_size_limit(bytes).nest_limit(30).build();
+        Some((regex.ok()?, bytes))
+    })
+}
+
+/// The syntax error in `pattern`, if it is an error in every dialect.
+pub(super) fn syntax_error(pattern: &str) -> Option<String> {
+    // In ECMAScript, `[]` and `[^]` are complete classes.
+    if pattern.len() > PATTERN_BYTES_MAX || pattern.contains("[]") || pattern.contains("[^]") {
+        return None;
+    }
+    let error = Parser::new().parse(&translate(pattern)).err()?;
+    let kind = error.kind();
+    matches!(kind, ErrorKind::GroupUnclosed | ErrorKind::GroupUnopened | ErrorKind::ClassUnclosed)
+        .then(|| kind.to_string())
+}
+
+/// Rewrites the constructs that have another meaning in the `regex` crate.
+fn translate(pattern: &str) -> String {
+    let (mut chars, mut out, mut in_class) = (pattern.chars(), String::new(), false);
+    while let Some(char) = chars.next() {
+        match char {
+            '\\' => match chars.next() {
+                Some('d') => out.push_str("[0-9]"),
+                Some('D') => out.push_str("[^0-9]"),
+                Some('w') => out.push_str("[0-9A-Za-z_]"),
+                Some('W') => out.push_str("[^0-9A-Za-z_]"),
+                Some('b') if !in_class => out.push_str(r"(?-u:\b)"),
+                Some(char) if !char.is_ascii_alphanumeric() => out.push_str(&regex::escape(&char.to_string())),
+                next => out.extend(std::iter::once('\\').chain(next)),
+            },
+            '[' | '&' | '~' if in_class => out.extend(['\\', char]),
+            '[' | ']' => {
+                in_class = char == '[';
+                out.push(char);
+            }
+            _ => out.push(char),
+        }
+    }
+    out
+}

@@ -1,0 +1,362 @@
+//! Checks a record against a schema, and reports the first rule that it violates.
+//!
+//! `format` and the patterns that cannot be evaluated are not checked, and never cause a rejection.
+
+use std::cmp::Ordering;
+use std::collections::HashSet;
+
+use super::budget::Budget;
+use super::decimal::Decimal;
+use super::node::{
+    ANY, ArrayRules, Contains, Graph, NEVER, Names, Node, NodeId, NumberRules, ObjectRules, Size, StringRules,
+    canonical,
+};
+use super::pattern::Patterns;
+use super::{SchemaError, Value, excerpt, list, member_path};
+
+/// The budget of a record is this, plus `STEPS_PER_BYTE` for each of its bytes.
+const STEPS: usize = 2_000_000;
+const STEPS_PER_BYTE: usize = 100;
+
+/// `bytes` is the size of the record's text.
+pub(super) fn check(graph: &Graph, patterns: &Patterns, record: &Value, bytes: usize) -> Result<(), SchemaError> {
+    let budget = Budget::new(STEPS.saturating_add(bytes.saturating_mul(STEPS_PER_BYTE)));
+    let mut validator = Validator { graph, patterns, budget, evaluated: Vec::new(), unchecked: 0 };
+    let outcome = validator.check(graph.root, record);
+    if let Some(limit) = validator.budget.exceeded() {
+        return Err(SchemaError(format!("cannot validate the record, because that {limit}")));
+    }
+    outcome.map_err(|violation| {
+        let Violation { path, rule, .. } = *violation;
+        let place = if path.is_empty() { "the record".to_owned() } else { path.into_iter().rev().collect() };
+        SchemaError(format!("{place}: {rule}"))
+    })
+}
+
+struct Violation {
+    /// The parts of the JSON pointer to the value, innermost first.
+    path: Vec<String>,
+    rule: String,
+    /// The type that was expected, if that is the violated rule.
+    expected: Option<&'static str>,
+}
+
+type Outcome = Result<(), Box<Violation>>;
+
+fn violation(rule: impl Into<String>) -> Outcome {
+    Err(Box::new(Violation { path: Vec::new(), rule: rule.into(), expected: None }))
+}
+
+fn type_name(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "a boolean",
+        Value::Number(_) => "a number",
+        Value::String(_) => "a string",
+        Value::Array(_) => "an array",
+        Value::Object(_) => "an object",
+    }
+}
+
+fn wrong_type(node: &Node, value: &Value) -> Outcome {
+    let expected = node.description();
+    let rule = format!("expected {expected}, but found {}", type_name(value));
+    Err(Box::new(Violation { path: Vec::new(), rule, expected: Some(expected) }))
+}
+
+/// The error for a value that matches no alternative is that of the alternative that it came closest to.
+fn no_alternative(violations: Vec<Violation>, value: &Value) -> Outcome {
+    let expected = |violation: &Violation| violation.expected.filter(|_| violation.path.is_empty());
+    let mut types: Vec<_> = violations.iter().filter_map(expected).collect();
+    let mut others: Vec<_> = violations.into_iter().filter(|violation| expected(violation).is_none()).collect();
+    let several = others.len() > 1;
+    others.reverse();
+    if let Some(mut closest) = others.into_iter().max_by_key(|violation| violation.path.len()) {
+        const NOTE: &str = " (and no other alternative matches)";
+        if several && !closest.rule.ends_with(NOTE) {
+            closest.rule.push_str(NOTE);
+        }
+        return Err(Box::new(closest));
+    }
+    types.sort_unstable();
+    types.dedup();
+    let types = if types.is_empty() { Node::Never.description().to_owned() } else { types.join(" or ") };
+    violation(format!("expected {types}, but found {}", type_name(value)))
+}
+
+/// `keyword` is the part of the keywords' names after `min` and `max`.
+fn check_size(size: Size, actual: usize, unit: &str, keyword: &str) -> Outcome {
+    match (size.min, size.max) {
+        (Some(min), _) if actual < min => violation(format!("has {actual} {unit}, but min{keyword} is {min}")),
+        (_, Some(max)) if actual > max => violation(format!("has {actual} {unit}, but max{keyword} is {max}")),
+        _ => Ok(()),
+    }
+}
+
+struct Validator<'a> {
+    graph: &'a Graph,
+    patterns: &'a Patterns,
+    budget: Budget,
+    /// The positions of the items or properties of the current value that a keyword has covered.
+    evaluated: Vec<usize>,
+    /// How many constraints were skipped. A match that skipped one cannot make `not` or `oneOf` fail.
+    unchecked: usize,
+}
+
+impl Validator<'_> {
+    fn check(&mut self, id: NodeId, value: &Value) -> Outcome {
+        if !self.budget.enter() {
+            return violation("");
+        }
+        let evaluated = self.evaluated.len();
+        let outcome = self.dispatch(self.graph.node(id), value);
+        if outcome.is_err() {
+            self.evaluated.truncate(evaluated);
+        }
+        self.budget.leave();
+        outcome
+    }
+
+    fn dispatch(&mut self, node: &Node, value: &Value) -> Outcome {
+        match (node, value) {
+            (Node::Any, _) | (Node::Null, Value::Null) | (Node::Boolean, Value::Bool(_)) => Ok(()),
+            (Node::Never, _) => violation("the schema allows no value here"),
+            (Node::Number(rules), Value::Number(text)) => self.number(rules, text),
+            (Node::String(rules), Value::String(text)) => self.string(rules, text),
+            (Node::Array(rules), Value::Array(items)) => self.array(rules, items),
+            (Node::Object(rules), Value::Object(members)) => self.object(rules, members, value),
+            (Node::Number(rules), _) if !rules.typed => Ok(()),
+            (Node::String(rules), _) if !rules.typed => Ok(()),
+            (Node::Array(rules), _) if !rules.typed => Ok(()),
+            (Node::Object(rules), _) if !rules.typed => Ok(()),
+            (Node::Enum(allowed), _) => self.enumeration(allowed, value),
+            (Node::AllOf(parts), _) => parts.iter().try_for_each(|part| self.check(*part, value)),
+            (Node::AnyOf(alternatives), _) => self.alternatives(alternatives, value, false),
+            (Node::OneOf(alternatives), _) => self.alternatives(alternatives, value, true),
+            (Node::Not(inner), _) => match self.matches(*inner, value) {
+                Some(true) => violation("matches the schema that \"not\" forbids"),
+                _ => Ok(()),
+            },
+            (&Node::If { condition, then, otherwise }, _) => match self.matches(condition, value) {
+                Some(holds) => self.check(if holds { then } else { otherwise }, value),
+                None => self.check(then, value).or_else(|_| self.check(otherwise, value)),
+            },
+            (&Node::Unevaluated { inner, properties, items }, _) => {
+                self.unevaluated(inner, if let Value::Object(_) = value { properties } else { items }, value)
+            }
+            _ => wrong_type(node, value),
+        }
+    }
+
+    /// Whether the value is valid, or `None` if that depends on a constraint that is not checked.
+    fn matches(&mut self, id: NodeId, value: &Value) -> Option<bool> {
+        let unchecked = self.unchecked;
+        let valid = self.check(id, value).is_ok();
+        (!valid || self.unchecked == unchecked).then_some(valid)
+    }
+
+    /// Checks the item or property at `position`. Only properties have a `name`.
+    fn child(&mut self, id: NodeId, position: usize, name: Option<&str>, value: &Value) -> Outcome {
+        let evaluated = self.evaluated.len();
+        let mut outcome = match name {
+            Some(_) if id == NEVER => violation("the schema does not allow this property"),
+            _ => self.check(id, value),
+        };
+        self.evaluated.truncate(evaluated);
+        match &mut outcome {
+            Ok(()) => self.evaluated.push(position),
+            Err(violation) => violation.path.push(member_path("", name.unwrap_or(&position.to_string()))),
+        }
+        outcome
+    }
+
+    fn alternatives(&mut self, alternatives: &[NodeId], value: &Value, exclusive: bool) -> Outcome {
+        let (mut violations, mut certain_matches) = (Vec::new(), 0);
+        for alternative in alternatives {
+            let unchecked = self.unchecked;
+            match self.check(*alternative, value) {
+                Ok(()) => certain_matches += usize::from(self.unchecked == unchecked),
+                Err(violation) => violations.push(*violation),
+            }
+            if !self.budget.spend(1) {
+                return Ok(());
+            }
+        }
+        if violations.len() == alternatives.len() {
+            no_alternative(violations, value)
+        } else if exclusive && certain_matches > 1 {
+            violation(format!("matches {certain_matches} alternatives of oneOf, but must match exactly one"))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn unevaluated(&mut self, inner: NodeId, rest: Option<NodeId>, value: &Value) -> Outcome {
+        let start = self.evaluated.len();
+        self.check(inner, value)?;
+        let Some(rest) = rest else { return Ok(()) };
+        self.budget.spend(self.evaluated.len() - start);
+        let evaluated: HashSet<_> = self.evaluated.iter().skip(start).copied().collect();
+        let children: Vec<_> = match value {
+            Value::Array(items) => items.iter().map(|item| (None, item)).collect(),
+            Value::Object(members) => members.iter().map(|(name, value)| (Some(name.as_str()), value)).collect(),
+            _ => Vec::new(),
+        };
+        self.budget.spend(children.len());
+        for (position, (name, value)) in children.into_iter().enumerate() {
+            if !evaluated.contains(&position) {
+                self.child(rest, position, name, value)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn canonical(&mut self, value: &Value) -> String {
+        let text = canonical(value);
+        self.budget.spend(text.len());
+        text
+    }
+
+    fn enumeration(&mut self, allowed: &Names, value: &Value) -> Outcome {
+        let value = self.canonical(value);
+        if allowed.contains(value.as_str()) {
+            return Ok(());
+        }
+        violation(format!("{} is not one of the allowed values: {}", excerpt(&value), list(allowed)))
+    }
+
+    fn number(&mut self, rules: &NumberRules, text: &str) -> Outcome {
+        self.budget.spend(text.len());
+        let number = Decimal::new(text);
+        if rules.integer && !number.is_integer() {
+            return violation(format!("expected an integer, but found {}", excerpt(text)));
+        }
+        let limits: [(_, _, fn(_) -> _); 4] = [
+            ("minimum", &rules.min.inclusive, Ordering::is_ge),
+            ("exclusiveMinimum", &rules.min.exclusive, Ordering::is_gt),
+            ("maximum", &rules.max.inclusive, Ordering::is_le),
+            ("exclusiveMaximum", &rules.max.exclusive, Ordering::is_lt),
+        ];
+        for (keyword, limit, holds) in limits {
+            if let Some(limit) = limit.as_ref().filter(|limit| !holds(number.cmp(limit))) {
+                self.budget.spend_on(limit.digits());
+                return violation(format!("is {}, but {keyword} is {}", excerpt(text), excerpt(&limit.to_string())));
+            }
+        }
+        match &rules.multiple_of {
+            Some(divisor) if !number.is_multiple_of(divisor) => {
+                violation(format!("{} is not a multiple of {divisor}", excerpt(text)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn string(&mut self, rules: &StringRules, text: &str) -> Outcome {
+        self.budget.spend_on(text);
+        self.unchecked += usize::from(rules.has_format);
+        check_size(rules.size, text.chars().count(), "characters", "Length")?;
+        match &rules.pattern {
+            Some(pattern) if self.is_match(pattern, text) == Some(false) => {
+                violation(format!("\"{}\" does not match the pattern {}", excerpt(text), excerpt(pattern)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn is_match(&mut self, pattern: &str, text: &str) -> Option<bool> {
+        let found = self.patterns.is_match(pattern, text, &mut self.budget);
+        self.unchecked += usize::from(found.is_none());
+        found
+    }
+
+    fn array(&mut self, rules: &ArrayRules, items: &[Value]) -> Outcome {
+        check_size(rules.size, items.len(), "items", "Items")?;
+        for (position, item) in items.iter().enumerate() {
+            let Some(schema) = rules.tuple.get(position).copied().or(rules.rest) else { break };
+            self.child(schema, position, None, item)?;
+        }
+        if rules.unique {
+            self.unique(items)?;
+        }
+        rules.contains.map_or(Ok(()), |contains| self.contains(contains, items))
+    }
+
+    fn unique(&mut self, items: &[Value]) -> Outcome {
+        let mut seen = HashSet::new();
+        match items.iter().position(|item| !seen.insert(self.canonical(item))) {
+            Some(position) => violation(format!("item {position} is a duplicate, but uniqueItems is true")),
+            None => Ok(()),
+        }
+    }
+
+    fn contains(&mut self, contains: Contains, items: &[Value]) -> Outcome {
+        let (evaluated, unchecked) = (self.evaluated.len(), self.unchecked);
+        let matching = |(position, item): &(usize, &Value)| self.child(contains.schema, *position, None, item).is_ok();
+        let found = items.iter().enumerate().filter(matching).count();
+        if !contains.evaluates {
+            self.evaluated.truncate(evaluated);
+        }
+        let Size { min, max } = contains.matches;
+        let size = Size { min: min.or(Some(1)), max: max.filter(|_| self.unchecked == unchecked) };
+        check_size(size, found, "items that match \"contains\"", "Contains")
+    }
+
+    fn object(&mut self, rules: &ObjectRules, members: &[(String, Value)], object: &Value) -> Outcome {
+        check_size(rules.size, members.len(), "properties", "Properties")?;
+        self.required(rules, members)?;
+        for (position, (name, value)) in members.iter().enumerate() {
+            for schema in self.schemas_of(rules, name)? {
+                self.child(schema, position, Some(name), value)?;
+            }
+            if let Some(schema) = rules.dependent_schemas.get(name.as_str()) {
+                self.check(*schema, object)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn required(&mut self, rules: &ObjectRules, members: &[(String, Value)]) -> Outcome {
+        self.budget.spend(members.iter().map(|(name, _)| 1 + name.len() / 32).sum());
+        let present: HashSet<_> = members.iter().map(|(name, _)| name.as_str()).collect();
+        let mut missing = |names: &Names| {
+            names
+                .iter()
+                .find(|name| self.budget.spend_on(name) && !present.contains(&***name))
+                .map(|name| excerpt(name))
+        };
+        if let Some(name) = missing(&rules.required) {
+            return violation(format!("the required property \"{name}\" is missing"));
+        }
+        for (cause, _) in members {
+            if let Some(name) = rules.dependent_required.get(cause.as_str()).and_then(&mut missing) {
+                return violation(format!(
+                    "the property \"{name}\" is missing, but \"{}\" requires it",
+                    excerpt(cause)
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the name of a property, and returns the schemas that its value must match.
+    fn schemas_of(&mut self, rules: &ObjectRules, name: &str) -> Result<Vec<NodeId>, Box<Violation>> {
+        if let Some(Err(mut violation)) = rules.names.map(|names| self.check(names, &Value::String(name.to_owned()))) {
+            violation.path.push(member_path("", name));
+            violation.rule.insert_str(0, "the name violates propertyNames: ");
+            return Err(violation);
+        }
+        let mut schemas: Vec<_> = rules.properties.get(name).map(|property| property.schema).into_iter().collect();
+        for (pattern, schema) in &rules.patterns {
+            match self.is_match(pattern, name) {
+                Some(true) => schemas.push(*schema),
+                Some(false) => {}
+                None if self.budget.spend(0) => schemas.push(ANY),
+                None => break,
+            }
+        }
+        if schemas.is_empty() {
+            schemas.extend(rules.additional);
+        }
+        Ok(schemas)
+    }
+}
