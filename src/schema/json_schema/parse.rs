@@ -140,6 +140,9 @@ impl<'a> Parser<'a> {
             parts.extend(schema.array("enum")?.map(enumeration));
             parts.extend(schema.get("const").map(std::slice::from_ref).map(enumeration));
             parts.extend(self.combinations(schema)?);
+            if parts.is_empty() && schema.get("format").is_some() {
+                parts.push(self.rules(schema, "string", false)?);
+            }
         }
         let node = self.combine(parts, Node::AllOf);
         let properties = self.subschema(schema, "unevaluatedProperties")?;
