@@ -28,7 +28,7 @@ impl Budget {
             Some(left) => self.steps_left = left,
             None => _ = self.exceeded.get_or_insert(Exceeded::Steps),
         }
-        self.exceeded.is_none()
+        !self.is_exceeded()
     }
 
     /// Pays for reading or writing `text` once.
@@ -47,6 +47,10 @@ impl Budget {
 
     pub(super) fn leave(&mut self) {
         self.nesting -= 1;
+    }
+
+    pub(super) fn is_exceeded(&self) -> bool {
+        self.exceeded.is_some()
     }
 
     /// The limit that stopped the walk, as the end of a sentence.

@@ -17,6 +17,10 @@ use super::{SchemaError, Value, excerpt, pattern};
 
 type Result<T> = std::result::Result<T, SchemaError>;
 
+/// Maximum size of a graph, counted as `SUBSCHEMA_BYTES` for each subschema plus the text of `enum` and `const`.
+const GRAPH_BYTES_MAX: usize = 32 << 20;
+const SUBSCHEMA_BYTES: usize = 128;
+
 /// The keywords that constrain only one type, by that type.
 const TYPE_KEYWORDS: [(&str, &[&str]); 4] = [
     ("number", &["minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum", "multipleOf"]),
@@ -42,7 +46,7 @@ const TYPE_KEYWORDS: [(&str, &[&str]); 4] = [
 pub(super) fn parse(root: &Value, dependencies: &[(&str, Value)]) -> Result<Graph> {
     let (resolver, root) = Resolver::new(root, dependencies)?;
     let nodes = vec![Node::Any, Node::Never];
-    let mut parser = Parser { resolver, nodes, ids: HashMap::new(), queue: VecDeque::new() };
+    let mut parser = Parser { resolver, nodes, ids: HashMap::new(), queue: VecDeque::new(), bytes: 0 };
     let root = parser.enqueue(root)?;
     let mut references = Vec::new();
     while let Some((id, schema)) = parser.queue.pop_front() {
@@ -64,6 +68,7 @@ struct Parser<'a> {
     ids: HashMap<*const Value, NodeId>,
     /// The schemas whose nodes are still placeholders.
     queue: VecDeque<(NodeId, Located<'a>)>,
+    bytes: usize,
 }
 
 impl<'a> Parser<'a> {
@@ -97,16 +102,28 @@ impl<'a> Parser<'a> {
         Some(())
     }
 
+    fn grow(&mut self, bytes: usize) -> Result<()> {
+        self.bytes += bytes;
+        if self.bytes > GRAPH_BYTES_MAX {
+            let limit = GRAPH_BYTES_MAX >> 20;
+            return Err(SchemaError(format!("the subschemas and enum values take more than {limit} MiB when parsed")));
+        }
+        Ok(())
+    }
+
     fn enqueue(&mut self, schema: Located<'a>) -> Result<NodeId> {
-        match schema.value {
-            Value::Bool(true) => Ok(ANY),
-            Value::Bool(false) => Ok(NEVER),
-            Value::Object(_) => Ok(*self.ids.entry(ptr::from_ref(schema.value)).or_insert_with(|| {
-                self.queue.push_back((self.nodes.len(), schema));
-                self.nodes.push(Node::Any);
-                self.nodes.len() - 1
-            })),
-            other => Err(schema.error(other, "a schema must be an object or a boolean")),
+        match (schema.value, self.ids.get(&ptr::from_ref(schema.value))) {
+            (_, Some(id)) => Ok(*id),
+            (Value::Bool(true), _) => Ok(ANY),
+            (Value::Bool(false), _) => Ok(NEVER),
+            (Value::Object(_), _) => {
+                self.grow(SUBSCHEMA_BYTES)?;
+                let id = self.add(Node::Any);
+                self.ids.insert(schema.value, id);
+                self.queue.push_back((id, schema));
+                Ok(id)
+            }
+            (other, _) => Err(schema.error(other, "a schema must be an object or a boolean")),
         }
     }
 
@@ -132,14 +149,18 @@ impl<'a> Parser<'a> {
 
     fn schema(&mut self, schema: Located<'a>) -> Result<Node> {
         for keyword in ["$schema", "$id", "title", "description"] {
-            schema.string(keyword)?;
+            if schema.get(keyword) != Some(&Value::Null) {
+                schema.string(keyword)?;
+            }
         }
         let mut parts = self.references(schema)?;
         if parts.is_empty() || schema.draft >= Draft::V2019 {
             parts.extend(self.types(schema)?);
-            parts.extend(schema.array("enum")?.map(enumeration));
-            parts.extend(schema.get("const").map(std::slice::from_ref).map(enumeration));
+            for values in [schema.array("enum")?, schema.get("const").map(std::slice::from_ref)].into_iter().flatten() {
+                parts.push(self.enumeration(values)?);
+            }
             parts.extend(self.combinations(schema)?);
+            // Alternatives may differ only in `format`, so validation must know that it skips one.
             if parts.is_empty() && schema.get("format").is_some() {
                 parts.push(self.rules(schema, "string", false)?);
             }
@@ -163,6 +184,11 @@ impl<'a> Parser<'a> {
             }
         }
         Ok(parts)
+    }
+
+    fn enumeration(&mut self, values: &[Value]) -> Result<Node> {
+        let values = values.iter().map(canonical).map(|text| self.grow(text.len()).map(|()| text.into()));
+        Ok(Node::Enum(values.collect::<Result<_>>()?))
     }
 
     fn combinations(&mut self, schema: Located<'a>) -> Result<Vec<Node>> {
@@ -278,10 +304,6 @@ impl<'a> Parser<'a> {
         }
         Ok(rules)
     }
-}
-
-fn enumeration(values: &[Value]) -> Node {
-    Node::Enum(values.iter().map(|value| canonical(value).into()).collect())
 }
 
 fn number(value: &Value) -> Option<Decimal> {

@@ -14,8 +14,8 @@ use super::budget::Budget;
 
 /// Longer patterns are not evaluated.
 const PATTERN_BYTES_MAX: usize = 8 << 10;
-/// Limits on the size of a compiled pattern. Most fit in the first, which costs less of the budget.
-const COMPILED_BYTES: [usize; 2] = [64 << 10, 4 << 20];
+/// Limits on the size of a compiled pattern. Most fit in the first, which costs the least of the budget.
+const COMPILED_BYTES: [usize; 3] = [64 << 10, 512 << 10, 4 << 20];
 /// The cache is emptied when the size limits of its patterns add up to more than this.
 const CACHE_BYTES_MAX: usize = 32 << 20;
 
@@ -42,6 +42,10 @@ impl Patterns {
                 *cache = Cache::default();
             }
             let compiled = compile(pattern, budget);
+            // A pattern that this budget could not pay for must not be cached as unsupported.
+            if budget.is_exceeded() {
+                return None;
+            }
             cache.bytes += compiled.as_ref().map_or(PATTERN_BYTES_MAX, |(_, bytes)| *bytes);
             cache.compiled.insert(pattern.into(), compiled);
         }
@@ -52,11 +56,20 @@ impl Patterns {
 
 fn compile(pattern: &str, budget: &mut Budget) -> Option<(Regex, usize)> {
     let pattern = translate(pattern);
-    COMPILED_BYTES.into_iter().find_map(|bytes| {
-        budget.spend(pattern.len() + bytes / 64);
-        let regex = RegexBuilder::new(&pattern).size_limit(bytes).dfa_size_limit(bytes).nest_limit(30).build();
-        Some((regex.ok()?, bytes))
-    })
+    // Case folding of large Unicode classes is the slowest part of compiling.
+    let ignores_case = |group: &str| group.chars().take_while(char::is_ascii_alphabetic).any(|flag| flag == 'i');
+    let steps = pattern.len() * if pattern.split("(?").skip(1).any(ignores_case) { 200 } else { 10 };
+    for bytes in COMPILED_BYTES {
+        if !budget.spend(steps + bytes / 64) {
+            break;
+        }
+        match RegexBuilder::new(&pattern).size_limit(bytes).dfa_size_limit(bytes).nest_limit(30).build() {
+            Ok(regex) => return Some((regex, bytes)),
+            Err(regex::Error::CompiledTooBig(_)) => {}
+            Err(_) => break,
+        }
+    }
+    None
 }
 
 /// The syntax error in `pattern`, if it is an error in every dialect.

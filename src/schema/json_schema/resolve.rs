@@ -80,7 +80,8 @@ pub(super) struct Resolver<'a> {
     resources: Vec<(String, Located<'a>)>,
     by_address: HashMap<*const Value, Located<'a>>,
     by_uri: HashMap<String, Located<'a>>,
-    by_name: HashMap<&'a str, Located<'a>>,
+    /// The dependencies, each by its name as given and as resolved against the schema's `$id`.
+    by_name: HashMap<String, Located<'a>>,
     anchors: HashMap<(usize, &'a str), Located<'a>>,
     /// The members of the objects that pointers have passed through, because `Value::get` takes linear time.
     members: HashMap<*const Value, HashMap<&'a str, &'a Value>>,
@@ -94,8 +95,8 @@ impl<'a> Resolver<'a> {
         for (name, document) in dependencies {
             let name = name.trim_end_matches('#');
             let uri = uri::resolve(resolver.base(root), name);
-            let document = resolver.add_document(name, uri, document, root.draft)?;
-            resolver.by_name.insert(name, document);
+            let document = resolver.add_document(name, uri.clone(), document, root.draft)?;
+            resolver.by_name.extend([(name.to_owned(), document), (uri, document)]);
         }
         Ok((resolver, root))
     }
@@ -109,12 +110,9 @@ impl<'a> Resolver<'a> {
     ) -> Result<Located<'a>, SchemaError> {
         let draft = Draft::declared_by(value).unwrap_or(default_draft);
         let document = Located { value, draft, resource: 0, document: value, document_name: name };
-        let document = self.add_resource(uri.clone(), document)?;
+        let document = self.add_resource(uri, document)?;
         self.index(document)?;
-        // An `$id` at the root makes the document a second resource, which has the anchors.
-        let document = self.child(document, value);
-        self.by_uri.entry(uri).and_modify(|known| *known = if ptr::eq(known.value, value) { document } else { *known });
-        Ok(document)
+        Ok(self.child(document, value))
     }
 
     fn add_resource(&mut self, uri: String, schema: Located<'a>) -> Result<Located<'a>, SchemaError> {
@@ -202,8 +200,11 @@ impl<'a> Resolver<'a> {
         let base = self.base(from);
         let uri = uri::resolve(base, address);
         let directory = base.trim_end_matches(|char| char != '/');
-        let names = [address, &uri, uri.strip_prefix(directory).unwrap_or(address)];
-        self.by_uri.get(&uri).or_else(|| names.into_iter().find_map(|name| self.by_name.get(name))).copied()
+        let named = |name: &str| self.by_name.get(name);
+        let found = named(&uri).or_else(|| self.by_uri.get(&uri)).or_else(|| named(address));
+        let found = *found.or_else(|| named(uri.strip_prefix(directory)?))?;
+        // A document with an `$id` is two resources, and the second has the anchors.
+        Some(self.child(found, found.value))
     }
 
     /// Looks up a fragment, which is a JSON pointer or an anchor.

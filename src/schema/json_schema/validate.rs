@@ -3,7 +3,7 @@
 //! `format` and the patterns that cannot be evaluated are not checked, and never cause a rejection.
 
 use std::cmp::Ordering;
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use super::budget::Budget;
 use super::decimal::Decimal;
@@ -15,8 +15,8 @@ use super::pattern::Patterns;
 use super::{SchemaError, Value, excerpt, list, member_path};
 
 /// The budget of a record is this, plus `STEPS_PER_BYTE` for each of its bytes.
-const STEPS: usize = 2_000_000;
-const STEPS_PER_BYTE: usize = 100;
+const STEPS: usize = 5_000_000;
+const STEPS_PER_BYTE: usize = 20;
 
 /// `bytes` is the size of the record's text.
 pub(super) fn check(graph: &Graph, patterns: &Patterns, record: &Value, bytes: usize) -> Result<(), SchemaError> {
@@ -64,24 +64,41 @@ fn wrong_type(node: &Node, value: &Value) -> Outcome {
     Err(Box::new(Violation { path: Vec::new(), rule, expected: Some(expected) }))
 }
 
-/// The error for a value that matches no alternative is that of the alternative that it came closest to.
-fn no_alternative(violations: Vec<Violation>, value: &Value) -> Outcome {
-    let expected = |violation: &Violation| violation.expected.filter(|_| violation.path.is_empty());
-    let mut types: Vec<_> = violations.iter().filter_map(expected).collect();
-    let mut others: Vec<_> = violations.into_iter().filter(|violation| expected(violation).is_none()).collect();
-    let several = others.len() > 1;
-    others.reverse();
-    if let Some(mut closest) = others.into_iter().max_by_key(|violation| violation.path.len()) {
+/// What is kept of the violations of the alternatives of `anyOf` or `oneOf`.
+#[derive(Default)]
+struct Mismatches {
+    /// The types of the alternatives that are for another type of value.
+    types: BTreeSet<&'static str>,
+    /// Of the other violations, the first that is deepest in the value.
+    closest: Option<Box<Violation>>,
+    others: usize,
+}
+
+impl Mismatches {
+    fn add(&mut self, violation: Box<Violation>) {
+        if let Some(expected) = violation.expected.filter(|_| violation.path.is_empty()) {
+            self.types.insert(expected);
+            return;
+        }
+        self.others += 1;
+        if self.closest.as_ref().is_none_or(|closest| closest.path.len() < violation.path.len()) {
+            self.closest = Some(violation);
+        }
+    }
+
+    /// The error for a value that matches no alternative.
+    fn into_outcome(self, value: &Value) -> Outcome {
         const NOTE: &str = " (and no other alternative matches)";
-        if several && !closest.rule.ends_with(NOTE) {
+        let Some(mut closest) = self.closest else {
+            let types = Vec::from_iter(self.types).join(" or ");
+            let types = if types.is_empty() { Node::Never.description() } else { &types };
+            return violation(format!("expected {types}, but found {}", type_name(value)));
+        };
+        if self.others > 1 && !closest.rule.ends_with(NOTE) {
             closest.rule.push_str(NOTE);
         }
-        return Err(Box::new(closest));
+        Err(closest)
     }
-    types.sort_unstable();
-    types.dedup();
-    let types = if types.is_empty() { Node::Never.description().to_owned() } else { types.join(" or ") };
-    violation(format!("expected {types}, but found {}", type_name(value)))
 }
 
 /// `keyword` is the part of the keywords' names after `min` and `max`.
@@ -110,7 +127,8 @@ impl Validator<'_> {
         }
         let evaluated = self.evaluated.len();
         let outcome = self.dispatch(self.graph.node(id), value);
-        if outcome.is_err() {
+        if let Err(violation) = &outcome {
+            self.budget.spend_on(&violation.rule);
             self.evaluated.truncate(evaluated);
         }
         self.budget.leave();
@@ -171,19 +189,22 @@ impl Validator<'_> {
     }
 
     fn alternatives(&mut self, alternatives: &[NodeId], value: &Value, exclusive: bool) -> Outcome {
-        let (mut violations, mut certain_matches) = (Vec::new(), 0);
+        let (mut mismatches, mut matched, mut certain_matches) = (Mismatches::default(), false, 0);
         for alternative in alternatives {
             let unchecked = self.unchecked;
             match self.check(*alternative, value) {
-                Ok(()) => certain_matches += usize::from(self.unchecked == unchecked),
-                Err(violation) => violations.push(*violation),
+                Ok(()) => {
+                    matched = true;
+                    certain_matches += usize::from(self.unchecked == unchecked);
+                }
+                Err(violation) => mismatches.add(violation),
             }
-            if !self.budget.spend(1) {
-                return Ok(());
+            if self.budget.is_exceeded() {
+                break;
             }
         }
-        if violations.len() == alternatives.len() {
-            no_alternative(violations, value)
+        if !matched {
+            mismatches.into_outcome(value)
         } else if exclusive && certain_matches > 1 {
             violation(format!("matches {certain_matches} alternatives of oneOf, but must match exactly one"))
         } else {
@@ -350,8 +371,8 @@ impl Validator<'_> {
             match self.is_match(pattern, name) {
                 Some(true) => schemas.push(*schema),
                 Some(false) => {}
-                None if self.budget.spend(0) => schemas.push(ANY),
-                None => break,
+                None if self.budget.is_exceeded() => break,
+                None => schemas.push(ANY),
             }
         }
         if schemas.is_empty() {

@@ -172,7 +172,7 @@ impl<'a> Checker<'a> {
             | (Node::Null, Node::Null)
             | (Node::Boolean, Node::Boolean)
             | (Node::If { .. }, Node::If { .. }) => {}
-            (Node::AllOf(parts), _) => parts.iter().for_each(|part| self.descend(*part, pair.writer, String::new, out)),
+            (Node::AllOf(parts), _) => self.read_parts(parts, pair.writer, out),
             (Node::OneOf(_), Node::AnyOf(_)) => out.push(any_of_became_one_of()),
             (_, Node::AnyOf(written) | Node::OneOf(written)) => self.written_alternatives(pair, written, out),
             (Node::AnyOf(_) | Node::OneOf(_), _) | (_, Node::AllOf(_)) => self.choose(pair, 0, out),
@@ -183,6 +183,24 @@ impl<'a> Checker<'a> {
             (Node::Object(reader), Node::Object(writer)) => self.objects(reader, writer, out),
             (reader, writer) => self.scalars(reader, writer, out),
         }
+    }
+
+    /// Each part of the reader's `allOf` must accept the writer. The writer's part in the same position is tried first.
+    fn read_parts(&mut self, parts: &[NodeId], writer: NodeId, out: &mut Vec<Finding>) {
+        let written = if let Node::AllOf(ids) = self.writer.node(writer) { &**ids } else { &[] };
+        for (position, part) in parts.iter().enumerate() {
+            let whole = self.pair(*part, writer);
+            let counterpart = written.get(position).map_or(whole, |written| self.pair(*part, *written));
+            if !self.accepts(counterpart) && !self.accepts(whole) {
+                let corresponds = parts.len() == written.len() && self.same_kind(counterpart);
+                out.push(Finding::nested(if corresponds { counterpart } else { whole }));
+            }
+        }
+    }
+
+    fn same_kind(&self, pair: Pair) -> bool {
+        let (reader, writer) = self.nodes(pair);
+        discriminant(reader) == discriminant(writer)
     }
 
     /// The reader must accept each of the writer's alternatives.
@@ -208,12 +226,12 @@ impl<'a> Checker<'a> {
         let candidates = alternatives.chain(parts.iter().map(|part| (pair.reader, *part)));
         let nested_union = matches!(writer, Node::AnyOf(_) | Node::OneOf(_)).then_some((pair.reader, pair.writer));
         let mut closest = None;
-        for (reader, writer) in candidates.chain(nested_union) {
+        for (tried, (reader, writer)) in candidates.chain(nested_union).enumerate() {
             let candidate = self.pair(reader, writer);
             if self.accepts(candidate) {
                 return;
             }
-            if let Some(distance) = self.distance(candidate)
+            if let Some(distance) = self.distance(candidate, tried > 0)
                 && closest.is_none_or(|(least, _)| distance < least)
             {
                 closest = Some((distance, candidate));
@@ -222,13 +240,13 @@ impl<'a> Checker<'a> {
         out.push(closest.map_or_else(|| self.no_candidate(reader, writer), |(_, pair)| Finding::nested(pair)));
     }
 
-    /// How much an incompatible pair differs, or `None` if its findings would not explain a failed search.
-    fn distance(&self, pair: Pair) -> Option<(bool, usize)> {
+    /// How much an incompatible pair differs, or `None` if its findings would not explain a failed search. A change of
+    /// position counts as two differences.
+    fn distance(&self, pair: Pair, moved: bool) -> Option<(bool, usize)> {
         let Some(Verdict::Incompatible(findings)) = self.verdicts.get(&pair) else { return None };
-        let (reader, writer) = self.nodes(pair);
-        let same_kind = discriminant(reader) == discriminant(writer);
-        let explained = findings.iter().any(|finding| matches!(finding.cause, Cause::Nested(_)));
-        (same_kind || explained).then_some((!same_kind, findings.len()))
+        let own = findings.iter().filter(|finding| matches!(finding.cause, Cause::Rule { .. })).count();
+        let same_kind = self.same_kind(pair);
+        (same_kind || own < findings.len()).then_some((!same_kind, own + 2 * usize::from(moved)))
     }
 
     fn no_candidate(&self, reader: &Node, writer: &Node) -> Finding {

@@ -144,7 +144,7 @@ impl Checker<'_> {
         for (pattern, schema) in &rules.patterns {
             match self.patterns.is_match(pattern, name, &mut self.budget) {
                 Some(true) => schemas.push(*schema),
-                None if !self.budget.spend(0) => break,
+                None if self.budget.is_exceeded() => break,
                 _ => {}
             }
         }
@@ -202,7 +202,7 @@ impl Checker<'_> {
             return;
         }
         let path = format!("/{rest_keyword}");
-        out.push(if compared(self.reader, read) == NEVER {
+        out.push(if pair.reader == NEVER {
             let detail = "the reader's content model is closed, but the writer's is not";
             Finding::new(path, format!("{rest_kind}_REMOVED"), detail)
         } else if pair.writer == ANY {

@@ -109,7 +109,7 @@ fn some_changes_are_incompatible_in_both_directions() {
         ("'pattern':'a'", "'pattern':'b'", "PATTERN_CHANGED"),
         ("'multipleOf':2", "'multipleOf':3", "MULTIPLE_OF_CHANGED"),
         ("'const':1", "'const':2", "ENUM_ARRAY_CHANGED"),
-        ("'items':[{'type':'null'}]", "'items':{'type':'null'}", "_CHANGED|ITEM_ADDED_TO_OPEN"),
+        ("'items':[{'type':'null'}]", "'items':{'type':'null'}", "TYPE_CHANGED|ITEM_ADDED_TO_OPEN"),
         ("'patternProperties':{'a':{'type':'null'}}", "'patternProperties':{'a':{'type':'string'}}", "TYPE_CHANGED"),
         (
             "'additionalProperties':false,'properties':{'a':true},'required':['a']",
@@ -132,6 +132,15 @@ fn a_change_in_a_dependency_is_reported_at_the_property_that_uses_it() {
                     this property, and the writer's open content model allows any value for it; set \
                     \"additionalProperties\": false from the first version on, or use another compatibility level";
     assert_eq!(messages, [expected]);
+}
+
+#[test]
+fn a_change_in_one_event_type_is_reported_for_that_type() {
+    let event = |name, more| format!("{{'properties':{{'kind':{{'const':'{name}'}}{more}}}}}");
+    let version = |more| format!("'type':'object','oneOf':[{},{}]", event("opened", ""), event("closed", more));
+    let messages = check(&version(",'at':{'type':'string'},'by':{'type':'string'}"), &version(""));
+    let starts: Vec<_> = messages.iter().filter_map(|message| message.split(':').next()).collect();
+    assert_eq!(starts, ["at", "by"].map(|name| format!("PROPERTY_ADDED_TO_OPEN_CONTENT_MODEL at #/properties/{name}")));
 }
 
 #[test]

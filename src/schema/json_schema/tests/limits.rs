@@ -76,3 +76,11 @@ fn large_unions_are_compared_within_the_budget_or_rejected() {
     assert_eq!(union(0..1).incompatibilities(&union(1..500)).len(), INCOMPATIBILITIES_MAX);
     assert!(union(0..1000).incompatibilities(&union(1000..2000)).concat().starts_with("SCHEMA_TOO_COMPLEX"));
 }
+
+#[test]
+fn values_that_many_subschemas_share_count_each_time() {
+    let references: Vec<_> = (1..100).map(|depth| format!("{{'$ref':'#/a{}'}}", "/const".repeat(depth))).collect();
+    let shared = nested("{'const':", &format!("'{}'", "x".repeat(400_000)), "}", 100);
+    let error = parse_with(&format!("{{'anyOf':[{}],'a':{shared}}}", references.join(",")), &[]).unwrap_err();
+    assert_eq!(error, "the subschemas and enum values take more than 32 MiB when parsed");
+}

@@ -94,6 +94,7 @@ fn schemas_in_the_style_of_common_generators_are_accepted() {
 #[test]
 fn references_resolve_by_pointer_anchor_id_and_name() {
     let dependencies = [
+        ("copy.json", "{'$id':'types/id.json','type':'null'}"),
         ("types/id.json", "{'type':'integer','definitions':{'n':{'$id':'#n','type':'integer'}}}"),
         ("types/key.json", "{'$ref':'id.json'}"),
         ("count", "{'$id':'urn:shop:count','$ref':'#/x','x':{'type':'integer'}}"),
