@@ -64,7 +64,7 @@ proptest! {
     #![proptest_config(seeded(300))]
 
     #[test]
-    fn a_compatible_reader_accepts_the_records_of_the_writer(texts in similar_schemas(), records in vec(records(), 30)) {
+    fn a_compatible_reader_accepts_the_writers_records(texts in similar_schemas(), records in vec(records(), 30)) {
         let (reader, writer) = (schema(&texts.0), schema(&texts.1));
         prop_assert_eq!(writer.incompatibilities(&schema(&writer.normalized_text())), [""; 0]);
         if reader.incompatibilities(&writer).is_empty() {
