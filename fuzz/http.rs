@@ -1,5 +1,5 @@
-//! Fuzzes the HTTP server, with the web UI and test control enabled. Checks that no request gets status 500 or bypasses
-//! token authentication.
+//! Fuzzes the HTTP server, with the web UI, test control and the schema registry enabled. Checks that no request gets
+//! status 500 or bypasses token authentication.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use streamkeeper::{NewTopic, Server};
@@ -11,6 +11,9 @@ use super::server::{self, HANG_TIMEOUT, PARKED_TIMEOUT, contains};
 
 /// The `http.token` of the server that handles inputs with an `Authorization` header.
 pub const TOKEN: &str = "0123456789abcdefgh";
+
+/// Inputs whose headers contain this text go to the schema registry.
+pub const REGISTRY_CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 
 /// Injected faults and snapshots accumulate, so a server is replaced after this many inputs.
 const INPUTS_PER_SERVER: usize = 2000;
@@ -60,7 +63,7 @@ impl Http {
 
 async fn start(has_token: bool) -> Server {
     let settings: &[_] = if has_token { &[("http.token", TOKEN)] } else { &[] };
-    let builder = server::builder(settings).http("127.0.0.1:0").test_control();
+    let builder = server::builder(settings).http("127.0.0.1:0").schema_registry("127.0.0.1:0").test_control();
     builder.topic(NewTopic::new("orders").partitions(2)).start().await.expect("the server starts")
 }
 
@@ -68,7 +71,9 @@ async fn start(has_token: bool) -> Server {
 async fn send(server: &Server, input: &[u8]) -> Option<u16> {
     let head = server::split(input, b"\r\n\r\n")[0];
     let body = input.get(head.len() + 4..).unwrap_or_default();
-    let mut stream = server::connect(server.http_address()?).await;
+    let is_for_registry = contains(head, REGISTRY_CONTENT_TYPE);
+    let address = if is_for_registry { server.schema_registry_address() } else { server.http_address() };
+    let mut stream = server::connect(address?).await;
     let length = format!("\r\nContent-Length: {}\r\n\r\n", body.len());
     stream.write_all(&[head, length.as_bytes(), body].concat()).await.ok()?;
     let mut line = [0; "HTTP/1.1 200".len()];

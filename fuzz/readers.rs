@@ -4,6 +4,7 @@
 pub mod broker;
 pub mod http;
 pub mod sasl;
+pub mod schema;
 mod server;
 
 pub use server::SEPARATOR;

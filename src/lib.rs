@@ -45,6 +45,8 @@ pub mod cli;
 pub mod client;
 pub mod config;
 pub mod protocol;
+#[doc(hidden)]
+pub mod schema;
 pub mod torture;
 pub mod types;
 

@@ -221,6 +221,49 @@ fn http_routes_queries_credentials_and_bodies() {
 }
 
 #[test]
+fn schema_registry_requests() {
+    let schema = r#"{"schema":"\"int\"","schemaType":"AVRO","references":[],"id":-1,"version":0,"ruleSet":null}"#;
+    let reference = r#"{"schema":"{}","schemaType":"JSON","references":[{"name":"n","subject":"j","version":1}]}"#;
+    let requests = [
+        ("POST /subjects/s/versions?normalize=true", schema),
+        ("POST /subjects/j/versions", r#"{"schema":"{}","schemaType":"JSON"}"#),
+        ("POST /subjects/r/versions", reference),
+        ("POST /subjects/s?deleted=true", schema),
+        ("POST /compatibility/subjects/s/versions/latest?verbose=true", schema),
+        ("GET /schemas?subjectPrefix=%3A*%3A&offset=1&limit=10", ""),
+        ("GET /schemas/ids/1?format=resolved", ""),
+        ("GET /subjects/j/versions/1/referencedby", ""),
+        ("PUT /config/s", r#"{"compatibility":"FULL","normalize":true}"#),
+        ("PUT /mode/t?force=true", r#"{"mode":"IMPORT"}"#),
+        ("DELETE /subjects/s/versions/1", ""),
+    ];
+    let content_type = http::REGISTRY_CONTENT_TYPE;
+    let valid = requests.map(|(line, body)| format!("{line} HTTP/1.1\r\nContent-Type: {content_type}\r\n\r\n{body}"));
+    let mut server = Http::default();
+    fuzz("http", &valid.map(Vec::from), 1000, |bytes| server.request(bytes));
+}
+
+#[test]
+fn schemas_of_every_language() {
+    let avro = r#"{"type":"record","name":"a.R","aliases":["S"],"fields":[{"name":"n","type":["null","R"],"default":null},
+        {"name":"e","type":{"type":"enum","name":"E","symbols":["X","Y"],"default":"X"}},
+        {"name":"m","type":{"type":"map","values":{"type":"array","items":"double"}}},
+        {"name":"d","type":{"type":"fixed","name":"F","size":4,"logicalType":"decimal","precision":9,"scale":2}}]}"#;
+    let protobuf = r#"syntax = "proto3"; package a; option java_package = "b";
+        message R { R n = 1; enum E { X = 0; Y = 1; } optional E e = 2 [deprecated = true]; map<string, sint64> m = 3;
+        oneof o { bytes b = 4; double d = 5; } repeated int32 r = 6; reserved 7 to 9; }"#;
+    let json = r##"{"type":"object","properties":{"n":{"$ref":"#"},"e":{"enum":["X",1]},"s":{"pattern":"^a+$"},
+        "l":{"items":{"oneOf":[{"maximum":5,"multipleOf":0.5},{"type":"null"}]}}},"additionalProperties":false}"##;
+    let inputs = [
+        (avro, r#"{"e":"Y","m":{"k":[1.5,2]},"d":12.5}"#),
+        (protobuf, r#"{"n":{"r":[1,2]},"e":"Y","m":{"k":"-3"},"b":"AQI="}"#),
+        (json, r#"{"n":{"e":1},"s":"aa","l":[2.5]}"#),
+    ];
+    let valid = inputs.map(|(schema, record)| [schema, schema, record].join(readers::schema::SEPARATOR).into_bytes());
+    fuzz("schema", &valid, 1500, readers::schema::schemas_and_record);
+}
+
+#[test]
 fn batches_of_every_codec() {
     let codecs = [Compression::None, Compression::Gzip, Compression::Snappy, Compression::Lz4, Compression::Zstd];
     let batches = codecs.map(|codec| {

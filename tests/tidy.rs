@@ -15,6 +15,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("config", 1),
     ("metrics", 1),
     ("protocol", 1),
+    ("schema", 1),
     ("storage::disk", 1),
     ("security", 2),
     ("state", 2),
@@ -24,6 +25,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("state::coordinator", 3),
     ("state::metadata", 3),
     ("state::partitions", 3),
+    ("state::registry", 3),
     ("state::share_partitions", 3),
     ("state::transactions", 3),
     ("storage::journal", 3),
@@ -61,6 +63,8 @@ const CONFINED_CRATES: &[(&str, &str)] = &[
     ("bincode", "storage::store"),
     ("prometheus", "metrics"),
     ("clap", "cli"),
+    ("protox", "schema"),
+    ("prost_reflect", "schema"),
 ];
 
 const LINES_MAX: usize = 800;

@@ -128,6 +128,9 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
                 .into(),
         );
     }
+    if config.schema_registry_listen.as_ref().is_some_and(|address| !address.is_empty()) {
+        return Err("a gateway has no schema registry: remove schema.registry.listen".into());
+    }
     // With `--tls`, declare a TLS listener so that the `ssl.*` settings are not reported as unused.
     overrides.extend(arguments.tls.then(|| ("listeners".to_owned(), format!("SSL://{}", arguments.listen))));
     for warning in Config::from_sources(&settings, &overrides)?.1 {
@@ -234,7 +237,7 @@ async fn serve_http(
     let listener = listener
         .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another address with --http"))?;
     let (bound, auth) = (listener.local_addr()?, HttpAuth::new(config)?);
-    auth.warn_if_open(bound);
+    auth.warn_if_open(bound, "metrics and groups");
     let access =
         UiAccess::new(config, bound, auth.requires_auth(), &[], [address.to_string(), own_host.to_owned()].iter());
     let context = Arc::new(HttpContext::new(state, None, stop.clone(), WebUi::for_gateway(access)).with_auth(auth));

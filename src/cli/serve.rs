@@ -4,7 +4,6 @@ mod container;
 mod data_dir;
 
 use std::fs;
-use std::net::SocketAddr;
 use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,6 +22,7 @@ use crate::config::{
     parse_properties, properties_text, read_bounded,
 };
 use crate::embed::{Chaos, ChaosIntensity, ChaosKind, ChaosState, Server, ServerBuilder, ServerFailed, StartError};
+use crate::http::base_url;
 use crate::storage::disk::raise_open_file_limit;
 
 /// How often to check whether the parent process has exited.
@@ -58,6 +58,10 @@ pub(super) struct ServeArguments {
     /// 127.0.0.1:9464, or a free port with --ephemeral and --listen HOST:0].
     #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_port)]
     http: Option<Address>,
+    /// Serve a Confluent-compatible schema registry on this address, such as 127.0.0.1:8081. Port 0 picks a free port
+    /// [default: schema.registry.listen, else no registry].
+    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_port)]
+    schema_registry: Option<Address>,
     /// Create a topic at startup if it does not exist. Examples: orders, orders:6 (six partitions),
     /// orders:6:cleanup.policy=compact,retention.ms=-1. Can be repeated.
     #[arg(long, value_name = "NAME[:PARTITIONS[:KEY=VALUE,...]]")]
@@ -151,7 +155,10 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
     print_ready_line(&server).map_err(ServeError::System)?;
     notify_started(arguments.env);
     if let Some(address) = server.http_address() {
-        tracing::info!("the web UI is at {}", web_ui_url(address, has_https));
+        tracing::info!("the web UI is at {}/", base_url(address, has_https));
+    }
+    if let Some(url) = server.schema_registry_url() {
+        tracing::info!("the schema registry is at {url}");
     }
     let failure = tokio::select! {
         error = server.failed() => Some(error),
@@ -172,16 +179,6 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
     }
 }
 
-/// Returns a URL that a browser on this host can open.
-fn web_ui_url(address: SocketAddr, has_https: bool) -> String {
-    let scheme = if has_https { "https" } else { "http" };
-    if address.ip().is_unspecified() {
-        format!("{scheme}://localhost:{}/", address.port())
-    } else {
-        format!("{scheme}://{address}/")
-    }
-}
-
 /// Configures the broker from the command line, falling back to the settings.
 fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, ServeError> {
     let http = match &arguments.http {
@@ -198,6 +195,9 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     }
     if !http.is_empty() {
         builder = builder.http(http);
+    }
+    if let Some(address) = &arguments.schema_registry {
+        builder = builder.schema_registry(address.to_string());
     }
     if !arguments.ephemeral {
         builder = builder.data_dir(data_dir.unwrap_or_else(|| PathBuf::from("./data")));
@@ -246,6 +246,8 @@ struct ReadyLine<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     listeners: Option<&'a [String]>,
     http: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema_registry: Option<String>,
     pid: u32,
     data_dir: PathBuf,
     ready_ms: u64,
@@ -268,6 +270,7 @@ fn print_ready_line(server: &Server) -> std::io::Result<()> {
         bootstrap: server.bootstrap(),
         listeners: Some(server.bootstraps()).filter(|addresses| addresses.len() > 1),
         http: &http,
+        schema_registry: server.schema_registry_address().map(|address| address.to_string()),
         pid: std::process::id(),
         data_dir: fs::canonicalize(&data_dir).unwrap_or(data_dir),
         ready_ms: u64::try_from(server.ready_after().as_millis()).unwrap_or(u64::MAX),

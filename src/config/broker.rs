@@ -53,6 +53,10 @@ config_table! {
         /// If Kafka clients must authenticate or ACLs are enforced, records are never shown without HTTP
         /// authentication.
         http_records_enable: Option<bool> = "http.records.enable", unset, Bounds::Any, fixed;
+        /// Address of the schema registry, as `host:port`. The registry is off unless this is set.
+        schema_registry_listen: Option<String> = "schema.registry.listen", unset, Bounds::Any, fixed, internal;
+        /// Maximum total size of the registry's schemas and subjects, which are all kept in memory.
+        schema_registry_max_bytes: i64 = "schema.registry.max.bytes", "268435456", Bounds::AtLeast(1), fixed, internal;
         /// Maximum number of series in each per-group, per-topic, per-partition or per-task metric.
         metrics_max_series: i32 = "metrics.max.series", "10000", Bounds::AtLeast(0), fixed;
         /// Topics to create at startup if they do not exist, for example `orders:6;payments:3:cleanup.policy=compact`.

@@ -52,7 +52,8 @@ pub(super) struct HostOptions {
     /// The chaos that starts with the server and after each reset.
     pub(super) chaos: Option<Chaos>,
     pub(super) registry: Arc<ConnectionRegistry>,
-    /// Locked for writing while the runtime is replaced, so that a restart cannot interrupt a fixture operation.
+    /// Locked for writing while the runtime is replaced, so that a restart cannot interrupt a fixture operation or a
+    /// request to the schema registry.
     pub(super) replacement: Arc<RwLock<()>>,
     /// `None` if there is no HTTP listener.
     pub(super) backup_access: Option<LocalAccess>,
@@ -292,7 +293,7 @@ impl Host {
         ids.clone()
     }
 
-    /// Captures the leader epoch and producer ids that clients may have seen from the outgoing runtime.
+    /// Captures the leader epoch, producer ids and schemas that clients may have seen from the outgoing runtime.
     async fn predecessor_state(&self, handle: &Handle) -> PredecessorState {
         // Allocate a producer id to learn the first unused one.
         let request = message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 0 });
@@ -324,7 +325,11 @@ impl Host {
         // A reset invalidates consumers' positions. Topic ids stay the same, so consumers can detect this only from a
         // new leader epoch. A successor without data starts a new epoch only if the previous one is above 0, so report
         // at least 1.
-        PredecessorState { leader_epoch: handle.image().leader_epoch.max(1), producer_ids_below }
+        PredecessorState {
+            leader_epoch: handle.image().leader_epoch.max(1),
+            producer_ids_below,
+            registry: handle.registry(),
+        }
     }
 
     /// Replaces the runtime with a successor.
@@ -379,7 +384,7 @@ impl Host {
             seed,
             metrics: Arc::clone(&metrics),
             assignors: self.options.assignors.clone(),
-            predecessor: predecessor.as_ref().map(|predecessor| predecessor.state),
+            predecessor: predecessor.as_ref().map(|predecessor| predecessor.state.clone()),
         };
         let opened = tokio::task::spawn_blocking(move || Runtime::load(&options)).await;
         let mut opened = opened.map_err(|error| StartError::Internal(error.to_string()))??;

@@ -18,6 +18,7 @@ use super::{ServerFailed, StartError, control};
 use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::http::control::Control;
+use crate::http::registry::{ParsedSchemas, RegistryApi};
 use crate::http::ui::{UiAccess, WebUi};
 use crate::http::{self, HttpAuth};
 use crate::runtime::{Clock, Loaded, Status, random_seed};
@@ -38,6 +39,7 @@ pub struct ServerBuilder {
     listen: ListenerSpec,
     extra_listeners: Vec<ListenerSpec>,
     http: Option<String>,
+    schema_registry: Option<String>,
     config: Config,
     topics: BTreeMap<String, NewTopic>,
     users: Users,
@@ -147,6 +149,15 @@ impl ServerBuilder {
         self
     }
 
+    /// Enables the Confluent-compatible schema registry on a `HOST:PORT` address (see `docs/schema-registry.md`).
+    ///
+    /// The default is the setting `schema.registry.listen`. Without either, the registry is disabled.
+    #[must_use]
+    pub fn schema_registry(mut self, address: impl Into<String>) -> Self {
+        self.schema_registry = Some(address.into());
+        self
+    }
+
     /// Sets the broker configuration.
     #[must_use]
     pub fn config(mut self, config: Config) -> Self {
@@ -237,6 +248,9 @@ impl ServerBuilder {
             None => None,
         };
         let http_address = http_listener.as_ref().map(local_address);
+        let schema_registry = builder.bind_schema_registry().await?;
+        let schema_registry_url = schema_registry.as_ref().map(|(listener, auth)| auth.url(local_address(listener)));
+        let schema_registry_address = schema_registry.as_ref().map(|(listener, _)| local_address(listener));
         let bootstrap = addresses.first().cloned().unwrap_or_default();
         let auth = http_address.map_or_else(|| Ok(HttpAuth::default()), |_| HttpAuth::new(&builder.config));
         let mut http_auth = auth.map_err(|source| StartError::Security { of: "HTTP listener".to_owned(), source })?;
@@ -246,7 +260,7 @@ impl ServerBuilder {
             http_auth.requires_auth(),
         )?;
         let backup_access = http_address.and_then(|address| {
-            http_auth.warn_if_open(address);
+            http_auth.warn_if_open(address, "metrics and groups");
             http_auth.grant_local_access(address)
         });
 
@@ -259,6 +273,12 @@ impl ServerBuilder {
             let (faults, connections) = (Arc::clone(&faults), Arc::clone(&registry));
             Control { bootstrap, commands: sender, faults, connections, replacement: Arc::clone(&replacement) }
         });
+        let schemas = Arc::<ParsedSchemas>::default();
+        let schema_registry = schema_registry.map(|(listener, auth)| {
+            let (state, replacement) = (state_rx.clone(), Arc::clone(&replacement));
+            let api = RegistryApi::new(state, replacement, auth, stop.clone(), Arc::clone(&schemas));
+            tokio::spawn(http::serve(listener, Arc::new(api)))
+        });
         let http = http_listener.map(|listener| {
             let own_addresses = addresses.iter().chain(&builder.http);
             let access = UiAccess::new(
@@ -269,8 +289,8 @@ impl ServerBuilder {
                 own_addresses,
             );
             let web_ui = WebUi::new(access, Arc::clone(&registry));
-            let http_context =
-                Arc::new(http::HttpContext::new(state_rx, control, stop.clone(), web_ui).with_auth(http_auth));
+            let http_context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
+            let http_context = Arc::new(http_context.with_auth(http_auth).with_schemas(schemas));
             tokio::spawn(async move {
                 tokio::join!(http::serve(listener, Arc::clone(&http_context)), http_context.run_sampler());
             })
@@ -293,7 +313,20 @@ impl ServerBuilder {
         if let Some(commands) = receiver {
             tokio::spawn(control::run(Arc::downgrade(&host), commands));
         }
-        Ok(Server { host, addresses, http_address, http })
+        let http_tasks = http.into_iter().chain(schema_registry).collect();
+        Ok(Server { host, addresses, http_address, schema_registry_address, schema_registry_url, http_tasks })
+    }
+
+    /// Binds the schema registry's listener, if it is enabled, and records in the configuration whether it is.
+    async fn bind_schema_registry(&mut self) -> Result<Option<(TcpListener, HttpAuth)>, StartError> {
+        let address = self.schema_registry.take().or(self.config.schema_registry_listen.take());
+        self.config.schema_registry_listen = address.filter(|address| !address.is_empty());
+        let Some(address) = &self.config.schema_registry_listen else { return Ok(None) };
+        let listener = listen(address).await?;
+        let auth = HttpAuth::new(&self.config);
+        let auth = auth.map_err(|source| StartError::Security { of: "schema registry".to_owned(), source })?;
+        auth.warn_if_open(local_address(&listener), "the schema registry, for reading and writing");
+        Ok(Some((listener, auth)))
     }
 
     /// Binds the Kafka listeners and returns them with their advertised addresses. Also writes the bound ports back to
@@ -366,7 +399,9 @@ pub struct Server {
     /// The advertised address of each Kafka listener.
     addresses: Vec<String>,
     http_address: Option<SocketAddr>,
-    http: Option<JoinHandle<()>>,
+    schema_registry_address: Option<SocketAddr>,
+    schema_registry_url: Option<String>,
+    http_tasks: Vec<JoinHandle<()>>,
 }
 
 impl Server {
@@ -381,6 +416,7 @@ impl Server {
             listen: ListenerSpec { name: None, address: "127.0.0.1:0".to_owned(), advertised: None },
             extra_listeners: Vec::new(),
             http: None,
+            schema_registry: None,
             config: Config::default(),
             topics: BTreeMap::new(),
             users: Users::default(),
@@ -410,6 +446,18 @@ impl Server {
     #[must_use]
     pub fn http_address(&self) -> Option<SocketAddr> {
         self.http_address
+    }
+
+    /// Returns the address of the schema registry's listener, if it is enabled.
+    #[must_use]
+    pub fn schema_registry_address(&self) -> Option<SocketAddr> {
+        self.schema_registry_address
+    }
+
+    /// Returns the value of `schema.registry.url` for serializers on this host, if the schema registry is enabled.
+    #[must_use]
+    pub fn schema_registry_url(&self) -> Option<&str> {
+        self.schema_registry_url.as_deref()
     }
 
     /// Returns the path of the data directory. The path of a temporary directory may change after [`Server::reset`].
@@ -463,9 +511,9 @@ impl Server {
     /// Returns [`ServerFailed`] if a write has failed. Acknowledged data is durable either way.
     pub async fn stop(self) -> Result<(), ServerFailed> {
         self.host.close();
-        if let Some(http) = self.http {
+        for task in self.http_tasks {
             // If the task panicked, the panic has already been reported.
-            let _ = http.await;
+            let _ = task.await;
         }
         self.host.stop().await
     }

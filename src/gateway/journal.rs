@@ -21,7 +21,7 @@ use crate::protocol::batch::{BatchBuilder, Compression, NewRecord};
 use crate::runtime::Clock;
 use crate::runtime::remote::{RemoteJournal, RemoteRuntime};
 use crate::storage::journal::{Entry, Item};
-use crate::storage::store::migrate::{OLDEST_RECORD_READER, is_readable};
+use crate::storage::store::migrate::{OLDEST_GATEWAY_READER, is_readable};
 use crate::types::ErrorCode;
 
 /// The key prefix of each transaction's last record. The rest of the key is the oldest format version that can read the
@@ -82,7 +82,7 @@ impl Journal {
     }
 
     async fn write(&mut self, changes: &BTreeMap<Bytes, Option<Bytes>>) -> Result<i64, GatewayError> {
-        let format = format!("{FORMAT_KEY_PREFIX}{OLDEST_RECORD_READER}");
+        let format = format!("{FORMAT_KEY_PREFIX}{OLDEST_GATEWAY_READER}");
         let records = changes.iter().map(|(key, value)| (&**key, value.as_deref()));
         let timestamp = self.clock.wall();
         let new_batch = || BatchBuilder::new().compression(Compression::Lz4);

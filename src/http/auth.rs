@@ -1,4 +1,4 @@
-//! TLS and authentication for the HTTP server, by token or client certificate.
+//! TLS and authentication for the HTTP server and the schema registry, by token or client certificate.
 //!
 //! Every configured method is required on all routes except `/healthz` and `/readyz`, which supervisors probe.
 //!
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use hyper::header::{AUTHORIZATION, HeaderValue, WWW_AUTHENTICATE};
+use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Request, StatusCode};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
@@ -98,12 +98,16 @@ impl HttpAuth {
         self.token.is_some() || self.needs_certificate
     }
 
-    /// Logs a warning if `address` is reachable from other hosts without authentication.
-    pub(crate) fn warn_if_open(&self, address: std::net::SocketAddr) {
+    /// The URL under which a client on this host reaches a listener that is bound to `address`.
+    pub(crate) fn url(&self, address: std::net::SocketAddr) -> String {
+        base_url(address, self.tls.is_some())
+    }
+
+    /// Logs a warning if `address` is reachable from other hosts without authentication. `exposed` is what it serves.
+    pub(crate) fn warn_if_open(&self, address: std::net::SocketAddr, exposed: &str) {
         if !address.ip().to_canonical().is_loopback() && !self.requires_auth() {
             tracing::warn!(
-                "HTTP on {address} has no authentication and exposes metrics and groups; set http.token to \
-                 restrict access"
+                "HTTP on {address} has no authentication and exposes {exposed}; set http.token to restrict access"
             );
         }
     }
@@ -135,12 +139,8 @@ impl HttpAuth {
         if PROBE_PATHS.contains(&request.uri().path()) {
             return None;
         }
-        let presented = request.headers().get(AUTHORIZATION).and_then(token_from_header);
-        let is_presented = |secret: &str| {
-            presented.as_ref().is_some_and(|presented| is_same_secret(presented.as_bytes(), secret.as_bytes()))
-        };
         if is_backup_path(request.uri().path()) {
-            if self.local_secret.as_deref().is_some_and(is_presented) {
+            if self.local_secret.as_deref().is_some_and(|secret| is_presented(request.headers(), secret)) {
                 return None;
             }
             if !self.allows_remote_backups {
@@ -149,20 +149,70 @@ impl HttpAuth {
                 return Some(text(StatusCode::FORBIDDEN, message));
             }
         }
-        if self.needs_certificate && !has_certificate {
-            return Some(text(StatusCode::FORBIDDEN, "a client certificate is required\n"));
-        }
-        if is_presented(&self.token.as_ref()?.get()) {
-            return None;
-        }
-        let message =
-            "authentication required: send http.token as a bearer token, or as the password with any user name\n";
-        let mut response = text(StatusCode::UNAUTHORIZED, message);
-        for challenge in ["Basic realm=\"streamkeeper\"", "Bearer realm=\"streamkeeper\""] {
-            response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
-        }
-        Some(response)
+        let denial = self.authenticate(request.headers(), has_certificate).err()?;
+        Some(denial.with_challenges(text(denial.status(), &format!("{}\n", denial.message()))))
     }
+
+    /// Checks that a request presents everything that is configured.
+    pub(super) fn authenticate(&self, headers: &HeaderMap, has_certificate: bool) -> Result<(), Denial> {
+        if self.needs_certificate && !has_certificate {
+            Err(Denial::Certificate)
+        } else if self.token.as_ref().is_some_and(|token| !is_presented(headers, &token.get())) {
+            Err(Denial::Token)
+        } else {
+            Ok(())
+        }
+    }
+}
+
+/// The credential that a request lacks.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Denial {
+    Certificate,
+    Token,
+}
+
+impl Denial {
+    pub(super) fn status(self) -> StatusCode {
+        match self {
+            Self::Certificate => StatusCode::FORBIDDEN,
+            Self::Token => StatusCode::UNAUTHORIZED,
+        }
+    }
+
+    pub(super) fn message(self) -> &'static str {
+        match self {
+            Self::Certificate => "a client certificate is required",
+            Self::Token => {
+                "authentication required: send http.token as a bearer token, or as the password with any user name"
+            }
+        }
+    }
+
+    /// Adds the headers that make a browser ask for the token.
+    pub(super) fn with_challenges(self, mut response: HttpResponse) -> HttpResponse {
+        if self == Self::Token {
+            for challenge in ["Basic realm=\"streamkeeper\"", "Bearer realm=\"streamkeeper\""] {
+                response.headers_mut().append(WWW_AUTHENTICATE, HeaderValue::from_static(challenge));
+            }
+        }
+        response
+    }
+}
+
+/// The URL, without a trailing slash, under which a client on this host reaches a listener that is bound to `address`.
+pub(crate) fn base_url(address: std::net::SocketAddr, has_tls: bool) -> String {
+    let scheme = if has_tls { "https" } else { "http" };
+    if address.ip().is_unspecified() {
+        format!("{scheme}://localhost:{}", address.port())
+    } else {
+        format!("{scheme}://{address}")
+    }
+}
+
+fn is_presented(headers: &HeaderMap, secret: &str) -> bool {
+    let presented = headers.get(AUTHORIZATION).and_then(token_from_header);
+    presented.is_some_and(|presented| is_same_secret(presented.as_bytes(), secret.as_bytes()))
 }
 
 fn load_token(settings: &Settings) -> Result<String, ConfigError> {

@@ -1,15 +1,18 @@
 //! The HTTP server: metrics, health checks, the web UI, group explanations, waits, backups and test control.
 //!
-//! [`routes`] lists the endpoints. The number of connections and their lifetime are limited.
+//! [`routes`] lists the endpoints, and [`registry`] serves the schema registry on a second listener. The number of
+//! connections and their lifetime are limited.
 
 mod auth;
 mod backup;
+mod body;
 pub(crate) mod control;
 pub(crate) mod explain;
 mod hosts;
 mod members;
 mod offsets_topic;
 mod query;
+pub(crate) mod registry;
 pub(crate) mod requests;
 mod responses;
 mod routes;
@@ -22,6 +25,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hyper::Request;
+use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
@@ -30,16 +35,18 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::server::ServerState;
-pub(crate) use auth::HttpAuth;
+pub(crate) use auth::{HttpAuth, base_url};
 use control::Control;
 pub use control::expire::ControlError;
 pub(crate) use control::expire::{end_transaction, fence};
 pub use members::GroupMember;
+use registry::ParsedSchemas;
+use responses::HttpResponse;
 use ui::WebUi;
 pub use waits::{GroupGoal, GroupWait, WaitError};
 pub(crate) use waits::{WaitCondition, Waiter};
 
-/// Maximum number of concurrent HTTP connections. Further connections wait in the accept queue.
+/// Maximum number of concurrent connections to the web UI's listener.
 const CONNECTIONS_MAX: usize = 64;
 /// How long a client may take to complete the TLS handshake, and then to send each request's headers.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,6 +73,7 @@ pub(crate) struct HttpContext {
     wait_permits: Semaphore,
     ui: WebUi,
     backups: Arc<backup::Sessions>,
+    schemas: Arc<ParsedSchemas>,
 }
 
 impl HttpContext {
@@ -83,6 +91,7 @@ impl HttpContext {
             wait_permits: Semaphore::new(waits::routes::WAITS_MAX),
             ui,
             backups: Arc::default(),
+            schemas: Arc::default(),
         }
     }
 
@@ -96,18 +105,58 @@ impl HttpContext {
         Self { auth: Arc::new(auth), ..self }
     }
 
+    /// Shares the schema registry's cache.
+    pub(crate) fn with_schemas(self, schemas: Arc<ParsedSchemas>) -> Self {
+        Self { schemas, ..self }
+    }
+
     /// Whether requests must present a token or a client certificate.
     fn requires_auth(&self) -> bool {
         self.auth.requires_auth()
     }
 }
 
+/// The routes of one listener.
+pub(crate) trait Service: Send + Sync + 'static {
+    /// Maximum number of concurrent connections. Further connections wait in the accept queue.
+    fn connections_max() -> usize;
+
+    fn auth(&self) -> &Arc<HttpAuth>;
+
+    /// Cancelled when the server stops.
+    fn stop(&self) -> &CancellationToken;
+
+    /// Authenticates and handles a request. `has_certificate` is set if the client presented a valid certificate.
+    fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> impl Future<Output = HttpResponse> + Send;
+}
+
+impl Service for HttpContext {
+    fn connections_max() -> usize {
+        CONNECTIONS_MAX
+    }
+
+    fn auth(&self) -> &Arc<HttpAuth> {
+        &self.auth
+    }
+
+    fn stop(&self) -> &CancellationToken {
+        &self.stop
+    }
+
+    async fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> HttpResponse {
+        match self.auth.rejection(&request, has_certificate) {
+            Some(rejection) => rejection,
+            None => routes::dispatch(request, self).await,
+        }
+    }
+}
+
 /// Accepts and serves HTTP connections until the server stops.
-pub(crate) async fn serve(listener: TcpListener, context: Arc<HttpContext>) {
-    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
+    let permits = Arc::new(Semaphore::new(S::connections_max()));
     let connections = TaskTracker::new();
-    let stop = context.stop.clone();
-    connections.spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&context.auth).reload_periodically()));
+    let stop = context.stop().clone();
+    connections.spawn(stop.clone().run_until_cancelled_owned(Arc::clone(context.auth()).reload_periodically()));
     loop {
         let accepted = tokio::select! {
             accepted = accept(&listener, &permits) => accepted,
@@ -118,16 +167,11 @@ pub(crate) async fn serve(listener: TcpListener, context: Arc<HttpContext>) {
         let stop = stop.clone();
         connections.spawn(async move {
             let handshake =
-                stop.run_until_cancelled(tokio::time::timeout(HEADER_TIMEOUT, shared.auth.handshake(stream))).await;
+                stop.run_until_cancelled(tokio::time::timeout(HEADER_TIMEOUT, shared.auth().handshake(stream))).await;
             let Some(Ok(Ok((stream, has_certificate)))) = handshake else { return };
             let service = service_fn(move |request| {
                 let context = Arc::clone(&shared);
-                async move {
-                    Ok::<_, Infallible>(match context.auth.rejection(&request, has_certificate) {
-                        Some(rejection) => rejection,
-                        None => routes::dispatch(request, &context).await,
-                    })
-                }
+                async move { Ok::<_, Infallible>(context.respond(request, has_certificate).await) }
             });
             let connection = hyper::server::conn::http1::Builder::new()
                 .timer(TokioTimer::new())

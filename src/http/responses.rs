@@ -26,7 +26,7 @@ const SECURITY_HEADERS: [(&str, &str); 5] = [
 ];
 
 /// A response with a fully buffered body.
-pub(super) type HttpResponse = Response<Full<Bytes>>;
+pub(crate) type HttpResponse = Response<Full<Bytes>>;
 
 /// Builds a JSON response.
 pub(super) fn json(status: StatusCode, body: &impl Serialize) -> HttpResponse {

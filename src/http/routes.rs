@@ -21,8 +21,7 @@ use super::{GATEWAY_ON_STANDBY, HttpContext, backup, control};
 use crate::metrics::StateNames;
 use crate::runtime::Status;
 use crate::server::ServerState;
-use crate::server::limits::limit_reached;
-use crate::storage::disk::DescriptorBudget;
+use crate::server::limits::{connections_max, limit_reached};
 
 const NOT_FOUND_BODY: &str = "not found; the routes are / (web UI), /metrics, /healthz, /readyz, /groups/GROUP/explain, /groups/GROUP/wait and /topics/TOPIC/wait\n";
 
@@ -81,7 +80,7 @@ fn readiness_probe(state: &ServerState) -> HttpResponse {
     let disk = running.handle.low_disk_space();
     let disk = disk.map(|low_disk_space| format!("records, commits and new topics are rejected: {low_disk_space}"));
     let connections = running.metrics.requests.reached_connection_limit();
-    let connections = connections.map(|max| limit_reached(max, DescriptorBudget::of_process().connections));
+    let connections = connections.map(|max| limit_reached(max, connections_max(running.handle.config())));
     let problems: Vec<_> = disk.into_iter().chain(connections).collect();
     if problems.is_empty() {
         response

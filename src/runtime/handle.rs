@@ -18,6 +18,7 @@ use super::{BusyTime, Clock, Expiry, Input, Reply, Status};
 use crate::config::Config;
 use crate::memory::{Budget, Reservation};
 use crate::state::ReplyTo;
+use crate::state::registry::RegistryImage;
 use crate::storage::log::{Logs, PartitionLog};
 use crate::types::{AccessImage, ErrorCode, Lsn, MetadataImage, TimestampMs, TopicId, TopicPartition};
 
@@ -78,6 +79,7 @@ pub(super) struct Shared {
     pub(super) next_reply_id: AtomicU64,
     pub(super) image: watch::Receiver<Arc<MetadataImage>>,
     pub(super) access: watch::Receiver<Arc<AccessImage>>,
+    pub(super) registry: watch::Receiver<Arc<RegistryImage>>,
     pub(super) status: watch::Receiver<Status>,
     pub(super) low_disk_space: watch::Receiver<Option<LowDiskSpace>>,
     pub(super) config: Arc<Config>,
@@ -126,6 +128,11 @@ impl Handle {
     /// The latest durable ACLs, credentials and quotas.
     pub(crate) fn access(&self) -> Arc<AccessImage> {
         Arc::clone(&self.shared.access.borrow())
+    }
+
+    /// The latest durable schemas and subjects.
+    pub(crate) fn registry(&self) -> Arc<RegistryImage> {
+        Arc::clone(&self.shared.registry.borrow())
     }
 
     /// The static broker configuration.
@@ -283,6 +290,7 @@ impl Shared {
             next_reply_id: AtomicU64::new(1),
             image,
             access: watch::channel(Arc::default()).1,
+            registry: watch::channel(Arc::default()).1,
             status: watch::channel(Status::Serving).1,
             low_disk_space: watch::channel(None).1,
             memory: config.memory_budget(),

@@ -140,7 +140,7 @@ impl LoadedRuntime {
             Arc::make_mut(&mut options.config).fit_to_volume(volume.total_bytes);
         }
         let mut opened = persist::loader::load(&options, Arc::clone(&disk))?;
-        opened.recovered.prepare_to_serve(options.predecessor)?;
+        opened.recovered.prepare_to_serve(options.predecessor.take())?;
         Ok(Self { opened, options, disk })
     }
 
@@ -171,6 +171,7 @@ impl LoadedRuntime {
         let (status, status_rx) = watch::channel(Status::Serving);
         let (image, image_rx) = watch::channel(Arc::clone(recovery.engine.image()));
         let (access, access_rx) = watch::channel(Arc::clone(recovery.engine.access()));
+        let (registry, registry_rx) = watch::channel(Arc::clone(recovery.engine.registry()));
         let (published_lsn, published_lsn_rx) = watch::channel(recovery.engine.last_lsn());
         let (commit_queue, batches_rx) = mpsc::channel(BATCHES_QUEUED_MAX);
         let (checkpoints, checkpoints_rx) = mpsc::channel(checkpoint::WORK_QUEUED_MAX);
@@ -203,6 +204,7 @@ impl LoadedRuntime {
             progress: Arc::clone(&progress),
             image,
             access,
+            registry,
             published_lsn,
             last_checkpoint: Lsn(0),
             status: status.clone(),
@@ -241,6 +243,7 @@ impl LoadedRuntime {
             next_reply_id: AtomicU64::new(1),
             image: image_rx,
             access: access_rx,
+            registry: registry_rx,
             status: status_rx,
             low_disk_space: space.low_disk_space(),
             config: Arc::clone(&options.config),

@@ -1,29 +1,34 @@
 //! Support for a successor: a runtime that replaces another without its data, after a test resets the broker or
 //! restores a snapshot.
 //!
-//! Clients of the predecessor may keep running. The successor reuses no producer id or leader epoch that they may have
-//! seen, and returns errors that make them rejoin instead of fail.
+//! Clients of the predecessor may keep running. The successor reuses no producer id, schema id or leader epoch that
+//! they may have seen, and returns errors that make them rejoin instead of fail.
+
+use std::sync::Arc;
 
 use super::engine::Engine;
 use super::persist::loader::Recovered;
 use super::{Input, Reply};
 use crate::protocol::apis::Membership;
+use crate::state::registry::{self, RegistryImage};
 use crate::state::{CheckedResponse, metadata, partitions};
 use crate::storage::journal::JournalError;
 use crate::types::{ErrorCode, Lsn, ProducerId};
 
 /// The state that clients may remember from the predecessor.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct PredecessorState {
     /// The last leader epoch.
     pub(crate) leader_epoch: i32,
     /// All producer ids that the predecessor assigned are below this one.
     pub(crate) producer_ids_below: ProducerId,
+    /// The schemas, whose ids serializers have cached.
+    pub(crate) registry: Arc<RegistryImage>,
 }
 
 impl Engine {
     /// Marks the engine as a successor and skips the producer ids that the predecessor may have assigned.
-    pub(super) fn become_successor(&mut self, predecessor: PredecessorState) {
+    pub(super) fn become_successor(&mut self, predecessor: &PredecessorState) {
         self.is_successor = true;
         self.transactions.soft.skip_producer_ids(predecessor.producer_ids_below);
     }
@@ -44,15 +49,20 @@ pub(super) fn successor_reply(response: CheckedResponse) -> Reply {
 }
 
 impl Recovered {
-    /// Starts a new leader epoch and, in a successor, clears the producer state. Both changes are durable before any
-    /// request is served.
+    /// Starts a new leader epoch and, in a successor, clears the producer state and takes over the schema ids. All
+    /// changes are durable before any request is served.
     pub(super) fn prepare_to_serve(&mut self, predecessor: Option<PredecessorState>) -> Result<(), JournalError> {
-        if predecessor.is_some() {
+        let previous_epoch = predecessor.as_ref().map_or(0, |predecessor| predecessor.leader_epoch);
+        if let Some(predecessor) = predecessor {
             // Producers that are still running have higher sequence numbers than the restored state. If that state were
             // kept, their batches would be rejected forever.
             while self.step(Input::Partitions(partitions::Input::RemoveProducers))? {}
+            self.step(Input::Registry(registry::Input::Inherit(predecessor.registry)))?;
         }
-        self.begin_leader_epoch(predecessor.unwrap_or_default().leader_epoch)?;
+        self.begin_leader_epoch(previous_epoch)?;
+        if self.engine.env.config.schema_registry_listen.is_some() {
+            self.step(Input::Registry(registry::Input::Enable))?;
+        }
         self.journal.sync()
     }
 

@@ -2,6 +2,8 @@
 //!
 //! [`Schema`] is the entry point, and each schema language implements [`Language`]. Nothing here does I/O, so a schema
 //! can refer only to the dependencies that its caller passes in. [`wire`] has the framing of serialized records.
+//!
+//! The module is public only for the fuzz targets.
 
 mod avro;
 mod json_schema;
@@ -14,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use avro::AvroSchema;
 use json_schema::JsonSchema;
 use protobuf::ProtobufSchema;
-pub(crate) use value::Value;
+use value::Value;
 
 /// Maximum size of a schema's text.
 pub(crate) const SCHEMA_BYTES_MAX: usize = 1 << 20;
@@ -32,7 +34,8 @@ pub(crate) const INCOMPATIBILITIES_MAX: usize = 100;
 /// A schema language. The variants are stored on disk, so their order must not change.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
-pub(crate) enum SchemaType {
+#[non_exhaustive]
+pub enum SchemaType {
     #[default]
     Avro,
     Protobuf,
@@ -40,7 +43,7 @@ pub(crate) enum SchemaType {
 }
 
 impl SchemaType {
-    pub(crate) const ALL: [Self; 3] = [Self::Json, Self::Protobuf, Self::Avro];
+    pub const ALL: [Self; 3] = [Self::Json, Self::Protobuf, Self::Avro];
 
     /// The name in the registry's API.
     pub(crate) fn name(self) -> &'static str {
@@ -54,7 +57,7 @@ impl SchemaType {
 
 /// A schema that another one refers to, directly or indirectly.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Dependency<'a> {
+pub struct Dependency<'a> {
     /// The name of the reference: an Avro type name, a Protobuf import path or a `$ref` URL.
     pub(crate) name: &'a str,
     pub(crate) text: &'a str,
@@ -63,7 +66,7 @@ pub(crate) struct Dependency<'a> {
 /// An invalid schema, or a record that does not match its schema. The message says what is wrong and where.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct SchemaError(pub(crate) String);
+pub struct SchemaError(pub(crate) String);
 
 /// The operations of one schema language.
 trait Language: Sized + Send + Sync {
@@ -98,7 +101,10 @@ trait Language: Sized + Send + Sync {
 
 /// A parsed schema together with its dependencies. See [`Language`] for the methods.
 #[derive(Debug)]
-pub(crate) enum Schema {
+pub struct Schema(Parsed);
+
+#[derive(Debug)]
+enum Parsed {
     Avro(AvroSchema),
     Protobuf(ProtobufSchema),
     Json(JsonSchema),
@@ -106,57 +112,54 @@ pub(crate) enum Schema {
 
 macro_rules! dispatch {
     ($schema:expr, $inner:ident => $call:expr) => {
-        match $schema {
-            Schema::Avro($inner) => $call,
-            Schema::Protobuf($inner) => $call,
-            Schema::Json($inner) => $call,
+        match &$schema.0 {
+            Parsed::Avro($inner) => $call,
+            Parsed::Protobuf($inner) => $call,
+            Parsed::Json($inner) => $call,
         }
     };
 }
 
 impl Schema {
-    pub(crate) fn parse(
-        schema_type: SchemaType,
-        text: &str,
-        dependencies: &[Dependency<'_>],
-    ) -> Result<Self, SchemaError> {
+    pub fn parse(schema_type: SchemaType, text: &str, dependencies: &[Dependency<'_>]) -> Result<Self, SchemaError> {
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-        match schema_type {
-            SchemaType::Avro => AvroSchema::parse(text, dependencies).map(Self::Avro),
-            SchemaType::Protobuf => ProtobufSchema::parse(text, dependencies).map(Self::Protobuf),
-            SchemaType::Json => JsonSchema::parse(text, dependencies).map(Self::Json),
+        let parsed = match schema_type {
+            SchemaType::Avro => AvroSchema::parse(text, dependencies).map(Parsed::Avro),
+            SchemaType::Protobuf => ProtobufSchema::parse(text, dependencies).map(Parsed::Protobuf),
+            SchemaType::Json => JsonSchema::parse(text, dependencies).map(Parsed::Json),
+        };
+        parsed.map(Self)
+    }
+
+    pub fn schema_type(&self) -> SchemaType {
+        match self.0 {
+            Parsed::Avro(_) => SchemaType::Avro,
+            Parsed::Protobuf(_) => SchemaType::Protobuf,
+            Parsed::Json(_) => SchemaType::Json,
         }
     }
 
-    pub(crate) fn schema_type(&self) -> SchemaType {
-        match self {
-            Self::Avro(_) => SchemaType::Avro,
-            Self::Protobuf(_) => SchemaType::Protobuf,
-            Self::Json(_) => SchemaType::Json,
-        }
-    }
-
-    pub(crate) fn validate(&self) -> Result<(), SchemaError> {
+    pub fn validate(&self) -> Result<(), SchemaError> {
         dispatch!(self, schema => schema.validate())
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         dispatch!(self, schema => schema.text())
     }
 
-    pub(crate) fn normalized_text(&self) -> String {
+    pub fn normalized_text(&self) -> String {
         dispatch!(self, schema => schema.normalized_text())
     }
 
-    pub(crate) fn formatted(&self, format: &str) -> Option<String> {
+    pub fn formatted(&self, format: &str) -> Option<String> {
         dispatch!(self, schema => schema.formatted(format))
     }
 
-    pub(crate) fn incompatibilities(&self, writer: &Self) -> Vec<String> {
-        let mut reasons = match (self, writer) {
-            (Self::Avro(reader), Self::Avro(writer)) => reader.incompatibilities(writer),
-            (Self::Protobuf(reader), Self::Protobuf(writer)) => reader.incompatibilities(writer),
-            (Self::Json(reader), Self::Json(writer)) => reader.incompatibilities(writer),
+    pub fn incompatibilities(&self, writer: &Self) -> Vec<String> {
+        let mut reasons = match (&self.0, &writer.0) {
+            (Parsed::Avro(reader), Parsed::Avro(writer)) => reader.incompatibilities(writer),
+            (Parsed::Protobuf(reader), Parsed::Protobuf(writer)) => reader.incompatibilities(writer),
+            (Parsed::Json(reader), Parsed::Json(writer)) => reader.incompatibilities(writer),
             _ => vec![format!(
                 "Incompatible because of different schema type: the reader is {} and the writer is {}",
                 self.schema_type().name(),
@@ -167,11 +170,11 @@ impl Schema {
         reasons
     }
 
-    pub(crate) fn decode(&self, payload: &[u8]) -> Result<String, SchemaError> {
+    pub fn decode(&self, payload: &[u8]) -> Result<String, SchemaError> {
         dispatch!(self, schema => schema.decode(payload))
     }
 
-    pub(crate) fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, SchemaError> {
+    pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, SchemaError> {
         if message.is_some() && self.schema_type() != SchemaType::Protobuf {
             let schema_type = self.schema_type().name();
             return Err(SchemaError(format!("only a Protobuf schema has messages, but this schema is {schema_type}")));

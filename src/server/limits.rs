@@ -10,7 +10,8 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use crate::config::{IP_OVERRIDES, parse_ip_overrides};
+use crate::config::{Config, IP_OVERRIDES, parse_ip_overrides};
+use crate::storage::disk::DescriptorBudget;
 
 /// The maximum time that new connections are delayed while the host names in the overrides are resolved.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,6 +50,11 @@ async fn resolve(text: &str) -> BTreeMap<IpAddr, usize> {
         }
     }
     limits
+}
+
+/// The maximum number of connections that the open file limit allows.
+pub(crate) fn connections_max(config: &Config) -> usize {
+    DescriptorBudget::of_process().kafka_connections(config.schema_registry_listen.is_some())
 }
 
 /// The warning that the limit of `max` connections is reached. It names the setting or resource limit to raise.

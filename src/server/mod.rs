@@ -42,7 +42,6 @@ use crate::memory::Purpose;
 use crate::metrics::Metrics;
 use crate::protocol::{Numbering, StrBytes};
 use crate::runtime::Handle;
-use crate::storage::disk::DescriptorBudget;
 use authentication::AuthState;
 pub(crate) use authentication::ListenerSecurity;
 use blocking::ReadPool;
@@ -111,7 +110,7 @@ impl Shared {
             share_fetch_locks: handlers::share::ShareFetchLocks::default(),
             produce_rules: RulesCache::default(),
             read_pool: ReadPool::new(options.handle.memory()),
-            connections_max: DescriptorBudget::of_process().connections,
+            connections_max: limits::connections_max(config),
             rejection_log: RejectionLog::default(),
             auth: AuthState::default(),
             faults: options.faults,

@@ -13,7 +13,7 @@
 //!   everything they depend on is durable.
 //! - State machines do not call each other. The engine in `runtime` turns the effects of one into inputs of another.
 //!
-//! # The six state machines
+//! # The seven state machines
 //!
 //! - `coordinator`: classic, consumer, share and streams groups, and their committed offsets.
 //! - `metadata`: topics and dynamic configs.
@@ -21,11 +21,13 @@
 //! - `share_partitions`: the delivery state of records in share groups.
 //! - `transactions`: producer ids and transactions.
 //! - `access`: ACLs, SCRAM credentials and client quotas.
+//! - `registry`: the schema registry's schemas, subjects and settings.
 
 pub(crate) mod access;
 pub(crate) mod coordinator;
 pub(crate) mod metadata;
 pub(crate) mod partitions;
+pub(crate) mod registry;
 mod replies;
 pub(crate) mod share_partitions;
 mod timers;

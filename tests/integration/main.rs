@@ -17,6 +17,7 @@ mod library;
 mod logs;
 mod offsets_topic;
 mod protocol;
+mod registry;
 mod tools;
 
 use streamkeeper::protocol::{StrBytes, apis, message, messages};

@@ -163,6 +163,11 @@ impl Process {
         self.ready["http"].as_str().expect("the ready line has an http address")
     }
 
+    /// The address of the schema registry, which must be enabled.
+    pub fn schema_registry(&self) -> &str {
+        self.ready["schema_registry"].as_str().expect("the ready line has the schema registry's address")
+    }
+
     /// Takes the process's stderr, if it is piped.
     pub fn take_stderr(&mut self) -> Option<std::process::ChildStderr> {
         self.child.stderr.take()

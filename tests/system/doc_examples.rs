@@ -16,6 +16,7 @@ const PAGES: &[&str] = &[
     "docs/operations.md",
     "docs/crash-testing.md",
     "docs/quickstart.md",
+    "docs/schema-registry.md",
     "docs/settings.md",
     "docs/testing.md",
     "docs/tools.md",
@@ -78,6 +79,7 @@ impl Fixture {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let launcher = Launcher::on(&dir.path().join("test-broker"));
         let launcher = settings.iter().fold(launcher, |launcher, (key, value)| launcher.set(key, value));
+        let launcher = launcher.argument("--schema-registry=127.0.0.1:0");
         let server = launcher.argument("--dev").argument("--test-control").quiet().start();
         create_topic(&mut connect(server.bootstrap()).await, "orders", 3).await;
         let fixture = Self { dir, server };
@@ -114,6 +116,8 @@ impl Fixture {
             .replace("streamkeeper explain ", &format!("streamkeeper explain --http {} ", self.server.http()))
             .replace("--rounds 100", "--rounds 1")
             .replace("127.0.0.1:9464", self.server.http())
+            .replace("http://127.0.0.1:8081", &format!("http://{}", self.server.schema_registry()))
+            .replace("127.0.0.1:8081", "127.0.0.1:0")
             .replace("curl ", "curl --silent --show-error --fail-with-body ");
         let path = std::env::var("PATH").unwrap_or_default();
         let mut shell = Command::new("sh");

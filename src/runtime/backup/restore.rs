@@ -7,6 +7,7 @@ use tracing::subscriber::{NoSubscriber, with_default};
 use crate::runtime::engine::Identity;
 use crate::runtime::persist::loader::{RecoverySource, recover};
 use crate::runtime::{Input, OpenError, Options, journal_options};
+use crate::state::registry;
 use crate::state::transactions::{self, TimerKey};
 use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::journal::Journal;
@@ -20,6 +21,7 @@ use crate::types::Rng;
 ///   part of a transaction visible.
 /// - The producer ids that were allocated after the backup are skipped. If two producers had the same id, the broker
 ///   could discard the records of one as duplicates.
+/// - So are the schema ids, because serializers have cached them.
 pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, OpenError> {
     let (options, disk) = (Options::offline(dir.path())?, Arc::new(RealDisk::new()) as Arc<dyn Disk>);
     Journal::create(&journal_options(dir, &disk))?;
@@ -40,6 +42,7 @@ pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, O
         // The log would report each abort as a timeout.
         with_default(NoSubscriber::new(), || recovered.step(Input::Transactions(input)))?;
     }
+    recovered.step(Input::Registry(registry::Input::SkipIds))?;
     recovered.journal.sync()?;
     Ok(aborted)
 }

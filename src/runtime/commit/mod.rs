@@ -23,6 +23,7 @@ use super::maintenance::disk_space::DiskMonitor;
 use super::{Durability, Failure, Status, Unavailable};
 use crate::memory::Reservation;
 use crate::metrics::Metrics;
+use crate::state::registry::RegistryImage;
 use crate::storage::journal::{Entry, Item, Journal};
 use crate::storage::log::Logs;
 use crate::types::{AccessImage, Lsn, MetadataImage, Offset, TopicPartition};
@@ -44,6 +45,8 @@ pub(super) struct CommitBatch {
     pub(super) image: Option<Arc<MetadataImage>>,
     /// The new ACLs, credentials and quotas, if they changed.
     pub(super) access: Option<Arc<AccessImage>>,
+    /// The new schemas and subjects, if they changed.
+    pub(super) registry: Option<Arc<RegistryImage>>,
     /// A checkpoint to start, covering everything up to the end of this batch.
     pub(super) checkpoint: Option<CheckpointBatch>,
     /// Makes the committer recycle old journal files even if the batch is otherwise empty.
@@ -72,6 +75,7 @@ impl CommitBatch {
             merged.rolls.extend(next.rolls);
             merged.image = next.image.or(merged.image);
             merged.access = next.access.or(merged.access);
+            merged.registry = next.registry.or(merged.registry);
             merged.checkpoint = next.checkpoint;
             merged.pause = next.pause;
             merged.backups = next.backups;
@@ -91,6 +95,7 @@ impl CommitBatch {
             && self.log_updates.is_empty()
             && self.image.is_none()
             && self.access.is_none()
+            && self.registry.is_none()
             && !self.may_recycle
             && self.rolls.is_empty()
             && !self.ends_group_commit()
@@ -139,6 +144,7 @@ pub(super) struct Committer {
     pub(super) progress: Arc<Progress>,
     pub(super) image: watch::Sender<Arc<MetadataImage>>,
     pub(super) access: watch::Sender<Arc<AccessImage>>,
+    pub(super) registry: watch::Sender<Arc<RegistryImage>>,
     /// The LSN of the last change that is visible to all readers.
     pub(super) published_lsn: watch::Sender<Lsn>,
     /// The LSN of the last checkpoint sent to the checkpointer.
@@ -269,6 +275,9 @@ impl Committer {
         }
         if let Some(access) = committed.access {
             self.access.send_replace(access);
+        }
+        if let Some(registry) = committed.registry {
+            self.registry.send_replace(registry);
         }
         if let Some(image) = committed.image {
             self.image.send_replace(image);

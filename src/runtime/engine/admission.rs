@@ -7,7 +7,7 @@ use super::{Engine, OutgoingReply, Step, offsets_topic};
 use crate::protocol::any_of;
 use crate::runtime::{Input, Unavailable};
 use crate::state::coordinator::Input as Groups;
-use crate::state::{ReplyTo, metadata, partitions, transactions};
+use crate::state::{ReplyTo, metadata, partitions, registry, transactions};
 use crate::types::Lsn;
 
 impl Engine {
@@ -56,6 +56,9 @@ fn grows_data(input: &Input) -> bool {
         | Input::Checkpoint
         | Input::Backup(_)
         | Input::Pause(_) => false,
+        Input::Registry(input) => {
+            matches!(input, registry::Input::Change { change: registry::Change::Register(_), .. })
+        }
         Input::CompleteDeadLetters { append, .. } => append.is_some(),
         Input::OffsetsTopic { input, .. } => !matches!(input, offsets_topic::Input::Subscribe),
         Input::Partitions(input) => match input {

@@ -7,7 +7,8 @@ use crate::runtime::backup::ViewRequest;
 use crate::runtime::commit::pause;
 use crate::runtime::remote;
 use crate::state::{
-    CheckedResponse, ReplyTo, RequestContext, access, coordinator, metadata, partitions, share_partitions, transactions,
+    CheckedResponse, ReplyTo, RequestContext, access, coordinator, metadata, partitions, registry, share_partitions,
+    transactions,
 };
 use crate::types::{GroupId, MemberId, Offset, TopicPartition, TransactionalId};
 
@@ -19,6 +20,8 @@ pub(crate) enum Input {
     Coordinator(coordinator::Input),
     /// ACLs, credentials and quotas.
     Access(access::Input),
+    /// Schemas and subjects.
+    Registry(registry::Input),
     /// Topics and configs.
     Metadata(metadata::Input),
     /// Partition state: appends, log start offsets and producer state.
@@ -64,6 +67,8 @@ pub(crate) enum Reply {
     Response(Response),
     /// The result for one partition of a request.
     Partitions(partitions::Reply),
+    /// The result of a change to the schema registry.
+    Registry(registry::Reply),
     /// The result of one step of a share group request.
     SharePartitions(share_partitions::Reply),
     /// The data from which the explanation of a group's state is built.

@@ -8,6 +8,7 @@ pub(super) mod admission;
 pub(super) mod composite;
 pub(super) mod inputs;
 pub(super) mod offsets_topic;
+mod registry;
 pub(super) mod shares;
 
 use std::collections::BTreeMap;
@@ -24,6 +25,7 @@ use crate::state::coordinator::offsets::expiry::has_expired_offsets;
 use crate::state::coordinator::{self, Coordinator};
 use crate::state::metadata::{self, ClusterMetadata};
 use crate::state::partitions::{self, PartitionStates};
+use crate::state::registry::SchemaRegistry;
 use crate::state::share_partitions::{Reset, SharePartitions};
 use crate::state::transactions::{self, TransactionCoordinator};
 use crate::state::{Decision, Env, ReplyTo, StateMachine};
@@ -43,6 +45,7 @@ pub(super) struct MachineState<C: StateMachine> {
 pub(crate) struct Engine {
     pub(super) coordinator: MachineState<Coordinator>,
     access: MachineState<AccessControl>,
+    registry: MachineState<SchemaRegistry>,
     pub(super) metadata: MachineState<ClusterMetadata>,
     pub(super) partitions: MachineState<PartitionStates>,
     pub(super) transactions: MachineState<TransactionCoordinator>,
@@ -114,6 +117,7 @@ impl Engine {
         Self {
             coordinator: MachineState::default(),
             access: MachineState::default(),
+            registry: MachineState::default(),
             metadata: MachineState::default(),
             partitions: MachineState::default(),
             transactions: MachineState::default(),
@@ -134,6 +138,7 @@ impl Engine {
         match record {
             persist::Record::Coordinator(record) => self.coordinator.hard.replay(lsn, record),
             persist::Record::Access(record) => self.access.hard.replay(lsn, record),
+            persist::Record::Registry(record) => self.registry.hard.replay(lsn, record),
             persist::Record::Metadata(record) => self.metadata.hard.replay(lsn, record),
             persist::Record::Partitions(record) => self.partitions.hard.replay(lsn, record),
             persist::Record::SharePartitions(record) => self.share_partitions.hard.replay(lsn, record),
@@ -244,6 +249,7 @@ impl Engine {
                     self.apply_access(decision, &mut step);
                 }
             }
+            Input::Registry(input) => self.step_registry(input, caller, &mut step),
             Input::Metadata(input) => {
                 if let Some(decision) = decide(&mut self.metadata, &mut self.env, input, caller, &mut step) {
                     self.apply_metadata(decision, &mut step);

@@ -1,7 +1,8 @@
-//! Log lines for changes to topics, configs, ACLs, users and quotas.
+//! Log lines for changes to topics, configs, ACLs, users, quotas and subjects.
 
 use std::collections::BTreeMap;
 
+use tracing::field::debug;
 use tracing::info;
 
 use super::truncated;
@@ -9,6 +10,7 @@ use crate::config::{BROKER_KEYS, GROUP_KEYS, Key, TOPIC_KEYS};
 use crate::protocol::shortened;
 use crate::state::access::{self, AccessControl};
 use crate::state::metadata::{ConfigValue, Record, TopicValue};
+use crate::state::registry::{self, RegistryImage, SubjectConfigValue};
 use crate::types::{MetadataImage, TopicId};
 
 type Configs = BTreeMap<String, String>;
@@ -70,6 +72,28 @@ fn config_changes(before: &Configs, after: &Configs, keys: &[Key]) -> Option<Str
         after.map_or_else(|| format!("{name} removed{was}"), |value| format!("{name}={value}{was}"))
     });
     Some(shortened(changes.collect::<Vec<_>>().join(", "))).filter(|text| !text.is_empty())
+}
+
+/// Logs what `record` is about to change in `image`.
+pub(in crate::runtime) fn log_registry(image: &RegistryImage, record: &registry::Record) {
+    match record {
+        registry::Record::SubjectVersion { subject, version, value } => {
+            let change = match value {
+                Some(value) if value.deleted => "soft-deleted",
+                Some(_) => "registered",
+                None => "deleted permanently",
+            };
+            info!(subject = truncated(subject), version, id = value.map(|value| value.id), "schema {change}");
+        }
+        registry::Record::SubjectConfig { subject, value }
+            if value.unwrap_or_default() != image.own_config(subject) =>
+        {
+            let SubjectConfigValue { compatibility, normalize, mode } = value.unwrap_or_default();
+            let (compatibility, mode) = (compatibility.map(debug), mode.map(debug));
+            info!(subject = truncated(subject), compatibility, normalize, mode, "schema registry settings changed");
+        }
+        _ => {}
+    }
 }
 
 /// Logs what `record` is about to change in `state`.

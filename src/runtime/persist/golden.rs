@@ -3,6 +3,7 @@
 
 mod access;
 mod consumers;
+mod registry;
 mod shares;
 
 use std::collections::BTreeMap;

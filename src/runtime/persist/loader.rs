@@ -155,7 +155,7 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     // Loading may take longer than a session timeout, so start all timers from the current time.
     engine.read_clock(&options.clock);
     engine.finish_load(journal_scan.last, &identity);
-    if let Some(predecessor) = options.predecessor {
+    if let Some(predecessor) = &options.predecessor {
         engine.become_successor(predecessor);
     }
     let loaded = Loaded { groups: engine.coordinator().group_count(), records };

@@ -18,7 +18,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 
 use crate::state::coordinator::group_records;
-use crate::state::{access, coordinator, metadata, partitions, share_partitions, transactions};
+use crate::state::{access, coordinator, metadata, partitions, registry, share_partitions, transactions};
 use crate::storage::journal::Item;
 use crate::storage::store::envelope::{self, Envelope, EnvelopeError};
 use crate::storage::store::keys::{KeyError, Kind};
@@ -40,6 +40,8 @@ pub(crate) enum Record {
     Metadata(metadata::Record),
     /// Partition state.
     Partitions(partitions::Record),
+    /// Schemas and subjects.
+    Registry(registry::Record),
     /// The delivery state of share groups.
     SharePartitions(share_partitions::Record),
     /// Producer ids and transactions.
@@ -60,6 +62,19 @@ pub(crate) fn access_item(lsn: Lsn, record: &access::Record) -> Item {
         R::Acl { id, value } => item(lsn, &Key::Acl(*id), value.as_ref()),
         R::ScramCredentials { user, value } => item(lsn, &Key::ScramCredentials(Arc::clone(user)), value.as_ref()),
         R::ClientQuota { id, value } => item(lsn, &Key::ClientQuota(*id), value.as_ref()),
+    }
+}
+
+/// The journal item for a schema registry record.
+pub(crate) fn registry_item(lsn: Lsn, record: &registry::Record) -> Item {
+    use registry::Record as R;
+    match record {
+        R::SchemaIds { value } => item(lsn, &Key::SchemaIds, Some(value)),
+        R::Schema { id, value } => item(lsn, &Key::Schema(*id), value.as_deref()),
+        R::SubjectVersion { subject, version, value } => {
+            item(lsn, &Key::SubjectVersion(Arc::clone(subject), *version), value.as_ref())
+        }
+        R::SubjectConfig { subject, value } => item(lsn, &Key::SubjectConfig(Arc::clone(subject)), value.as_ref()),
     }
 }
 
@@ -215,6 +230,17 @@ fn record(key: Key, envelope: Option<&Envelope<'_>>) -> Result<Record, PersistEr
         Key::ProducerIds => {
             let value = stored.payload()?.ok_or_else(|| unexpected(&Key::ProducerIds))?;
             Record::Transactions(transactions::Record::ProducerIds { value })
+        }
+        Key::SchemaIds => {
+            let value = stored.payload()?.ok_or_else(|| unexpected(&Key::SchemaIds))?;
+            Record::Registry(registry::Record::SchemaIds { value })
+        }
+        Key::Schema(id) => Record::Registry(registry::Record::Schema { id, value: stored.payload()?.map(Arc::new) }),
+        Key::SubjectVersion(subject, version) => {
+            Record::Registry(registry::Record::SubjectVersion { subject, version, value: stored.payload()? })
+        }
+        Key::SubjectConfig(subject) => {
+            Record::Registry(registry::Record::SubjectConfig { subject, value: stored.payload()? })
         }
         Key::Checkpoint => return Err(unexpected(&Key::Checkpoint)),
     })

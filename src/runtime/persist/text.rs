@@ -18,6 +18,7 @@ use crate::state::metadata::{ClusterValue, ConfigValue, TopicValue};
 use crate::state::partitions::{
     AbortedTransactionValue, LeaderEpochValue, LogEndOffsetValue, LogStartOffsetValue, ProducerStateValue,
 };
+use crate::state::registry::{SchemaIdsValue, SchemaValue, SubjectConfigValue, SubjectVersionValue};
 use crate::state::share_partitions::SharePartitionValue;
 use crate::state::transactions::{ProducerIdsValue, TransactionalIdValue};
 use crate::storage::store::Key;
@@ -69,7 +70,11 @@ struct KeyFields {
     producer_id: Option<ProducerId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     user: Option<String>,
-    /// The id of an ACL or of a quota entity.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subject_version: Option<i32>,
+    /// The id of an ACL, a quota entity or a schema.
     #[serde(skip_serializing_if = "Option::is_none")]
     id: Option<i64>,
     /// Whether a broker config is the cluster-wide default instead of specific to this node.
@@ -112,6 +117,10 @@ impl Codec {
             Key::AbortedTransaction(..) => Self::of::<AbortedTransactionValue>(),
             Key::Producer(..) => Self::of::<ProducerStateValue>(),
             Key::SharePartition(..) => Self::of::<SharePartitionValue>(),
+            Key::SchemaIds => Self::of::<SchemaIdsValue>(),
+            Key::Schema(_) => Self::of::<SchemaValue>(),
+            Key::SubjectVersion(..) => Self::of::<SubjectVersionValue>(),
+            Key::SubjectConfig(_) => Self::of::<SubjectConfigValue>(),
             Key::Checkpoint => return None,
         })
     }
@@ -192,7 +201,12 @@ impl KeyFields {
         };
         let group = |group: &GroupId| Self { group: Some(group.clone()), ..Self::default() };
         match key {
-            Key::Checkpoint | Key::Cluster | Key::ProducerIds => empty,
+            Key::Checkpoint | Key::Cluster | Key::ProducerIds | Key::SchemaIds => empty,
+            Key::Schema(id) => Self { id: Some(i64::from(*id)), ..empty },
+            Key::SubjectVersion(subject, version) => {
+                Self { subject: Some(subject.to_string()), subject_version: Some(*version), ..empty }
+            }
+            Key::SubjectConfig(subject) => Self { subject: Some(subject.to_string()), ..empty },
             Key::Topic(topic_id) => Self { topic_id: Some(*topic_id), ..empty },
             Key::BrokerConfig { default } => Self { default: Some(*default), ..empty },
             Key::Acl(id) | Key::ClientQuota(id) => Self { id: Some(*id), ..empty },
@@ -235,6 +249,10 @@ impl KeyFields {
             "AccessControlEntry" => Key::Acl(self.id?),
             "UserScramCredential" => Key::ScramCredentials(self.user?.into()),
             "ClientQuota" => Key::ClientQuota(self.id?),
+            "SchemaIds" => Key::SchemaIds,
+            "Schema" => Key::Schema(self.id?.try_into().ok()?),
+            "SubjectVersion" => Key::SubjectVersion(self.subject?.into(), self.subject_version?),
+            "SubjectConfig" => Key::SubjectConfig(self.subject?.into()),
             "ProducerIds" => Key::ProducerIds,
             "TransactionalId" => Key::TransactionalId(self.transactional_id?),
             "TransactionPartition" => Key::TransactionPartition(self.producer_id?, topic_partition?),

@@ -1,7 +1,7 @@
 //! The versions of each stored value, oldest struct first. See `migrations/README.md` for how to add a version.
 
 use crate::state::coordinator::values;
-use crate::state::{access, coordinator, metadata, partitions, share_partitions, transactions};
+use crate::state::{access, coordinator, metadata, partitions, registry, share_partitions, transactions};
 use crate::storage::store::versions::versions;
 use crate::types;
 
@@ -13,6 +13,10 @@ versions! {
     metadata::ClusterValue;
     metadata::ConfigValue;
     metadata::TopicValue;
+    registry::SchemaIdsValue;
+    registry::SchemaValue;
+    registry::SubjectConfigValue;
+    registry::SubjectVersionValue;
     share_partitions::SharePartitionValue;
     partitions::AbortedTransactionValue;
     partitions::LogEndOffsetValue;

@@ -75,6 +75,7 @@ pub(crate) struct Batcher {
     space: Option<Arc<DiskMonitor>>,
     image_lsn: Lsn,
     access_lsn: Lsn,
+    registry_lsn: Lsn,
     /// The counts last published to the metrics.
     counts: GroupCounts,
 }
@@ -114,6 +115,7 @@ impl Batcher {
             backups: Vec::new(),
             image_lsn: engine.image().lsn,
             access_lsn: engine.access().lsn,
+            registry_lsn: engine.registry().lsn,
             counts,
             engine,
         }
@@ -348,6 +350,11 @@ impl Batcher {
         if access.lsn != self.access_lsn {
             self.access_lsn = access.lsn;
             batch.access = Some(Arc::clone(access));
+        }
+        let registry = self.engine.registry();
+        if registry.lsn != self.registry_lsn {
+            self.registry_lsn = registry.lsn;
+            batch.registry = Some(Arc::clone(registry));
         }
         let image = self.engine.image();
         if image.lsn != self.image_lsn {

@@ -14,6 +14,8 @@ const RESERVED: u64 = 160;
 const LOG_FILES_MAX: u64 = 512;
 /// Minimum number of open partition log files that the budget allows. The logs need this many to work reasonably.
 const LOG_FILES_MIN: u64 = 16;
+/// Maximum number of connections to the schema registry.
+const REGISTRY_CONNECTIONS_MAX: usize = 128;
 
 /// The number of file descriptors available for each purpose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +30,15 @@ impl DescriptorBudget {
     /// The budget under the process's current limit.
     pub(crate) fn of_process() -> Self {
         Self::for_limit(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
+    }
+
+    /// The Kafka connections that remain beside those of the schema registry. The registry gets at most half.
+    pub(crate) fn kafka_connections(self, has_registry: bool) -> usize {
+        self.connections - if has_registry { self.registry_connections() } else { 0 }
+    }
+
+    pub(crate) fn registry_connections(self) -> usize {
+        REGISTRY_CONNECTIONS_MAX.min(self.connections / 2)
     }
 
     fn for_limit(limit: u64) -> Self {

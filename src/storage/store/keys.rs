@@ -34,6 +34,8 @@ pub(crate) const GROUPS: u8 = 0x05;
 /// another. In the groups' space, `Key::share_prefix` would start with `Key::group_prefix`, so share partitions have
 /// their own space.
 pub(crate) const SHARE_PARTITIONS: u8 = 0x06;
+/// `space | rank | suffix`
+const REGISTRY: u8 = 0x07;
 /// Reserved for the store's checkpoint entry and overflow entries. No record key starts with this byte.
 pub(crate) const STORE: u8 = 0xff;
 
@@ -117,6 +119,10 @@ const PRODUCER: Kind = kind(PARTITIONS, 0x20, 136, "Producer");
 const OFFSET_COMMIT: Kind = kind(GROUPS, 0x80, 1, "OffsetCommit");
 const PENDING_OFFSET: Kind = kind(GROUPS, 0x81, 143, "PendingOffset");
 const SHARE_PARTITION: Kind = kind(SHARE_PARTITIONS, 0x01, 150, "SharePartition");
+const SCHEMA_IDS: Kind = kind(REGISTRY, 0x01, 151, "SchemaIds");
+const SCHEMA: Kind = kind(REGISTRY, 0x02, 152, "Schema");
+const SUBJECT_VERSION: Kind = kind(REGISTRY, 0x03, 153, "SubjectVersion");
+const SUBJECT_CONFIG: Kind = kind(REGISTRY, 0x04, 154, "SubjectConfig");
 
 /// Every kind of key that is stored.
 pub(crate) const KINDS: &[Kind] = &[
@@ -159,6 +165,10 @@ pub(crate) const KINDS: &[Kind] = &[
     OFFSET_COMMIT,
     PENDING_OFFSET,
     SHARE_PARTITION,
+    SCHEMA_IDS,
+    SCHEMA,
+    SUBJECT_VERSION,
+    SUBJECT_CONFIG,
 ];
 
 /// Ranks and record types that must not be reused. Kafka's types 0 (an older offset key), 4, 9 and 18 have no
@@ -204,6 +214,12 @@ pub(crate) enum Key {
     /// An offset committed in a transaction that is still open.
     PendingOffset(GroupId, TopicName, i32, ProducerId),
     SharePartition(GroupId, TopicPartition),
+    SchemaIds,
+    /// Keyed by schema id.
+    Schema(i32),
+    SubjectVersion(Arc<str>, i32),
+    /// Keyed by subject, which is empty for the global settings.
+    SubjectConfig(Arc<str>),
 }
 
 /// An error decoding a key.
@@ -240,6 +256,10 @@ impl Key {
             Self::OffsetCommit(..) => OFFSET_COMMIT,
             Self::PendingOffset(..) => PENDING_OFFSET,
             Self::SharePartition(..) => SHARE_PARTITION,
+            Self::SchemaIds => SCHEMA_IDS,
+            Self::Schema(_) => SCHEMA,
+            Self::SubjectVersion(..) => SUBJECT_VERSION,
+            Self::SubjectConfig(_) => SUBJECT_CONFIG,
         }
     }
 
@@ -288,7 +308,12 @@ impl Key {
             Self::LeaderEpoch(_, epoch) => out.extend_from_slice(&ordered_i32(*epoch)),
             Self::AbortedTransaction(_, offset) => out.extend_from_slice(&ordered_i64(offset.0)),
             Self::Producer(_, producer_id) => out.extend_from_slice(&ordered_i64(producer_id.0)),
-            Self::Group(_, _, suffix) => out.extend_from_slice(suffix.as_bytes()),
+            Self::Schema(id) => out.extend_from_slice(&ordered_i32(*id)),
+            Self::SubjectVersion(subject, version) => {
+                put_escaped(out, subject);
+                out.extend_from_slice(&ordered_i32(*version));
+            }
+            Self::Group(_, _, suffix) | Self::SubjectConfig(suffix) => out.extend_from_slice(suffix.as_bytes()),
             Self::OffsetCommit(_, topic, partition) => {
                 put_escaped(out, topic);
                 out.extend_from_slice(&ordered_i32(*partition));
@@ -386,7 +411,10 @@ impl fmt::Display for Key {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(self.kind().name)?;
         match self {
-            Self::Checkpoint | Self::Cluster | Self::ProducerIds => Ok(()),
+            Self::Checkpoint | Self::Cluster | Self::ProducerIds | Self::SchemaIds => Ok(()),
+            Self::Schema(id) => write!(out, "({id})"),
+            Self::SubjectVersion(subject, version) => write!(out, "(subject {subject:?}, version {version})"),
+            Self::SubjectConfig(subject) => write!(out, "(subject {subject:?})"),
             Self::Topic(topic_id) => write!(out, "({topic_id})"),
             Self::BrokerConfig { default } => write!(out, "({})", if *default { "default" } else { "this node" }),
             Self::Acl(id) | Self::ClientQuota(id) => write!(out, "({id})"),
@@ -525,6 +553,10 @@ impl<'a> Reader<'a> {
             PRODUCER_IDS => Key::ProducerIds,
             TRANSACTIONAL_ID => Key::TransactionalId(TransactionalId::from(self.rest()?)),
             TRANSACTION_PARTITION => Key::TransactionPartition(ProducerId(self.ordered_i64()?), self.partition()?),
+            SCHEMA_IDS => Key::SchemaIds,
+            SCHEMA => Key::Schema(self.ordered_i32()?),
+            SUBJECT_VERSION => Key::SubjectVersion(Arc::from(&*self.escaped()?), self.ordered_i32()?),
+            SUBJECT_CONFIG => Key::SubjectConfig(Arc::from(self.rest()?)),
             _ => return Err(kind.unknown()),
         })
     }

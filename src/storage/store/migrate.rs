@@ -11,8 +11,10 @@ use super::{DataDir, Key, KvStore, SledStore, StoreError, envelope};
 pub(crate) const FORMAT: u32 = 3;
 /// The lowest `FORMAT` that a build must have to open a directory written by this build.
 pub(crate) const OLDEST_READER: u32 = 3;
-/// The lowest `FORMAT` that a build must have to read this build's keys and values, which is all that a gateway stores.
-pub(crate) const OLDEST_RECORD_READER: u32 = 2;
+/// The lowest `FORMAT` that a build must have to read this build's keys and values, such as those in a backup.
+pub(crate) const OLDEST_RECORD_READER: u32 = 3;
+/// The same for the keys and values that a gateway stores, which exclude those of the schema registry.
+pub(crate) const OLDEST_GATEWAY_READER: u32 = 2;
 
 /// A migration from one format version to the next.
 pub(super) struct Migration {
@@ -31,7 +33,7 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { format: 1, up: m0001_pages::up, clean_up: m0001_pages::clean_up },
     // Format 2 adds compressed pages and more record types. Existing data stays valid, so nothing is rewritten.
     Migration { format: 2, up: |_| Ok(()), clean_up: |_| Ok(()) },
-    // Format 3 adds references to the journal.
+    // Format 3 adds references to the journal, and the records of the schema registry.
     Migration { format: 3, up: |_| Ok(()), clean_up: |_| Ok(()) },
 ];
 

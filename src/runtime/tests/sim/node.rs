@@ -264,6 +264,7 @@ impl Loaded {
             progress: Arc::clone(&progress),
             image,
             access: watch::Sender::default(),
+            registry: watch::Sender::default(),
             published_lsn: watch::channel(Lsn(0)).0,
             last_checkpoint: Lsn(0),
             status: status.clone(),

@@ -50,6 +50,10 @@ fn key() -> impl Strategy<Value = Key> {
         text().prop_map(|user| Key::ScramCredentials(user.into())),
         any::<i64>().prop_map(Key::ClientQuota),
         Just(Key::ProducerIds),
+        Just(Key::SchemaIds),
+        any::<i32>().prop_map(Key::Schema),
+        (text(), any::<i32>()).prop_map(|(subject, version)| Key::SubjectVersion(subject.into(), version)),
+        text().prop_map(|subject| Key::SubjectConfig(subject.into())),
         text().prop_map(|id| Key::TransactionalId(TransactionalId::from(id))),
         (any::<i64>(), partition()).prop_map(|(id, partition)| Key::TransactionPartition(ProducerId(id), partition)),
         partition().prop_map(Key::LogStartOffset),
@@ -81,12 +85,14 @@ fn order(key: &Key) -> Order {
     let (mut group, mut topic_id, mut partition, mut name, mut number) = (String::new(), None, 0, String::new(), 0);
     let mut last = (String::new(), 0);
     match key {
-        Key::Checkpoint | Key::Cluster | Key::ProducerIds => {}
+        Key::Checkpoint | Key::Cluster | Key::ProducerIds | Key::SchemaIds => {}
+        Key::Schema(id) => number = i64::from(*id),
+        Key::SubjectVersion(subject, version) => (name, number) = (subject.to_string(), i64::from(*version)),
         Key::BrokerConfig { default } => number = i64::from(*default),
         Key::Topic(topic_id) => name = hex(&topic_id.to_bytes()),
         Key::GroupConfig(group) => name = group.to_string(),
         Key::Acl(id) | Key::ClientQuota(id) => number = *id,
-        Key::ScramCredentials(user) => name = user.to_string(),
+        Key::ScramCredentials(text) | Key::SubjectConfig(text) => name = text.to_string(),
         Key::TransactionalId(id) => name = id.to_string(),
         Key::TransactionPartition(id, topic_partition) => {
             (number, last) = (id.0, (hex(&topic_partition.topic_id.to_bytes()), i64::from(topic_partition.partition)));
@@ -252,6 +258,10 @@ fn golden_keys() {
         Key::OffsetCommit(group.clone(), topic.clone(), 7),
         Key::PendingOffset(group.clone(), topic, 7, ProducerId(1000)),
         Key::SharePartition(group.clone(), partition),
+        Key::SchemaIds,
+        Key::Schema(7),
+        Key::SubjectVersion("s".into(), 7),
+        Key::SubjectConfig("s".into()),
     ];
     let keys = others.iter().chain(&group_record_keys);
     let lines = keys.map(|key| format!("{:3} {key} {}\n", key.record_type(), hex(&key.encode())));
@@ -275,6 +285,10 @@ fn golden_keys() {
           1 OffsetCommit(group "g\0x", "t"-7) 056700ff7800008074000080000007
         143 PendingOffset(group "g\0x", "t"-7, producer 1000) 056700ff780000817400008000000780000000000003e8
         150 SharePartition(group "g\0x", qqqqqqqqqqqqqqqqqqqqqg-3) 066700ff780000aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa8000000301
+        151 SchemaIds 0701
+        152 Schema(7) 070280000007
+        153 SubjectVersion(subject "s", version 7) 070373000080000007
+        154 SubjectConfig(subject "s") 070473
           2 GroupMetadata(group "g\0x") 056700ff78000010
           3 ConsumerGroupMetadata(group "g\0x") 056700ff78000011
          16 ConsumerGroupRegularExpression(group "g\0x", pattern "m") 056700ff780000216d

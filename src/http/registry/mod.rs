@@ -1,0 +1,158 @@
+//! The REST API of the Confluent-compatible schema registry, which has a listener of its own.
+//!
+//! [`routes`] maps a request to its handler. Reads use the durable registry image. Parsing and compatibility checks
+//! run on blocking threads ([`candidate`]), and only the resulting change goes to the sequencer.
+
+mod candidate;
+mod config;
+mod parsed;
+mod reads;
+mod request;
+mod routes;
+mod writes;
+
+use std::sync::Arc;
+
+use hyper::body::Incoming;
+use hyper::header::ORIGIN;
+use hyper::{Method, Request, StatusCode};
+use serde::Serialize;
+use tokio::sync::{Mutex, RwLock, Semaphore, watch};
+use tokio_util::sync::CancellationToken;
+
+pub(crate) use parsed::ParsedSchemas;
+
+use super::responses::{HttpResponse, with_content_type};
+use super::{HttpAuth, Service};
+use crate::runtime::{Handle, Input, Reply, Unavailable};
+use crate::server::ServerState;
+use crate::state::registry::{self, Change, Outcome, RegistryError, RegistryImage};
+use crate::storage::disk::DescriptorBudget;
+use request::Call;
+
+const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+/// Maximum number of requests that parse schemas or build long lists at the same time.
+const WORKERS_MAX: usize = 2;
+
+type Handled = Result<HttpResponse, RegistryError>;
+
+/// The state that the registry's handlers share.
+pub(crate) struct RegistryApi {
+    state: watch::Receiver<ServerState>,
+    /// Held for reading during a request, so that a restart or reset waits for it and new requests wait for that.
+    replacement: Arc<RwLock<()>>,
+    auth: Arc<HttpAuth>,
+    stop: CancellationToken,
+    schemas: Arc<ParsedSchemas>,
+    workers: Arc<Semaphore>,
+    /// Held from the checks of a change until it is durable, so that concurrent changes do not make each other stale.
+    writer: Mutex<()>,
+}
+
+impl RegistryApi {
+    pub(crate) fn new(
+        state: watch::Receiver<ServerState>,
+        replacement: Arc<RwLock<()>>,
+        auth: HttpAuth,
+        stop: CancellationToken,
+        schemas: Arc<ParsedSchemas>,
+    ) -> Self {
+        let workers = Arc::new(Semaphore::new(WORKERS_MAX));
+        Self { state, replacement, auth: Arc::new(auth), stop, schemas, workers, writer: Mutex::new(()) }
+    }
+
+    async fn handle(&self, request: Request<Incoming>) -> Handled {
+        // Browsers send `Origin` with every request that can change something, also after DNS rebinding.
+        if request.headers().contains_key(ORIGIN) && ![Method::GET, Method::HEAD].contains(request.method()) {
+            return Err(RegistryError::new(40301, "The schema registry does not accept changes from web pages"));
+        }
+        let call = Call::receive(request).await?;
+        let _no_replacement = self.replacement.read().await;
+        let mut state = self.state.clone();
+        let loaded = state.wait_for(|state| !matches!(state, ServerState::Loading));
+        let loaded = self.stop.run_until_cancelled(loaded).await.and_then(Result::ok);
+        let handle = loaded.and_then(|state| state.running().map(|running| running.handle.clone()));
+        routes::dispatch(&Registry { api: self, handle: handle.ok_or(Unavailable::Stopping)? }, call).await
+    }
+}
+
+impl Service for RegistryApi {
+    fn connections_max() -> usize {
+        DescriptorBudget::of_process().registry_connections().max(1)
+    }
+
+    fn auth(&self) -> &Arc<HttpAuth> {
+        &self.auth
+    }
+
+    fn stop(&self) -> &CancellationToken {
+        &self.stop
+    }
+
+    async fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> HttpResponse {
+        if let Err(denial) = self.auth.authenticate(request.headers(), has_certificate) {
+            let error = RegistryError::new(denial.status().as_u16(), denial.message());
+            return denial.with_challenges(error_response(&error));
+        }
+        self.handle(request).await.unwrap_or_else(|error| error_response(&error))
+    }
+}
+
+/// The registry of the runtime that serves a request.
+struct Registry<'a> {
+    api: &'a RegistryApi,
+    handle: Handle,
+}
+
+impl Registry<'_> {
+    fn image(&self) -> Arc<RegistryImage> {
+        self.handle.registry()
+    }
+
+    /// Runs `work` on a blocking thread, with the latest durable image.
+    async fn offload<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&RegistryImage, &ParsedSchemas) -> Result<T, RegistryError> + Send + 'static,
+    ) -> Result<T, RegistryError> {
+        let permit = Arc::clone(&self.api.workers).acquire_owned().await.map_err(|_| Unavailable::Stopping)?;
+        let (image, schemas) = (self.image(), Arc::clone(&self.api.schemas));
+        let result = tokio::task::spawn_blocking(move || {
+            let _permit = permit;
+            work(&image, &schemas)
+        });
+        result.await.map_err(|_| Unavailable::Panicked)?
+    }
+
+    /// Applies a change that needs no checks outside the sequencer, and waits until it is durable.
+    async fn change(&self, change: Change) -> Result<Outcome, RegistryError> {
+        let _writer = self.api.writer.lock().await;
+        self.submit(change).await
+    }
+
+    async fn submit(&self, change: Change) -> Result<Outcome, RegistryError> {
+        let input = |to| Input::Registry(registry::Input::Change { to, change });
+        match self.handle.reserve().await?.submit(input).await? {
+            Reply::Registry(reply) => reply,
+            _ => Err(Unavailable::Panicked.into()),
+        }
+    }
+}
+
+impl From<Unavailable> for RegistryError {
+    fn from(reason: Unavailable) -> Self {
+        Self::new(50001, format!("Error in the backend data store: {reason}"))
+    }
+}
+
+/// Builds a successful response.
+fn ok(body: &impl Serialize) -> Handled {
+    let body = serde_json::to_vec(body).map_err(|_| Unavailable::Panicked)?;
+    Ok(with_content_type(CONTENT_TYPE, body.into()))
+}
+
+fn error_response(error: &RegistryError) -> HttpResponse {
+    let mut response = with_content_type(CONTENT_TYPE, serde_json::to_vec(error).unwrap_or_default().into());
+    let status = if error.error_code < 1000 { error.error_code } else { error.error_code / 100 };
+    *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    response
+}

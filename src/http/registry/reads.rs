@@ -1,0 +1,193 @@
+//! The handlers that read schemas, subjects and versions, and the JSON form of a schema.
+
+use serde::Serialize;
+use serde_json::json;
+
+use super::super::responses::with_content_type;
+use super::request::Call;
+use super::{CONTENT_TYPE, Handled, Registry, ok};
+use crate::schema::SchemaType;
+use crate::schema::wire::SchemaKey;
+use crate::state::registry::{Deleted, RegistryError, RegistryImage, Subject, VersionSelector};
+
+/// Maximum total size of the schemas in one response of `GET /schemas`.
+const LISTED_BYTES_MAX: usize = 64 << 20;
+
+/// Whether a response is a JSON object or only the schema's text.
+#[derive(Clone, Copy)]
+pub(super) enum Form {
+    Json,
+    Text,
+}
+
+/// A schema in a response. Empty fields are omitted, as some clients require.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct SchemaView<'a> {
+    #[serde(flatten)]
+    version: Option<VersionView<'a>>,
+    /// Omitted for Avro, the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    schema_type: Option<SchemaType>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    references: Vec<ReferenceView<'a>>,
+    schema: &'a str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    max_id: Option<i32>,
+}
+
+#[derive(Serialize)]
+struct VersionView<'a> {
+    subject: &'a str,
+    version: i32,
+    id: i32,
+    guid: String,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    deleted: bool,
+}
+
+#[derive(Serialize)]
+struct ReferenceView<'a> {
+    name: &'a str,
+    subject: &'a str,
+    version: i32,
+}
+
+impl<'a> SchemaView<'a> {
+    fn of_schema(image: &'a RegistryImage, key: SchemaKey) -> Result<Self, RegistryError> {
+        let (_, value) = image.schema(key)?;
+        let references = value.references.iter().map(|reference| ReferenceView {
+            name: &reference.name,
+            subject: &reference.subject,
+            version: reference.version,
+        });
+        Ok(Self {
+            version: None,
+            schema_type: Some(value.schema_type).filter(|schema_type| *schema_type != SchemaType::Avro),
+            references: references.collect(),
+            schema: &value.text,
+            max_id: None,
+        })
+    }
+
+    fn of_version(image: &'a RegistryImage, subject: &'a str, version: i32) -> Result<(i32, Self), RegistryError> {
+        let (_, value) = image.version(subject, VersionSelector::Number(version), Deleted::Included)?;
+        let guid = image.guid(value.id).unwrap_or_default().to_string();
+        let version = Some(VersionView { subject, version, id: value.id, guid, deleted: value.deleted });
+        Ok((value.id, Self { version, ..Self::of_schema(image, SchemaKey::Id(value.id))? }))
+    }
+
+    /// Builds the response, with the schema in the form that the `format` parameter asks for, if it has that form.
+    async fn respond(self, registry: &Registry<'_>, call: &Call, key: SchemaKey, form: Form) -> Handled {
+        let mut formatted = None;
+        if let Some(format) = call.parameter("format").map(str::to_ascii_lowercase) {
+            let work = registry.offload(move |image, schemas| {
+                Ok(schemas.get(image, key).map_err(RegistryError::invalid_schema)?.formatted(&format))
+            });
+            formatted = work.await?;
+        }
+        let schema = formatted.as_deref().unwrap_or(self.schema);
+        match form {
+            Form::Json => ok(&SchemaView { schema, ..self }),
+            Form::Text => Ok(with_content_type(CONTENT_TYPE, schema.to_owned().into())),
+        }
+    }
+}
+
+/// `GET /schemas/ids/ID` and `GET /schemas/guids/GUID`. The `subject` parameter only selects a context.
+pub(super) async fn schema(registry: &Registry<'_>, call: &Call, key: SchemaKey, form: Form) -> Handled {
+    call.subject_parameter("subject")?;
+    let image = registry.image();
+    let max_id = call.flag("fetchMaxId").then_some(image.last_id);
+    SchemaView { max_id, ..SchemaView::of_schema(&image, key)? }.respond(registry, call, key, form).await
+}
+
+/// `GET /subjects/SUBJECT/versions/VERSION`
+pub(super) async fn version(
+    registry: &Registry<'_>,
+    call: &Call,
+    subject: &str,
+    selector: VersionSelector,
+    form: Form,
+) -> Handled {
+    let image = registry.image();
+    let (version, _) = image.version(subject, selector, call.deleted())?;
+    describe_version(registry, call, &image, (subject, version), form).await
+}
+
+pub(super) async fn describe_version(
+    registry: &Registry<'_>,
+    call: &Call,
+    image: &RegistryImage,
+    (subject, version): (&str, i32),
+    form: Form,
+) -> Handled {
+    let (id, view) = SchemaView::of_version(image, subject, version)?;
+    view.respond(registry, call, SchemaKey::Id(id), form).await
+}
+
+/// `GET /schemas`
+pub(super) async fn schemas(registry: &Registry<'_>, call: &Call) -> Handled {
+    let call = call.clone();
+    let list = move |image: &RegistryImage| {
+        let (deleted, count) = (call.deleted(), if call.flag("latestOnly") { 1 } else { usize::MAX });
+        let versions = image.subjects(call.subject_parameter("subjectPrefix")?, deleted).flat_map(|subject| {
+            let newest: Vec<_> = image.versions(subject, deleted).rev().take(count).collect();
+            newest.into_iter().rev().map(move |(version, _)| (subject, version))
+        });
+        let (mut views, mut bytes) = (Vec::new(), 0);
+        for (subject, version) in call.page(versions)? {
+            let (id, view) = SchemaView::of_version(image, subject, version)?;
+            bytes += image.schema(SchemaKey::Id(id))?.1.bytes();
+            if bytes > LISTED_BYTES_MAX {
+                let message =
+                    format!("The list exceeds {LISTED_BYTES_MAX} bytes; page through it with offset and limit");
+                return Err(RegistryError::too_large(message));
+            }
+            views.push(view);
+        }
+        ok(&views)
+    };
+    registry.offload(move |image, _| list(image)).await
+}
+
+/// `GET /subjects`
+pub(super) async fn subjects(registry: &Registry<'_>, call: &Call) -> Handled {
+    let call = call.clone();
+    let list = registry.offload(move |image, _| {
+        let subjects = image.subjects(call.subject_parameter("subjectPrefix")?, call.deleted());
+        ok(&call.page(subjects)?.collect::<Vec<_>>())
+    });
+    list.await
+}
+
+/// `GET /subjects/SUBJECT/versions`
+pub(super) fn versions(image: &RegistryImage, call: &Call, subject: &str) -> Handled {
+    let deleted = call.deleted();
+    image.version(
+        subject,
+        VersionSelector::Latest,
+        if deleted == Deleted::Only { Deleted::Included } else { deleted },
+    )?;
+    ok(&call.page(image.versions(subject, deleted))?.map(|(version, _)| version).collect::<Vec<_>>())
+}
+
+/// `GET /subjects/SUBJECT/versions/VERSION/referencedby`
+pub(super) fn referrers(image: &RegistryImage, call: &Call, subject: &Subject, selector: VersionSelector) -> Handled {
+    let deleted = if selector == VersionSelector::Latest { call.deleted() } else { Deleted::Included };
+    let (version, _) = image.version(subject, selector, deleted)?;
+    ok(&call.page(image.referrers(subject, version, call.deleted()))?.collect::<Vec<_>>())
+}
+
+/// `GET /schemas/ids/ID/versions`
+pub(super) fn versions_of_schema(image: &RegistryImage, call: &Call, key: SchemaKey) -> Handled {
+    let usages = call.page(image.usages(image.schema(key)?.0, call.deleted()))?;
+    ok(&usages.map(|(subject, version)| json!({"subject": subject, "version": version})).collect::<Vec<_>>())
+}
+
+/// `GET /schemas/ids/ID/subjects`
+pub(super) fn subjects_of_schema(image: &RegistryImage, call: &Call, key: SchemaKey) -> Handled {
+    let mut subjects: Vec<_> = image.usages(image.schema(key)?.0, call.deleted()).map(|(subject, _)| subject).collect();
+    subjects.dedup();
+    ok(&call.page(subjects.into_iter())?.collect::<Vec<_>>())
+}

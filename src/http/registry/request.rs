@@ -1,0 +1,170 @@
+//! The parts of a registry request: path segments, query parameters and the JSON body.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use hyper::body::Incoming;
+use hyper::header::CONTENT_TYPE;
+use hyper::{Method, Request};
+use percent_encoding::percent_decode_str;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::super::body::{BodyError, read_body};
+use crate::schema::SCHEMA_BYTES_MAX;
+use crate::state::registry::{Deleted, RegistryError, Subject, VersionSelector};
+
+/// Maximum size of a request body. Escaping a schema as a JSON string can double its size.
+const BODY_BYTES_MAX: usize = 2 * SCHEMA_BYTES_MAX + (1 << 20);
+/// Maximum length of a subject or of a reference's name.
+pub(super) const NAME_BYTES_MAX: usize = 1024;
+/// The prefixes that qualify a subject with the default context and with any context.
+const DEFAULT_CONTEXT_PREFIXES: [&str; 2] = [":.:", ":*:"];
+pub(super) const NO_CONTEXTS: &str = "schema contexts are not supported, except for the default context";
+
+/// A request that has been received completely.
+#[derive(Clone)]
+pub(super) struct Call {
+    /// HEAD is treated as GET.
+    pub(super) method: Method,
+    /// The decoded segments of the path. A subject can contain an encoded slash.
+    pub(super) segments: Vec<String>,
+    /// Unknown parameters are ignored, because clients send those of newer registries unconditionally.
+    query: BTreeMap<String, String>,
+    body: Bytes,
+}
+
+impl Call {
+    pub(super) async fn receive(request: Request<Incoming>) -> Result<Self, RegistryError> {
+        let (head, body) = request.into_parts();
+        let segments = head.uri.path().split('/').filter(|segment| !segment.is_empty()).map(decode);
+        let pairs = head.uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
+        let query = pairs.map(|(name, value)| Ok((name.to_owned(), decode(&value.replace('+', " "))?)));
+        let (segments, query) = (segments.collect::<Result<_, _>>()?, query.collect::<Result<_, RegistryError>>()?);
+        let body = read_body(body, BODY_BYTES_MAX).await.map_err(|error| match error {
+            BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
+            BodyError::Incomplete(_) => RegistryError::new(400, error.to_string()),
+        })?;
+        let content_type = head.headers.get(CONTENT_TYPE).filter(|_| !body.is_empty());
+        if let Some(content_type) = content_type.map(|value| String::from_utf8_lossy(value.as_bytes()))
+            && !["json", "octet-stream"].iter().any(|accepted| content_type.to_ascii_lowercase().contains(accepted))
+        {
+            let message = format!("Unsupported Media Type {content_type}; send Content-Type: {}", super::CONTENT_TYPE);
+            return Err(RegistryError::new(415, message));
+        }
+        let method = if head.method == Method::HEAD { Method::GET } else { head.method };
+        Ok(Self { method, segments, query, body })
+    }
+
+    /// A query parameter, unless it is absent or empty.
+    pub(super) fn parameter(&self, name: &str) -> Option<&str> {
+        self.query.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    pub(super) fn flag(&self, name: &str) -> bool {
+        self.parameter(name).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+    }
+
+    pub(super) fn deleted(&self) -> Deleted {
+        match (self.flag("deletedOnly"), self.flag("deleted")) {
+            (true, _) => Deleted::Only,
+            (false, true) => Deleted::Included,
+            (false, false) => Deleted::Excluded,
+        }
+    }
+
+    /// A subject or a prefix in a query parameter. Empty if the parameter is absent.
+    pub(super) fn subject_parameter(&self, name: &str) -> Result<&str, RegistryError> {
+        without_context(self.parameter(name).unwrap_or_default())
+    }
+
+    /// Applies `offset` and `limit` to a list. A negative limit means none.
+    pub(super) fn page<T, I: Iterator<Item = T>>(
+        &self,
+        items: I,
+    ) -> Result<impl Iterator<Item = T> + use<T, I>, RegistryError> {
+        let number = |name| {
+            let invalid = |text| RegistryError::new(400, format!("Invalid {name} '{text}': expected an integer"));
+            let number = self.parameter(name).map(|text| text.parse::<i64>().map_err(|_| invalid(text))).transpose()?;
+            Ok::<_, RegistryError>(number.and_then(|number| usize::try_from(number).ok()))
+        };
+        Ok(items.skip(number("offset")?.unwrap_or(0)).take(number("limit")?.unwrap_or(usize::MAX)))
+    }
+
+    pub(super) fn body<T: DeserializeOwned>(&self) -> Result<T, RegistryError> {
+        let body = self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body);
+        if body.trim_ascii().is_empty() {
+            return Err(RegistryError::new(422, "The request body is empty; send a JSON object"));
+        }
+        serde_json::from_slice(body).map_err(|error| {
+            RegistryError::new(if error.is_data() { 422 } else { 400 }, format!("Invalid request body: {error}"))
+        })
+    }
+}
+
+fn decode(text: &str) -> Result<String, RegistryError> {
+    let decoded = percent_decode_str(text).decode_utf8();
+    Ok(decoded.map_err(|_| RegistryError::new(400, "The URL contains invalid UTF-8"))?.into_owned())
+}
+
+fn invalid_subject(subject: &str, reason: &str) -> RegistryError {
+    let start: String = subject.chars().take(100).collect();
+    RegistryError::new(42208, format!("The specified subject '{start}' is not a valid subject: {reason}"))
+}
+
+fn without_context(subject: &str) -> Result<&str, RegistryError> {
+    let name = DEFAULT_CONTEXT_PREFIXES.iter().find_map(|prefix| subject.strip_prefix(prefix)).unwrap_or(subject);
+    if name.starts_with(":.") { Err(invalid_subject(subject, NO_CONTEXTS)) } else { Ok(name) }
+}
+
+/// Parses the subject of a config or a mode. The default context alone stands for the global setting.
+pub(super) fn parse_scope(subject: &str) -> Result<Subject, RegistryError> {
+    let name = without_context(subject)?;
+    if name.len() > NAME_BYTES_MAX {
+        return Err(invalid_subject(subject, &format!("it is longer than {NAME_BYTES_MAX} bytes")));
+    }
+    if name.chars().any(char::is_control) || ["__GLOBAL", "__EMPTY"].contains(&name) {
+        return Err(invalid_subject(subject, "it is reserved or contains a control character"));
+    }
+    Ok(name.into())
+}
+
+pub(super) fn parse_subject(subject: &str) -> Result<Subject, RegistryError> {
+    Some(parse_scope(subject)?).filter(|name| !name.is_empty()).ok_or_else(|| invalid_subject(subject, "it is empty"))
+}
+
+pub(super) fn parse_version(text: &str) -> Result<VersionSelector, RegistryError> {
+    match text.parse() {
+        Ok(number @ 1..) => Ok(VersionSelector::Number(number)),
+        Ok(-1) => Ok(VersionSelector::Latest),
+        _ if text.eq_ignore_ascii_case("latest") => Ok(VersionSelector::Latest),
+        _ => Err(RegistryError::new(
+            42202,
+            format!(
+                "The specified version '{text}' is not a valid version id. Allowed values are between [1, 2^31-1] and \
+                 the string \"latest\""
+            ),
+        )),
+    }
+}
+
+/// Rejects the fields of a body that ask for a feature that this registry lacks. Clients also send them empty.
+pub(super) fn reject_unsupported(fields: &BTreeMap<String, Value>, names: &[&str]) -> Result<(), RegistryError> {
+    match names.iter().find(|name| fields.get(**name).is_some_and(|value| !is_empty(value))) {
+        Some(name) => Err(RegistryError::new(
+            422,
+            format!("The field '{name}' is not supported: this registry has no data contracts, rules or aliases"),
+        )),
+        None => Ok(()),
+    }
+}
+
+fn is_empty(value: &Value) -> bool {
+    match value {
+        Value::Null | Value::Bool(false) => true,
+        Value::String(text) => text.is_empty(),
+        Value::Array(items) => items.is_empty(),
+        Value::Object(fields) => fields.values().all(is_empty),
+        Value::Bool(true) | Value::Number(_) => false,
+    }
+}

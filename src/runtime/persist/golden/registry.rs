@@ -1,0 +1,27 @@
+//! Golden bytes of the schema registry's values.
+
+use super::line;
+use crate::schema::SchemaType;
+use crate::state::registry::{
+    CompatibilityLevel, Mode, Reference, SchemaIdsValue, SchemaValue, SubjectConfigValue, SubjectVersionValue,
+};
+use crate::storage::store::Key;
+
+#[test]
+fn golden_values_of_the_registry() {
+    // Use the last variant of each enum, so that inserting a variant before it fails the test.
+    let references = vec![Reference { name: "n".into(), subject: "s".into(), version: 2, id: 3 }];
+    let schema = SchemaValue { schema_type: SchemaType::Json, text: "{}".into(), references };
+    let config = SubjectConfigValue {
+        compatibility: Some(CompatibilityLevel::FullTransitive),
+        normalize: Some(true),
+        mode: Some(Mode::Import),
+    };
+    let lines = [
+        line(&Key::SchemaIds, 1, &SchemaIdsValue { last_id: 7 }),
+        line(&Key::Schema(7), 1, &schema),
+        line(&Key::SubjectVersion("s".into(), 2), 1, &SubjectVersionValue { id: 7, deleted: true }),
+        line(&Key::SubjectConfig("s".into()), 1, &config),
+    ];
+    expect_test::expect![[r""]].assert_eq(&lines.concat());
+}

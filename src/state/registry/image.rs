@@ -1,0 +1,270 @@
+//! An immutable view of the registry, from which all reads are served. Its maps are persistent, so a change copies only
+//! a logarithmic part of it.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
+use uuid::Uuid;
+
+use super::records::entry_bytes;
+use super::{
+    CompatibilityLevel, Mode, Record, Reference, RegistryError, SchemaValue, Subject, SubjectConfigValue,
+    SubjectVersionValue,
+};
+use crate::schema::wire::SchemaKey;
+use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError};
+use crate::types::Lsn;
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct RegistryImage {
+    /// The LSN of the last change.
+    pub(crate) lsn: Lsn,
+    /// The highest id that has been used.
+    pub(crate) last_id: i32,
+    /// The size that counts toward `schema.registry.max.bytes`.
+    pub(crate) bytes: usize,
+    /// After a test reset, this includes schemas that no version uses.
+    pub(super) schemas: RedBlackTreeMapSync<i32, (Uuid, Arc<SchemaValue>)>,
+    subjects: RedBlackTreeMapSync<Subject, RedBlackTreeMapSync<i32, SubjectVersionValue>>,
+    configs: RedBlackTreeMapSync<Subject, SubjectConfigValue>,
+    /// The GUID and id of each schema.
+    guids: RedBlackTreeSetSync<(Uuid, i32)>,
+    /// The schema id, subject and number of each version.
+    usages: RedBlackTreeSetSync<(i32, Subject, i32)>,
+    /// The referenced subject and version of each reference, and the id of the schema that has the reference.
+    referrers: RedBlackTreeSetSync<(Subject, i32, i32)>,
+}
+
+/// Selects versions by whether they are soft-deleted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Deleted {
+    Excluded,
+    Included,
+    Only,
+}
+
+impl Deleted {
+    fn selects(self, version: SubjectVersionValue) -> bool {
+        self == Self::Included || version.deleted == (self == Self::Only)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum VersionSelector {
+    Latest,
+    Number(i32),
+}
+
+impl fmt::Display for VersionSelector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Latest => f.write_str("latest"),
+            Self::Number(number) => number.fmt(f),
+        }
+    }
+}
+
+impl RegistryImage {
+    pub(super) fn replay(&mut self, lsn: Lsn, record: &Record) {
+        self.lsn = self.lsn.max(lsn);
+        match record {
+            Record::SchemaIds { value } => self.last_id = self.last_id.max(value.last_id),
+            Record::Schema { id, value } => self.set_schema(*id, value.as_ref()),
+            Record::SubjectVersion { subject, version, value } => self.set_version(subject, *version, *value),
+            Record::SubjectConfig { subject, value } => {
+                if self.configs.remove_mut(subject) {
+                    self.bytes -= entry_bytes(subject);
+                }
+                if let Some(value) = value {
+                    self.bytes += entry_bytes(subject);
+                    self.configs.insert_mut(Arc::clone(subject), *value);
+                }
+            }
+        }
+    }
+
+    fn set_schema(&mut self, id: i32, value: Option<&Arc<SchemaValue>>) {
+        let referrer = |reference: &Reference| (Arc::clone(&reference.subject), reference.version, id);
+        if let Some((guid, before)) = self.schemas.get(&id).cloned() {
+            self.bytes -= before.bytes();
+            self.guids.remove_mut(&(guid, id));
+            for reference in &before.references {
+                self.referrers.remove_mut(&referrer(reference));
+            }
+            self.schemas.remove_mut(&id);
+        }
+        if let Some(value) = value {
+            let guid = value.guid();
+            self.bytes += value.bytes();
+            self.last_id = self.last_id.max(id);
+            self.guids.insert_mut((guid, id));
+            value.references.iter().for_each(|reference| self.referrers.insert_mut(referrer(reference)));
+            self.schemas.insert_mut(id, (guid, Arc::clone(value)));
+        }
+    }
+
+    fn set_version(&mut self, subject: &Subject, version: i32, value: Option<SubjectVersionValue>) {
+        let mut versions = self.subjects.get(subject).cloned().unwrap_or_default();
+        if let Some(before) = versions.get(&version).copied() {
+            self.bytes -= entry_bytes(subject);
+            self.usages.remove_mut(&(before.id, Arc::clone(subject), version));
+            versions.remove_mut(&version);
+        }
+        if let Some(value) = value {
+            self.bytes += entry_bytes(subject);
+            self.usages.insert_mut((value.id, Arc::clone(subject), version));
+            versions.insert_mut(version, value);
+        }
+        if versions.is_empty() {
+            self.subjects.remove_mut(subject);
+        } else {
+            self.subjects.insert_mut(Arc::clone(subject), versions);
+        }
+    }
+
+    /// Whether the registry has no records, as in a broker that has never served one.
+    pub(super) fn is_unused(&self) -> bool {
+        self.lsn == Lsn(0)
+    }
+
+    /// Looks up a schema. Returns its id and value.
+    pub(crate) fn schema(&self, key: SchemaKey) -> Result<(i32, &Arc<SchemaValue>), RegistryError> {
+        let id = match key {
+            SchemaKey::Id(id) => Some(id),
+            SchemaKey::Guid(guid) => self.preferred_id(guid, |_| true),
+        };
+        let found = id.and_then(|id| self.schemas.get(&id).map(|(_, value)| (id, value)));
+        found.ok_or_else(|| RegistryError::schema_not_found(key))
+    }
+
+    pub(crate) fn guid(&self, id: i32) -> Option<Uuid> {
+        self.schemas.get(&id).map(|(guid, _)| *guid)
+    }
+
+    /// Whether the schema with this id has exactly this value.
+    pub(crate) fn has_value(&self, id: i32, value: &SchemaValue) -> bool {
+        self.schemas.get(&id).is_some_and(|(_, stored)| **stored == *value)
+    }
+
+    /// The id that a schema with this value already has.
+    pub(super) fn id_of(&self, value: &SchemaValue) -> Option<i32> {
+        self.preferred_id(value.guid(), |id| self.has_value(id, value))
+    }
+
+    /// Imports and test resets can leave several ids with one GUID. Prefers one that is in use, and then the highest.
+    fn preferred_id(&self, guid: Uuid, filter: impl Fn(i32) -> bool) -> Option<i32> {
+        let ids = self.guids.range((guid, i32::MIN)..=(guid, i32::MAX)).map(|(_, id)| *id);
+        ids.filter(|id| filter(*id)).max_by_key(|id| self.is_in_use(*id))
+    }
+
+    /// Whether a version has this schema id.
+    pub(super) fn is_in_use(&self, id: i32) -> bool {
+        self.usages(id, Deleted::Included).next().is_some()
+    }
+
+    /// The subjects and versions that have this schema id.
+    pub(crate) fn usages(&self, id: i32, deleted: Deleted) -> impl Iterator<Item = (&Subject, i32)> {
+        let usages = self.usages.range((id, Subject::from(""), i32::MIN)..).take_while(move |usage| usage.0 == id);
+        usages.map(|(_, subject, version)| (subject, *version)).filter(move |(subject, version)| {
+            self.exact_version(subject, *version).is_some_and(|value| deleted.selects(value))
+        })
+    }
+
+    /// The ids of the schemas that refer to this version and have a selected version themselves.
+    pub(crate) fn referrers(&self, subject: &Subject, version: i32, deleted: Deleted) -> impl Iterator<Item = i32> {
+        let bound = |id| (Arc::clone(subject), version, id);
+        let ids = self.referrers.range(bound(i32::MIN)..=bound(i32::MAX)).map(|(_, _, id)| *id);
+        ids.filter(move |id| self.usages(*id, deleted).next().is_some())
+    }
+
+    /// The subjects that start with `prefix`, in order. A subject is soft-deleted if all its versions are.
+    pub(crate) fn subjects<'a>(&'a self, prefix: &'a str, deleted: Deleted) -> impl Iterator<Item = &'a Subject> {
+        let subjects = self.subjects.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
+        let subjects = subjects.map(|(subject, _)| subject).take_while(move |subject| subject.starts_with(prefix));
+        subjects.filter(move |subject| {
+            let is_live = || self.versions(subject, Deleted::Excluded).next_back().is_some();
+            deleted == Deleted::Included || is_live() == (deleted == Deleted::Excluded)
+        })
+    }
+
+    /// The versions of a subject, in order.
+    pub(crate) fn versions<'a>(
+        &'a self,
+        subject: &str,
+        deleted: Deleted,
+    ) -> impl DoubleEndedIterator<Item = (i32, SubjectVersionValue)> + use<'a> {
+        let versions = self.subjects.get(subject).into_iter().flatten();
+        versions.map(|(version, value)| (*version, *value)).filter(move |(_, value)| deleted.selects(*value))
+    }
+
+    /// The number of versions of a subject, including the soft-deleted ones.
+    pub(super) fn version_count(&self, subject: &str) -> usize {
+        self.subjects.get(subject).map_or(0, RedBlackTreeMapSync::size)
+    }
+
+    pub(super) fn exact_version(&self, subject: &str, version: i32) -> Option<SubjectVersionValue> {
+        self.subjects.get(subject)?.get(&version).copied()
+    }
+
+    /// Looks up one version of a subject. Returns its number and value.
+    pub(crate) fn version(
+        &self,
+        subject: &str,
+        selector: VersionSelector,
+        deleted: Deleted,
+    ) -> Result<(i32, SubjectVersionValue), RegistryError> {
+        let latest = self.versions(subject, deleted).next_back();
+        let latest = latest.ok_or_else(|| RegistryError::subject_not_found(subject))?;
+        let VersionSelector::Number(number) = selector else { return Ok(latest) };
+        let value = self.exact_version(subject, number).filter(|value| deleted.selects(*value));
+        value.map(|value| (number, value)).ok_or_else(|| RegistryError::version_not_found(number))
+    }
+
+    /// The settings that a subject has itself.
+    pub(crate) fn own_config(&self, subject: &str) -> SubjectConfigValue {
+        self.configs.get(subject).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn compatibility(&self, subject: &str) -> CompatibilityLevel {
+        self.own_config(subject).compatibility.or(self.own_config("").compatibility).unwrap_or_default()
+    }
+
+    pub(crate) fn normalize(&self, subject: &str) -> Option<bool> {
+        self.own_config(subject).normalize.or(self.own_config("").normalize)
+    }
+
+    pub(crate) fn mode(&self, subject: &str) -> Mode {
+        match self.own_config("").mode {
+            Some(Mode::ReadonlyOverride) => Mode::ReadonlyOverride,
+            global => self.own_config(subject).mode.or(global).unwrap_or_default(),
+        }
+    }
+
+    /// The schemas that `references` lead to, each after those that it refers to.
+    pub(crate) fn dependencies<'a>(&'a self, references: &'a [Reference]) -> Result<Vec<Dependency<'a>>, SchemaError> {
+        let (mut dependencies, mut seen, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        // The flag is set once the schema's own references have been pushed.
+        let mut stack: Vec<_> = references.iter().rev().map(|reference| (reference, false)).collect();
+        while let Some((reference, is_expanded)) = stack.pop() {
+            let Some((_, schema)) = self.schemas.get(&reference.id) else {
+                return Err(SchemaError(format!("the referenced schema {} no longer exists", reference.id)));
+            };
+            if is_expanded {
+                dependencies.push(Dependency { name: &reference.name, text: &schema.text });
+            } else if seen.insert((reference.id, &reference.name)) {
+                bytes += schema.text.len();
+                if seen.len() > DEPENDENCIES_MAX || bytes > DEPENDENCY_BYTES_MAX {
+                    return Err(SchemaError(format!(
+                        "the references lead to more than {DEPENDENCIES_MAX} schemas or {DEPENDENCY_BYTES_MAX} bytes"
+                    )));
+                }
+                stack.push((reference, true));
+                stack.extend(schema.references.iter().rev().map(|reference| (reference, false)));
+            }
+        }
+        Ok(dependencies)
+    }
+}

@@ -1,0 +1,114 @@
+//! The registry across crashes, resets, snapshots, dumps and backups, and its listener's configuration.
+
+use std::process::Command;
+
+use base64::prelude::{BASE64_STANDARD, Engine};
+use serde_json::{Value, json};
+use streamkeeper::Server;
+
+use super::{Registry, order};
+use crate::support::{Launcher, http};
+
+impl Registry {
+    fn control(&self, path: &str) {
+        assert_eq!(http::post(self.process.http(), &format!("/test/v1/{path}"), &json!({})).0, 200, "{path}");
+    }
+
+    /// Registers two versions, soft-deletes the first and sets a config and a mode.
+    fn fill(&self) {
+        self.register("s", &order(&["a"]));
+        self.register("s", &order(&["a", "b?"]));
+        self.delete("/subjects/s/versions/1");
+        self.ok("PUT /config/s", &json!({"compatibility": "FULL", "normalize": true}));
+        self.ok("PUT /mode/s", &json!({"mode": "READONLY"}));
+    }
+
+    fn contents(&self) -> [Value; 3] {
+        ["/schemas?deleted=true", "/config/s", "/mode/s"].map(|path| self.get(path))
+    }
+}
+
+fn run(dir: &tempfile::TempDir, arguments: &str) -> Vec<u8> {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
+    let output = command.args(arguments.split(' ')).current_dir(dir).output().expect("the binary starts");
+    assert!(output.status.success(), "{arguments}: {}", String::from_utf8_lossy(&output.stderr));
+    output.stdout
+}
+
+#[test]
+fn contents_survive_a_kill_a_backup_and_a_dump() {
+    let registry = Registry::start();
+    registry.fill();
+    let contents = registry.contents();
+    run(&registry.dir, "backup --data-dir data backup");
+    assert_eq!(registry.register("later", &order(&[])), (3, 1));
+    registry.process.kill();
+
+    let registry = Registry::start_in(registry.dir, "data", &[]);
+    registry.delete("/subjects/later");
+    registry.delete("/subjects/later?permanent=true");
+    assert_eq!(registry.contents(), contents);
+    registry.process.kill();
+
+    std::fs::write(registry.dir.path().join("dump"), run(&registry.dir, "dump data")).unwrap();
+    run(&registry.dir, "restore dump from-dump");
+    run(&registry.dir, "restore backup from-backup");
+    let mut dir = registry.dir;
+    // Neither assigns the id 3 again.
+    for (name, next_id) in [("from-dump", 4), ("from-backup", 100_003)] {
+        let registry = Registry::start_in(dir, name, &[]);
+        assert_eq!(registry.contents(), contents);
+        assert_eq!(registry.register("new", &order(&["c"])), (next_id, 1));
+        dir = registry.dir;
+    }
+}
+
+#[test]
+fn ids_keep_their_meaning_after_a_reset_and_a_snapshot_restore() {
+    let registry = Registry::start();
+    registry.fill();
+    let contents = registry.contents();
+    registry.control("snapshots/filled");
+    let (later, _) = registry.register("later", &order(&["c"]));
+    let later_schema = registry.get(&format!("/schemas/ids/{later}"));
+
+    registry.control("reset");
+    assert_eq!(registry.get("/subjects?deleted=true"), json!([]));
+    assert_eq!(registry.register("s", &order(&["incompatible"])), (4, 1));
+    assert_eq!(registry.register("t", &order(&["a"])), (1, 1));
+
+    registry.control("snapshots/filled/restore");
+    registry.control("crash");
+    assert_eq!(registry.contents(), contents);
+    assert_eq!(registry.get(&format!("/schemas/ids/{later}")), later_schema);
+    assert_eq!(registry.register("new", &order(&["d"])), (5, 1));
+}
+
+#[test]
+fn token_is_accepted_as_a_bearer_token_or_a_password() {
+    const TOKEN: &str = "0123456789abcdef";
+    let registry = Registry::start_in(tempfile::tempdir().unwrap(), "data", &[("http.token", TOKEN)]);
+    registry.fails("GET /subjects", &Value::Null, 401);
+    let basic = |password: &str| format!("Basic {}", BASE64_STANDARD.encode(format!("ann:{password}")));
+    for (credentials, status) in [(format!("Bearer {TOKEN}"), 200), (basic(TOKEN), 200), (basic("wrong"), 401)] {
+        let response = http::send(registry.address(), "GET", "/subjects", &[("Authorization", &credentials)], "");
+        assert_eq!(response.unwrap().0, status, "{credentials}");
+    }
+}
+
+#[test]
+fn registry_is_off_by_default() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(Launcher::ephemeral(dir.path()).quiet().start().ready.get("schema_registry"), None);
+    let process = Launcher::ephemeral(dir.path()).quiet().set("schema.registry.listen", "127.0.0.1:0").start();
+    assert_eq!(http::get(process.schema_registry(), "/subjects").unwrap(), (200, "[]".into()));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn embedded_server_has_a_registry_without_an_http_listener() {
+    let server = Server::builder().schema_registry("127.0.0.1:0").start().await.unwrap();
+    let address = server.schema_registry_address().unwrap().to_string();
+    assert_eq!(server.schema_registry_url(), Some(&*format!("http://{address}")));
+    assert_eq!(http::get(&address, "/schemas/types").unwrap(), (200, r#"["JSON","PROTOBUF","AVRO"]"#.into()));
+    server.stop().await.unwrap();
+}
