@@ -5,7 +5,7 @@ use std::mem;
 
 use super::AvroSchema;
 use super::error::{Quoted, Step, list, located};
-use super::model::{Body, Definition, DefinitionId, Field, Primitive, Type};
+use super::model::{Body, Definition, DefinitionId, Field, Name, Primitive, Type, comparison_steps};
 use crate::schema::{DEPTH_MAX, INCOMPATIBILITIES_MAX};
 
 /// Maximum work for one check. Each type of the reader may have to be compared with each type of the writer.
@@ -126,7 +126,7 @@ impl<'a> Checker<'a> {
 
     /// Namespaces count only for aliases. Java ignores an alias without a namespace on a type that has one.
     fn names_match(&mut self, reader: &Definition, writer: &Definition) -> bool {
-        self.steps += reader.aliases.len() + (reader.name.full().len() + writer.name.full().len()) / 128;
+        self.steps += comparison_steps([&reader.name, &writer.name].into_iter().chain(&reader.aliases).map(Name::full));
         let aliases_apply = reader.name.namespace().is_empty() || !writer.name.namespace().is_empty();
         reader.name.simple() == writer.name.simple() || (aliases_apply && reader.aliases.contains(&writer.name))
     }
@@ -157,7 +157,7 @@ impl<'a> Checker<'a> {
             });
         let bodies_match = match (&reader.body, &writer.body) {
             (Body::Record { fields: reader, .. }, Body::Record { fields: writer, .. }) => {
-                self.steps += reader.len() + writer.len();
+                self.steps += comparison_steps(reader.iter().chain(writer).map(|field| &field.name));
                 let writer = writer.iter().map(|field| (&*field.name, field)).collect();
                 self.all(reader, |checker, field| {
                     checker.at(Step::Field(&field.name), |checker| checker.field(field, &writer))
@@ -176,7 +176,7 @@ impl<'a> Checker<'a> {
     }
 
     fn symbols(&mut self, name: &Quoted<'_>, reader: &[Box<str>], writer: &[Box<str>]) -> bool {
-        self.steps += reader.len() + writer.len();
+        self.steps += comparison_steps(reader.iter().chain(writer));
         let known: BTreeSet<_> = reader.iter().collect();
         let mut missing = writer.iter().filter(|symbol| !known.contains(symbol)).map(|symbol| &**symbol).peekable();
         missing.peek().is_none()
@@ -186,7 +186,7 @@ impl<'a> Checker<'a> {
     }
 
     fn field(&mut self, reader: &'a Field, writer_fields: &BTreeMap<&str, &'a Field>) -> bool {
-        self.steps += reader.aliases.len();
+        self.steps += comparison_steps(&reader.aliases);
         let names = [&reader.name].into_iter().chain(&reader.aliases);
         let mut matches = names.filter_map(|name| writer_fields.get(&**name).copied());
         match (matches.next(), matches.next()) {

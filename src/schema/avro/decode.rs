@@ -1,6 +1,6 @@
 //! Converts Avro's binary encoding to JSON. This is the hot path of a search, so it writes straight to the output.
 
-use std::fmt::{Display, Write as _};
+use std::fmt::{Debug, Display, Write as _};
 
 use uuid::Uuid;
 
@@ -139,8 +139,11 @@ impl Decoder<'_> {
                 if primitive == Primitive::Int && i32::try_from(value).is_err() {
                     return Err(PathError::new(format!("{value} is too large for an int")));
                 }
-                if !matches!(logical, Some(Logical::Temporal(temporal)) if temporal.push(&mut self.out, value).is_some())
-                {
+                let converted = match logical {
+                    Some(Logical::Temporal(temporal)) => temporal.push(&mut self.out, value),
+                    _ => None,
+                };
+                if converted.is_none() {
                     self.display(value);
                 }
             }
@@ -167,7 +170,7 @@ impl Decoder<'_> {
     }
 
     /// `bits` is `None` for the standard NaN. Other NaNs, such as Go's, are printed with their bits.
-    fn floating_point(&mut self, value: impl Into<f64> + std::fmt::Debug + Copy, bits: Option<u64>) {
+    fn floating_point(&mut self, value: impl Into<f64> + Debug + Copy, bits: Option<u64>) {
         match (non_finite_name(value.into()), bits) {
             (None, _) => self.display(format_args!("{value:?}")),
             (Some("NaN"), Some(bits)) => self.display(format_args!("\"NaN({bits:#x})\"")),

@@ -8,7 +8,7 @@ use uuid::Uuid;
 use super::error::{PathError, Quoted, Result, Step, list};
 use super::json::{DOUBLE_NAN, FLOAT_NAN};
 use super::logical::{Logical, integer};
-use super::model::{Body, Field, Primitive, Type};
+use super::model::{Body, Field, Primitive, Type, comparison_steps};
 use super::{AvroSchema, union};
 use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX, Value};
 
@@ -43,8 +43,8 @@ struct Encoder<'a> {
 impl Encoder<'_> {
     fn value(&mut self, of: &Type, value: &Value) -> Result<()> {
         self.charge(match value {
-            Value::String(text) | Value::Number(text) => 1 + text.len() / 8,
-            Value::Object(members) => 1 + members.len(),
+            Value::String(text) | Value::Number(text) => comparison_steps([text]),
+            Value::Object(members) => 1 + comparison_steps(members.iter().map(|(key, _)| key)),
             _ => 1,
         })?;
         match (of, value) {
@@ -54,7 +54,6 @@ impl Encoder<'_> {
             }),
             (Type::Array(..), _) => Err(PathError::expected("an array", value)),
             (Type::Map(of, _), Value::Object(members)) => self.block(members, |encoder, _, (key, value)| {
-                encoder.charge(key.len() / 8)?;
                 encoder.with_length(key.as_bytes());
                 encoder.value(of, value).map_err(|error| error.at(Step::Key(key)))
             }),

@@ -29,7 +29,7 @@ pub(super) fn parse(text: &str, dependencies: &[Dependency<'_>]) -> std::result:
     let imported = parser.slots.len();
     let root = parser.document(text)?;
     let definitions = parser.slots.into_iter().filter_map(|slot| slot.definition).collect();
-    Ok(AvroSchema { root, definitions, imported })
+    Ok(AvroSchema { root, definitions, imported, wrapped_reference: parser.wrapped_reference })
 }
 
 /// A name that was used or defined. A name may be used before its definition.
@@ -43,11 +43,18 @@ struct Parser {
     slots: Vec<Slot>,
     ids: BTreeMap<Box<str>, DefinitionId>,
     name_bytes: usize,
+    wrapped_reference: Option<Box<str>>,
+    /// The number of uses of a name before the end of its definition.
+    forward_uses: usize,
+    /// The types of the current document that contain such a use. Java lets no document repeat their definitions.
+    unrepeatable: BTreeSet<DefinitionId>,
 }
 
 impl Parser {
     fn document(&mut self, text: &str) -> std::result::Result<Type, SchemaError> {
         let known = self.slots.len();
+        self.unrepeatable.clear();
+        self.wrapped_reference = None;
         let root = self.any_type(&Value::parse(&without_comments(text))?, "")?;
         match self.slots.iter().skip(known).find(|slot| slot.definition.is_none()) {
             Some(slot) => Err(SchemaError(undefined(slot.name.full()))),
@@ -73,6 +80,7 @@ impl Parser {
         }
         let name = self.name(text, namespace)?;
         let defined = self.defined(name.full()).or_else(|| self.defined(text));
+        self.forward_uses += usize::from(defined.is_none());
         Ok(Type::Named(defined.unwrap_or_else(|| self.id(&name))))
     }
 
@@ -122,37 +130,46 @@ impl Parser {
         match keyword {
             "array" => Ok(Type::Array(self.any_type(required(json, "items")?, namespace)?.into(), properties)),
             "map" => Ok(Type::Map(self.any_type(required(json, "values")?, namespace)?.into(), properties)),
-            _ => Err(PathError::new(format!(
-                "\"type\" must be a primitive type, record, error, enum, array, map or fixed, but is {}; to refer to a \
-                 named type, write only its name, without an object around it",
-                Quoted(keyword)
-            ))),
+            _ => {
+                self.wrapped_reference = Some(keyword.into());
+                self.reference(keyword, namespace)
+            }
         }
     }
 
     fn named(&mut self, keyword: &str, json: &Value, namespace: &str) -> Result<Type> {
+        // The printer may have to look the name up in the enclosing namespace.
+        self.name_bytes += namespace.len();
         let namespace = json.get("namespace").and_then(Value::as_str).unwrap_or(namespace);
         let name = self.name(required_string(json, "name")?, namespace)?;
         if Primitive::from_name(name.full()).is_some() {
             return Err(PathError::new(format!("{} is the name of a primitive type", Quoted(name.full()))));
         }
+        let (namespace, forward_uses) = (name.namespace(), self.forward_uses);
         let body = match keyword {
             "enum" => enum_body(json)?,
             "fixed" => fixed_body(json)?,
-            _ => Body::Record { fields: self.fields(json, name.namespace())?, is_error: keyword == "error" },
+            _ => Body::Record { fields: self.fields(json, namespace)?, is_error: keyword == "error" },
         };
-        let aliases = aliases(json)?.into_iter().map(|alias| self.name(alias, name.namespace()));
+        let aliases = aliases(json)?.into_iter().map(|alias| self.name(alias, namespace));
         let aliases = distinct(aliases.collect::<Result<_>>()?).into();
         let properties =
             properties(json, |key| TYPE_ATTRIBUTES.contains(&key) || (keyword, key) == ("enum", "default"));
-        self.define(Definition { name, doc: optional_string(json, "doc"), aliases, properties, body })
+        let definition = Definition { name, doc: optional_string(json, "doc"), aliases, properties, body };
+        self.define(definition, self.forward_uses > forward_uses)
     }
 
-    fn define(&mut self, definition: Definition) -> Result<Type> {
+    fn define(&mut self, definition: Definition, has_forward_use: bool) -> Result<Type> {
         let id = self.id(&definition.name);
+        if has_forward_use {
+            self.unrepeatable.insert(id);
+        }
         match self.slots.get_mut(id).map(|slot| &mut slot.definition) {
-            Some(Some(first)) if !first.is_same(&definition) => {
-                return Err(PathError::new(format!("{} has two different definitions", Quoted(first.name.full()))));
+            Some(Some(first)) if !first.is_same(&definition) || self.unrepeatable.contains(&id) => {
+                let name = Quoted(first.name.full());
+                return Err(PathError::new(format!(
+                    "{name} is already defined; use only its name, or rename one type"
+                )));
             }
             Some(vacant @ None) => *vacant = Some(definition),
             _ => {}

@@ -1,6 +1,6 @@
 //! Prints a schema exactly like `Schema.toString()` in Java's Avro library. A named type is defined at its first use.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::AvroSchema;
 use super::error::Quoted;
@@ -22,33 +22,38 @@ pub(super) fn print(schema: &AvroSchema, style: Style) -> String {
     Printer::run(schema, style).out
 }
 
-/// Checks that the printed schema can be parsed again. That is not a given, because printing moves definitions.
+/// Checks that the printed schema parses to the same schema. That is not a given, because printing moves definitions.
 pub(super) fn check(schema: &AvroSchema) -> Result<(), SchemaError> {
-    Printer::run(schema, Style::Resolved).error.map_or(Ok(()), Err)
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Progress {
-    Pending,
-    Started,
-    Done,
+    let stored = Printer::run(schema, Style::Stored);
+    if stored.is_too_deep || (schema.imported > 0 && Printer::run(schema, Style::Resolved).is_too_deep) {
+        return Err(SchemaError(format!(
+            "the schema is nested more than {DEPTH_MAX} levels deep when each type is written out at its first use"
+        )));
+    }
+    stored.unnameable.map_or(Ok(()), |name| {
+        let name = Quoted(name.full());
+        Err(SchemaError(format!("the type {name} needs a namespace, because its name is ambiguous where it is used")))
+    })
 }
 
 struct Printer<'a> {
     schema: &'a AvroSchema,
     style: Style,
-    /// One entry per definition.
-    progress: Vec<Progress>,
+    /// The full names of the types whose definitions have begun, and whether they have ended.
+    is_complete: BTreeMap<&'a str, bool>,
     out: String,
     depth: usize,
-    error: Option<SchemaError>,
+    is_too_deep: bool,
+    /// A type without a namespace that is used where its name would mean another type.
+    unnameable: Option<&'a Name>,
 }
 
 impl<'a> Printer<'a> {
     fn run(schema: &'a AvroSchema, style: Style) -> Self {
-        let mut progress = vec![Progress::Done; if style == Style::Resolved { 0 } else { schema.imported }];
-        progress.resize(schema.definitions.len(), Progress::Pending);
-        let mut printer = Self { schema, style, progress, out: String::new(), depth: 0, error: None };
+        let known = schema.definitions.iter().take(if style == Style::Resolved { 0 } else { schema.imported });
+        let is_complete = known.map(|definition| (definition.name.full(), true)).collect();
+        let mut printer =
+            Self { schema, style, is_complete, out: String::new(), depth: 0, is_too_deep: false, unnameable: None };
         printer.any_type(&schema.root, "");
         printer
     }
@@ -76,28 +81,27 @@ impl<'a> Printer<'a> {
     fn named(&mut self, id: DefinitionId, namespace: &str) {
         let definition = self.schema.definition(id);
         let name = &definition.name;
-        let progress = self.progress.get(id).copied();
-        if progress == Some(Progress::Pending) {
-            self.set_progress(id, Progress::Started);
-            self.nested('{', '}', |printer| printer.definition(definition, namespace));
-            self.set_progress(id, Progress::Done);
-            return;
+        if self.is_complete.contains_key(name.full()) {
+            return self.reference(name, namespace);
         }
-        let is_own_and_open = progress == Some(Progress::Started) && id >= self.schema.imported;
-        if is_own_and_open && name.namespace().is_empty() && !namespace.is_empty() {
-            self.error = Some(SchemaError(format!(
-                "the recursive type {} needs a namespace, because it is used in the namespace {}",
-                Quoted(name.full()),
-                Quoted(namespace)
-            )));
-        }
-        self.string(relative_name(name, namespace));
+        self.is_complete.insert(name.full(), false);
+        self.nested('{', '}', |printer| printer.definition(definition, namespace));
+        self.is_complete.insert(name.full(), true);
     }
 
-    fn set_progress(&mut self, id: DefinitionId, progress: Progress) {
-        if let Some(entry) = self.progress.get_mut(id) {
-            *entry = progress;
+    /// Differs from Java only where Java prints a name that its parser takes for another type.
+    fn reference(&mut self, name: &'a Name, namespace: &str) {
+        let relative = relative_name(name, namespace);
+        let qualified = Name::new(relative, namespace);
+        let is_complete = |name: &&str| self.is_complete.get(name) == Some(&true);
+        let meaning = [qualified.full(), relative].into_iter().find(is_complete).unwrap_or(qualified.full());
+        if meaning == name.full() {
+            return self.string(relative);
         }
+        if name.namespace().is_empty() {
+            self.unnameable = Some(name);
+        }
+        self.string(name.full());
     }
 
     fn definition(&mut self, definition: &Definition, outer_namespace: &str) {
@@ -175,9 +179,7 @@ impl<'a> Printer<'a> {
 
     fn nested(&mut self, open: char, close: char, contents: impl FnOnce(&mut Self)) {
         if self.depth == DEPTH_MAX {
-            self.error = Some(SchemaError(format!(
-                "the schema is nested more than {DEPTH_MAX} levels deep when each type is written out at its first use"
-            )));
+            self.is_too_deep = true;
             return;
         }
         self.separate();

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::AvroSchema;
 use super::error::{Quoted, describe};
-use super::model::{Body, Definition, Field, Primitive, Type};
+use super::model::{Body, Definition, Field, Primitive, Type, comparison_steps};
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
 
 /// Maximum work for all defaults of a schema. Defaults of records include those of their fields, so the work can be
@@ -12,6 +12,10 @@ use crate::schema::{DEPTH_MAX, SchemaError, Value};
 const STEPS_MAX: usize = 2_000_000;
 
 pub(super) fn validate(schema: &AvroSchema) -> Result<(), SchemaError> {
+    if let Some(name) = &schema.wrapped_reference {
+        let name = Quoted(name);
+        return Err(SchemaError(format!("refer to {name} by its name alone, not as the \"type\" of an object")));
+    }
     let mut defaults = Defaults { schema, steps: 0 };
     for definition in schema.definitions.iter().skip(schema.imported) {
         let owner = Quoted(definition.name.full());
@@ -101,7 +105,7 @@ impl Defaults<'_> {
     }
 
     fn is_valid_record(&mut self, fields: &[Field], members: &[(String, Value)], depth: usize) -> bool {
-        self.steps += members.len() + fields.len();
+        self.steps += comparison_steps(members.iter().map(|(key, _)| key)) + fields.len();
         let members: BTreeMap<_, _> = members.iter().map(|(key, value)| (key.as_str(), value)).collect();
         fields.iter().all(|field| match members.get(&*field.name) {
             Some(value) => self.is_valid(&field.of, value, depth + 1),
