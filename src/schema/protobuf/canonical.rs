@@ -16,6 +16,8 @@ use super::{join, literal, map_entry_name, options};
 pub(super) enum Form {
     /// Type names with a leading dot, which tools generate, become the names that people write. Others stay.
     Stored,
+    /// The stored form of a binary descriptor, in which all map entries become `map<K, V>`.
+    Decompiled,
     /// Type names are fully qualified, and declarations whose order has no meaning are sorted.
     Normalized,
     /// Type names are fully qualified, and fields have all that `protoc` puts into a descriptor.
@@ -53,7 +55,7 @@ struct Rewriter<'a> {
 impl Rewriter<'_> {
     fn name(&self, scope: &str, name: &mut Option<String>, qualified: &str) {
         let Some(name) = name else { return };
-        if self.form != Form::Stored {
+        if matches!(self.form, Form::Normalized | Form::Serialized) {
             qualified.clone_into(name);
         } else if let Some(target) = name.strip_prefix('.') {
             *name = self.symbols.type_name(self.file, scope, target);
@@ -96,12 +98,12 @@ impl Rewriter<'_> {
 
     /// Marks map entries that are written out as messages, so that they print as `map<K, V>`.
     ///
-    /// The stored form keeps an entry that comes before another nested message. A client that counts the messages in
-    /// the text would otherwise find a different index for that message than the producer did.
+    /// Text keeps an entry that comes before another nested message. The client that sent it counts the messages in
+    /// the text, so its consumers would otherwise find a different index for that message than its producers.
     fn restore_maps(&self, scope: &str, message: &mut DescriptorProto, linked: &DescriptorProto) {
         let is_entry = |nested: &&mut DescriptorProto| options::is_map_entry(nested.options.as_ref());
         let nested = message.nested_type.iter_mut().rev();
-        let entries = nested.take_while(|nested| self.form == Form::Normalized || is_entry(nested));
+        let entries = nested.take_while(|nested| self.form != Form::Stored || is_entry(nested));
         let mut entries: BTreeMap<_, _> = entries
             .filter(|entry| is_entry(entry) && is_plain(entry))
             .map(|entry| (entry.name().to_owned(), entry))

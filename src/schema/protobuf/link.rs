@@ -28,10 +28,9 @@ const SEARCH_COST: usize = 2048;
 const LOCATIONS_MAX: usize = 20_000;
 
 /// Returns the source and the linked form of a schema. Of several dependencies with one name, the last counts.
-pub(super) fn link(text: &str, dependencies: &[Dependency<'_>]) -> Result<(FileDescriptorProto, FileDescriptor)> {
+pub(super) fn link(root: Input, dependencies: &[Dependency<'_>]) -> Result<(FileDescriptorProto, FileDescriptor)> {
     let texts = dependencies.iter().map(|dependency| (dependency.name, dependency.text)).collect();
     let mut linker = Linker { texts, pool: DescriptorPool::new(), exports: BTreeMap::new(), cost: 0 };
-    let root = parse::input(text)?;
     for (index, name) in root.file.dependency.iter().enumerate() {
         let positions = root.file.source_code_info.as_ref();
         linker.load(name).map_err(|error| located(positions, &[IMPORTS, tag(index)], &error.0))?;

@@ -60,8 +60,10 @@ impl ProtobufSchema {
 
 impl Language for ProtobufSchema {
     fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Self> {
-        let (mut source, linked) = link::link(text, dependencies)?;
-        canonical::rewrite(&mut source, &linked, Form::Stored);
+        let input = parse::input(text)?;
+        let form = if input.encoded.is_some() { Form::Decompiled } else { Form::Stored };
+        let (mut source, linked) = link::link(input, dependencies)?;
+        canonical::rewrite(&mut source, &linked, form);
         Ok(Self { text: print::file(&source)?, source: Box::new(source), linked })
     }
 

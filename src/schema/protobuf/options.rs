@@ -201,7 +201,7 @@ impl Printer<'_> {
             Value::Message(message) => return Ok(format!("{{ {} }}", self.fields(message)?)),
             Value::List(items) => {
                 let items: Result<Vec<_>> = items.iter().map(|item| self.value(item, kind)).collect();
-                return Ok(format!("[ {} ]", items?.join(" ")));
+                return Ok(format!("[ {} ]", items?.join(" , ")));
             }
             Value::Map(entries) => return self.map(&entries.iter().collect(), kind),
         };
