@@ -10,7 +10,7 @@ use prost_reflect::prost_types::{
 };
 
 use super::symbols::Symbols;
-use super::{join, literal, map_entry_name, options};
+use super::{camel_case, join, literal, map_entry_name, options};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Form {
@@ -68,7 +68,7 @@ impl Rewriter<'_> {
             self.name(scope, &mut field.extendee, linked.extendee());
             if self.form == Form::Serialized {
                 field.r#type = linked.r#type;
-                field.json_name.clone_from(&linked.json_name);
+                field.json_name = field.json_name.take().or_else(|| Some(camel_case(field.name())));
                 if let (Type::Bytes, Some(default)) = (linked.r#type(), &mut field.default_value) {
                     *default = literal::escape(&literal::unescape(default));
                 }

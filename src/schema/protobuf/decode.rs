@@ -93,9 +93,7 @@ impl<'a> Fields<'a> {
                 {
                     fields.remove(&previous);
                 }
-                if field.is_some() || descriptor.get_extension(number).is_some() {
-                    fields.entry(number).or_default().push(value);
-                }
+                fields.entry(number).or_default().push(value);
             }
         }
         Ok(Self(fields))
@@ -148,7 +146,7 @@ impl Decoder {
 
     fn enter<'a>(&mut self, descriptor: &MessageDescriptor, parts: &[Wire<'a>]) -> Result<Fields<'a>> {
         self.depth += 1;
-        self.fields_visited += descriptor.fields().len();
+        self.fields_visited += descriptor.fields().len() + descriptor.extensions().len();
         if self.depth > MESSAGE_DEPTH_MAX {
             return fail(format!("messages are nested more than {MESSAGE_DEPTH_MAX} levels deep"));
         }
@@ -183,30 +181,31 @@ impl Decoder {
                 self.field(descriptor, field.number(), fields)?;
             }
         }
-        for &number in fields.0.keys().filter(|&&number| descriptor.get_field(number).is_none()) {
-            if let Some(extension) = descriptor.get_extension(number) {
-                self.key(extension.json_name());
-                self.field(descriptor, number, fields)?;
-            }
+        for extension in descriptor.extensions().filter(|extension| fields.0.contains_key(&extension.number())) {
+            self.key(extension.json_name());
+            let is_repeated = extension.is_list() || extension.is_map();
+            self.value(&extension.kind(), is_repeated, fields.get(extension.number()))?;
         }
         Ok(())
     }
 
-    /// Writes the value of a field or an extension.
     fn field(&mut self, descriptor: &MessageDescriptor, number: u32, fields: &Fields<'_>) -> Result<()> {
-        let Some((kind, is_list, is_map)) = shape(descriptor, number) else {
+        let Some(field) = descriptor.get_field(number) else {
             return fail(format!("{} lacks its standard field {number}", descriptor.full_name()));
         };
-        let values = fields.get(number);
         self.path.push(number);
-        match &kind {
-            Kind::Message(entry) if is_map => self.map(entry, values)?,
-            _ if is_list => self.list(&kind, values)?,
-            Kind::Message(message) => self.message(message, values)?,
-            _ => self.scalar(&kind, values.last().copied().unwrap_or(Wire::default(&kind)))?,
-        }
+        self.value(&field.kind(), field.is_list() || field.is_map(), fields.get(number))?;
         self.path.pop();
         Ok(())
+    }
+
+    fn value(&mut self, kind: &Kind, is_repeated: bool, values: &[Wire<'_>]) -> Result<()> {
+        match kind {
+            Kind::Message(entry) if is_repeated && entry.is_map_entry() => self.map(entry, values),
+            _ if is_repeated => self.list(kind, values),
+            Kind::Message(message) => self.message(message, values),
+            _ => self.scalar(kind, values.last().copied().unwrap_or(Wire::default(kind))),
+        }
     }
 
     fn list(&mut self, kind: &Kind, values: &[Wire<'_>]) -> Result<()> {
@@ -295,7 +294,7 @@ impl Decoder {
         match special_form(descriptor) {
             None => return Ok(false),
             Some("Any") => return self.any(descriptor, fields),
-            Some("Value") => match fields.0.keys().next() {
+            Some("Value") => match fields.0.keys().find(|&&number| descriptor.get_field(number).is_some()) {
                 Some(&number) => self.field(descriptor, number, fields)?,
                 None => self.json.push_str("null"),
             },
@@ -337,12 +336,6 @@ impl Decoder {
         self.json.push('}');
         Ok(true)
     }
-}
-
-/// The type of a field or an extension, and whether it is a list and a map.
-fn shape(message: &MessageDescriptor, number: u32) -> Option<(Kind, bool, bool)> {
-    (message.get_field(number).map(|field| (field.kind(), field.is_list(), field.is_map())))
-        .or_else(|| message.get_extension(number).map(|field| (field.kind(), field.is_list(), field.is_map())))
 }
 
 /// The name of a well-known type that has its own JSON form.

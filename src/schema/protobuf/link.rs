@@ -13,7 +13,9 @@ use prost_reflect::{DescriptorPool, FileDescriptor};
 
 use super::parse::{self, Input};
 use super::symbols::Symbols;
-use super::{Dependency, NAME_BYTES_MAX, Result, SchemaError, builtin, fail, join, options, print};
+use super::{
+    Dependency, NAME_BYTES_MAX, Result, SchemaError, builtin, camel_case, fail, join, literal, options, print,
+};
 
 /// The file name of the schema itself. No import can have it.
 const ROOT: &str = "";
@@ -36,8 +38,8 @@ pub(super) fn link(root: Input, dependencies: &[Dependency<'_>]) -> Result<(File
         linker.load(name).map_err(|error| located(positions, &[IMPORTS, tag(index)], &error.0))?;
     }
     let source = linker.add(ROOT, root)?;
-    let linked = linker.pool.get_file_by_name(ROOT);
-    linked.map_or_else(|| fail("the schema could not be linked"), |linked| Ok((source, linked)))
+    let file = linker.pool.get_file_by_name(ROOT);
+    file.map_or_else(|| fail("the schema could not be linked"), |file| Ok((source, file)))
 }
 
 struct Linker<'a> {
@@ -115,7 +117,7 @@ impl Linker<'_> {
             options: None,
             ..source.clone()
         };
-        let mut checker = Checker { cost: &mut self.cost, path: Vec::new() };
+        let mut checker = Checker { cost: &mut self.cost, path: Vec::new(), is_proto3: file.syntax() == "proto3" };
         checker.file(&mut file).map_err(|error| located(positions.as_ref(), &checker.path, &error.0))?;
         if let Err(error) = self.pool.add_file_descriptor_proto(file.clone()) {
             file.source_code_info = positions.filter(|positions| positions.location.len() <= LOCATIONS_MAX);
@@ -169,6 +171,7 @@ struct Checker<'a> {
     cost: &'a mut usize,
     /// The location of the current message or enum. An error leaves it in place.
     path: Vec<i32>,
+    is_proto3: bool,
 }
 
 impl Checker<'_> {
@@ -233,6 +236,7 @@ impl Checker<'_> {
             oneof.options = None;
         }
         self.fields(&name, &mut message.field, &message.nested_type)?;
+        separate_similar_names(&mut message.field, self.is_proto3);
         self.fields(&name, &mut message.extension, &message.nested_type)?;
         self.each(NESTED_MESSAGES, &mut message.nested_type, &name, Self::message)?;
         self.each(NESTED_ENUMS, &mut message.enum_type, &name, Self::enumeration)
@@ -250,6 +254,11 @@ impl Checker<'_> {
                 return fail(format!("the group {name} cannot be a map entry"));
             }
             let options = field.options.take().unwrap_or_default();
+            // The parser has taken out the first of each.
+            let mut names = options.uninterpreted_option.iter().map(literal::option_name);
+            if let Some(option) = names.find(|option| option == "default" || option == "json_name") {
+                return fail(format!("the field {name} has the option {option} twice"));
+            }
             let packed = options.packed.or_else(|| options::flag(&options.uninterpreted_option, "packed"));
             field.options = packed.is_some().then(|| FieldOptions { packed, ..FieldOptions::default() });
         }
@@ -271,6 +280,21 @@ impl Checker<'_> {
             &enumeration.reserved_name,
             enumeration.value.iter().filter_map(|value| value.name.as_deref()),
         )
+    }
+}
+
+/// `prost-reflect` rejects fields that `protoc` accepts: `user_name` beside `username` in proto3, and equal JSON names in
+/// proto2. This appends the number to the name or JSON name of the later field.
+fn separate_similar_names(fields: &mut [FieldDescriptorProto], is_proto3: bool) {
+    let (mut names, mut similar_names) = (BTreeSet::new(), BTreeSet::new());
+    for field in fields.iter_mut().filter(|field| names.insert(field.name().to_owned())) {
+        let numbered = format!("{}#{}", field.name(), field.number());
+        let json_name = field.json_name.clone().unwrap_or_else(|| camel_case(field.name()));
+        if is_proto3 && !similar_names.insert(field.name().replace('_', "").to_ascii_lowercase()) {
+            (field.name, field.json_name) = (Some(numbered), Some(json_name));
+        } else if !is_proto3 && !similar_names.insert(json_name) {
+            field.json_name = Some(numbered);
+        }
     }
 }
 

@@ -45,10 +45,14 @@ pub(super) fn normalize(file: &FileDescriptorProto, symbols: &Symbols) -> Result
     file.transcode_to().map_err(invalid)
 }
 
-/// Whether the boolean option `name` is set in source form, and to what.
+/// The value that `interpret` gives the boolean option `name`, which is in source form.
 pub(super) fn flag(options: &[UninterpretedOption], name: &str) -> Option<bool> {
-    let option = options.iter().find(|option| literal::option_name(option) == name)?;
-    option.identifier_value().parse().ok()
+    let mut options = options.iter().rev().filter(|option| literal::option_name(option) == name);
+    options.find_map(|option| match literal::option_value(option).ok()?.as_str() {
+        "true" | "True" | "t" | "1" => Some(true),
+        "false" | "False" | "f" | "0" => Some(false),
+        _ => None,
+    })
 }
 
 pub(super) fn is_map_entry(options: Option<&MessageOptions>) -> bool {
@@ -130,7 +134,7 @@ fn interpret_one(
     });
     let path = names.collect::<Option<Vec<_>>>()?.join(" { ");
     let text = format!("{path}: {}{}", literal::option_value(option).ok()?, " }".repeat(depth));
-    DynamicMessage::parse_text_format(kind, &text).ok()
+    DynamicMessage::parse_text_format(kind, &text).ok().filter(|value| !value.has_field_by_number(UNINTERPRETED))
 }
 
 /// Converts binary options to source form. The text format printer of `prost-reflect` is of no use here: it orders

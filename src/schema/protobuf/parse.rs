@@ -60,8 +60,8 @@ pub(super) fn at(line: usize, column: usize, message: &str) -> SchemaError {
 }
 
 fn at_offset(text: &str, offset: usize, message: &str) -> SchemaError {
-    let lines = text.get(..offset).unwrap_or(text).split('\n');
-    at(lines.clone().count(), lines.last().map_or(0, str::len) + 1, message)
+    let mut lines = text.get(..offset).unwrap_or(text).split('\n');
+    at(lines.clone().count(), lines.next_back().map_or(0, str::len) + 1, message)
 }
 
 /// The length of the string literal, comment, word or single character at the start of `text`.

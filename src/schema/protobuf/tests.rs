@@ -142,7 +142,8 @@ fn text_has_the_standard_layout() {
             option deprecated = true;
           }
         }
-    "#]].assert_eq(&schema.text());
+    "#]]
+    .assert_eq(&schema.text());
     assert_stable(&schema);
     assert_eq!(parse(&serialized(&schema)).text(), schema.text());
 }
@@ -230,6 +231,20 @@ fn undefined_option_stays_in_the_text_only() {
     assert!(schema.text().contains("option (unknown) = true;"));
     assert!(schema.normalized_text().contains("option (unknown) = true;"));
     assert_eq!(parse(&serialized(&schema)).text(), parse(&proto3("message M {}")).text());
+}
+
+#[test]
+fn odd_options_never_print_as_invalid_text() {
+    let texts = [
+        "message M { option map_entry = false; option map_entry = true; }",
+        "message M { option map_entry = 1; }",
+        "enum E { option allow_alias = true; option allow_alias = false; A = 1; B = 1; }",
+        "message M { optional int32 a = 1 [default = 1, default = 'x']; }",
+    ];
+    for text in texts {
+        assert!(error(text).starts_with("line 1, "), "{text}");
+    }
+    assert_stable(&parse("option uninterpreted_option = { identifier_value: '}' };"));
 }
 
 #[test]
@@ -335,7 +350,8 @@ fn incompatibilities_name_the_field_also_in_an_import() {
         PACKAGE_CHANGED: the package is "new" in the reader and "old" in the writer
         REQUIRED_FIELD_REMOVED: the reader lacks the required field old.M.m = 2
         REQUIRED_FIELD_ADDED: the writer lacks the required field new.M.m = 3
-        FIELD_SCALAR_KIND_CHANGED: the field I.x = 1 is string in the reader and int32 in the writer"#]].assert_eq(&reasons.join("\n"));
+        FIELD_SCALAR_KIND_CHANGED: the field I.x = 1 is string in the reader and int32 in the writer"#]]
+    .assert_eq(&reasons.join("\n"));
 }
 
 /// The declarations of a proto2 message, in random order and with field numbers in random order.

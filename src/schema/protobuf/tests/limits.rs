@@ -21,6 +21,8 @@ fn repeat(count: usize, item: impl Fn(usize) -> String) -> String {
     (1..=count).map(item).collect()
 }
 
+type Wrap = fn(&[u8]) -> Vec<u8>;
+
 const RECURSIVE_OPTION: &str = "import 'google/protobuf/descriptor.proto'; message R { optional R r = 1; }
     extend google.protobuf.MessageOptions { optional R o = 1000; }";
 
@@ -83,7 +85,7 @@ fn nesting_of_a_record_is_limited() {
     let schema = parse(&proto3(
         "import 'google/protobuf/any.proto'; message M { M m = 1; map<bool, M> map = 2; google.protobuf.Any any = 3; }",
     ));
-    let wrappers: [(usize, fn(&[u8]) -> Vec<u8>); 3] = [
+    let wrappers: [(usize, Wrap); 3] = [
         (1, |inner| field(1, inner)),
         (1, |inner| field(2, &field(2, inner))),
         (2, |inner| field(3, &[field(1, b"/M"), field(2, inner)].concat())),

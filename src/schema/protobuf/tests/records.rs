@@ -48,6 +48,20 @@ fn json_survives_a_round_trip() {
 }
 
 #[test]
+fn fields_can_have_similar_names() {
+    let cases = [
+        (proto3("message M { bool a_b = 1; bool ab = 2; }"), r#"{"aB":false,"ab":true}"#),
+        ("message M { optional bool a_b = 1; optional bool aB = 2; }".to_owned(), r#"{"aB":false,"aB#2":true}"#),
+    ];
+    for (text, json) in cases {
+        let schema = parse(&text);
+        assert_eq!(schema.decode(&schema.encode(json, None).unwrap()).unwrap(), json);
+        assert_eq!(parse(&serialized(&schema)).text(), schema.text());
+    }
+    assert!(error(&proto3("message M { bool a = 1; bool a = 2; }")).contains("\"a\""));
+}
+
+#[test]
 fn indexes_select_the_message() {
     let schema = schema();
     assert_eq!(schema.encode("{}", None).unwrap(), [0]);
@@ -95,7 +109,7 @@ fn errors_name_the_field() {
         decode(b"\x02\x02\x1a\x02\x08\x01"),
         decode(b"\x02\x02\x1a\x05"),
     ];
-    expect![[r#"
+    expect![[r"
         p.Order.items[1].unitPrice: invalid type: boolean `true`, expected a 32-bit floating point value at line 2 column 19
         p.Order.byName.k.price: unrecognized field name 'price' at line 1 column 23
         p.Order.first: invalid type: sequence, expected a map at line 1 column 9
@@ -108,7 +122,7 @@ fn errors_name_the_field() {
         the record does not start with valid message indexes
         the record has message index 4, but the schema has no such message
         p.Order.first.unit_price: the value is not encoded as float
-        p.Order: the message is truncated or malformed"#]].assert_eq(&errors.join("\n"));
+        p.Order: the message is truncated or malformed"]].assert_eq(&errors.join("\n"));
 }
 
 proptest! {
