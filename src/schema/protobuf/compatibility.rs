@@ -136,17 +136,22 @@ impl Check<'_> {
                         "FIELD_MOVED_TO_EXISTING_ONEOF: the {field} is in oneof {name} only in the reader"
                     ));
                 }
-            } else if let Some((first, others)) = moved.split_first()
-                // Fields that already excluded each other can move together, as when a oneof is renamed.
-                && let Some(second) = others.iter().find(|other| oneof_of(first).is_none() || oneof_of(other) != oneof_of(first))
-            {
+            } else if let Some((first, second)) = independent_pair(&moved) {
                 let (first, second) = (describe(first), describe(second));
                 self.report(format!(
-                    "MULTIPLE_FIELDS_MOVED_TO_ONEOF: the {first} and the {second} are in oneof {name} only in the reader"
+                    "MULTIPLE_FIELDS_MOVED_TO_ONEOF: the {first} and the {second} are in oneof {name} \
+                     only in the reader"
                 ));
             }
         }
     }
+}
+
+/// Two fields that can both be set. Fields that already exclude each other can move together, as in a renamed oneof.
+fn independent_pair(fields: &[FieldDescriptor]) -> Option<(&FieldDescriptor, &FieldDescriptor)> {
+    let (first, others) = fields.split_first()?;
+    let oneof = oneof_of(first);
+    Some((first, others.iter().find(|other| oneof.is_none() || oneof_of(other) != oneof)?))
 }
 
 fn oneofs(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescriptor> {

@@ -283,8 +283,8 @@ impl Checker<'_> {
     }
 }
 
-/// `prost-reflect` rejects fields that `protoc` accepts: `user_name` beside `username` in proto3, and equal JSON names in
-/// proto2. This appends the number to the name or JSON name of the later field.
+/// `prost-reflect` rejects fields that `protoc` accepts: `user_name` beside `username` in proto3, and equal JSON names
+/// in proto2. This appends the number to the name or JSON name of the later field.
 fn separate_similar_names(fields: &mut [FieldDescriptorProto], is_proto3: bool) {
     let (mut names, mut similar_names) = (BTreeSet::new(), BTreeSet::new());
     for field in fields.iter_mut().filter(|field| names.insert(field.name().to_owned())) {

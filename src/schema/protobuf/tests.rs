@@ -405,7 +405,9 @@ proptest! {
     }
 
     #[test]
-    fn damaged_schema_is_rejected_or_stable(edits in prop::collection::vec((any::<prop::sample::Index>(), 0..128_u8), 1..3)) {
+    fn damaged_schema_is_rejected_or_stable(
+        edits in prop::collection::vec((any::<prop::sample::Index>(), 0..128_u8), 1..3),
+    ) {
         let binary = mutate(BASE64_STANDARD.decode(serialized(&parse(PROTO2))).unwrap(), &edits);
         for text in [BASE64_STANDARD.encode(binary), String::from_utf8_lossy(&mutate(PROTO2.into(), &edits)).into()] {
             if let Ok(schema) = parse_with(&text, &[]) {
