@@ -27,6 +27,7 @@ use std::time::Duration;
 
 use hyper::Request;
 use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HeaderValue};
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
@@ -153,7 +154,8 @@ impl Service for HttpContext {
 
 /// Accepts and serves HTTP connections until the server stops.
 pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
-    let permits = Arc::new(Semaphore::new(S::connections_max()));
+    let connections_max = S::connections_max();
+    let permits = Arc::new(Semaphore::new(connections_max));
     let connections = TaskTracker::new();
     let stop = context.stop().clone();
     connections.spawn(stop.clone().run_until_cancelled_owned(Arc::clone(context.auth()).reload_periodically()));
@@ -163,7 +165,7 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
             () = stop.cancelled() => break,
         };
         let Ok((stream, permit)) = accepted else { continue };
-        let shared = Arc::clone(&context);
+        let (shared, permits) = (Arc::clone(&context), Arc::clone(&permits));
         let stop = stop.clone();
         connections.spawn(async move {
             let handshake =
@@ -171,7 +173,15 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
             let Some(Ok(Ok((stream, has_certificate)))) = handshake else { return };
             let service = service_fn(move |request| {
                 let context = Arc::clone(&shared);
-                async move { Ok::<_, Infallible>(context.respond(request, has_certificate).await) }
+                // Near the limit, idle keep-alive connections would make new clients wait.
+                let is_crowded = permits.available_permits() < connections_max / 8;
+                async move {
+                    let mut response = context.respond(request, has_certificate).await;
+                    if is_crowded {
+                        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                    }
+                    Ok::<_, Infallible>(response)
+                }
             });
             let connection = hyper::server::conn::http1::Builder::new()
                 .timer(TokioTimer::new())

@@ -12,18 +12,6 @@ use super::{Handled, Registry, ok};
 use crate::runtime::Unavailable;
 use crate::state::registry::{Change, CompatibilityLevel, Mode, Outcome, RegistryError, Subject};
 
-const UNSUPPORTED_FIELDS: [&str; 9] = [
-    "alias",
-    "aliasForDeks",
-    "compatibilityGroup",
-    "defaultMetadata",
-    "overrideMetadata",
-    "defaultRuleSet",
-    "overrideRuleSet",
-    "validateFields",
-    "validateRules",
-];
-
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct ConfigBody {
@@ -74,12 +62,12 @@ pub(super) async fn config(registry: &Registry<'_>, call: &Call, subject: Subjec
             let (level, _) = previous_settings(&registry.change(Change::DeleteConfig { subject }).await?)?;
             ok(&ConfigView { compatibility_level: Some(level), ..ConfigView::default() })
         }
-        _ => Err(method_not_allowed(call)),
+        _ => Err(method_not_allowed()),
     }
 }
 
 fn parse_config(body: ConfigBody) -> Result<(Option<CompatibilityLevel>, Option<bool>), RegistryError> {
-    reject_unsupported(&body.other, &UNSUPPORTED_FIELDS)?;
+    reject_unsupported(body.other.iter())?;
     if body.compatibility_policy.is_some_and(|policy| !policy.eq_ignore_ascii_case("strict")) {
         return Err(RegistryError::new(422, "The only supported compatibilityPolicy is STRICT"));
     }
@@ -113,7 +101,7 @@ pub(super) async fn mode(registry: &Registry<'_>, call: &Call, subject: Subject)
             mode
         }
         "DELETE" => previous_settings(&registry.change(Change::DeleteMode { subject }).await?)?.1,
-        _ => return Err(method_not_allowed(call)),
+        _ => return Err(method_not_allowed()),
     };
     ok(&json!({"mode": mode}))
 }

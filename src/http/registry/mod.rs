@@ -26,7 +26,7 @@ use super::responses::{HttpResponse, with_content_type};
 use super::{HttpAuth, Service};
 use crate::runtime::{Handle, Input, Reply, Unavailable};
 use crate::server::ServerState;
-use crate::state::registry::{self, Change, Outcome, RegistryError, RegistryImage};
+use crate::state::registry::{self, Change, Outcome, RegistryError, RegistryImage, SubjectVersionValue};
 use crate::storage::disk::DescriptorBudget;
 use request::Call;
 
@@ -35,6 +35,8 @@ const CONTENT_TYPE: &str = "application/vnd.schemaregistry.v1+json";
 const WORKERS_MAX: usize = 2;
 
 type Handled = Result<HttpResponse, RegistryError>;
+/// The number and value of a version.
+type Version = (i32, SubjectVersionValue);
 
 /// The state that the registry's handlers share.
 pub(crate) struct RegistryApi {

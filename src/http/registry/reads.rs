@@ -5,10 +5,12 @@ use serde_json::json;
 
 use super::super::responses::with_content_type;
 use super::request::Call;
-use super::{CONTENT_TYPE, Handled, Registry, ok};
+use super::{CONTENT_TYPE, Handled, Registry, Version, ok};
 use crate::schema::SchemaType;
 use crate::schema::wire::SchemaKey;
-use crate::state::registry::{Deleted, RegistryError, RegistryImage, Subject, VersionSelector};
+use crate::state::registry::{
+    Deleted, Reference, RegistryError, RegistryImage, Subject, SubjectVersionValue, VersionSelector,
+};
 
 /// Maximum total size of the schemas in one response of `GET /schemas`.
 const LISTED_BYTES_MAX: usize = 64 << 20;
@@ -42,8 +44,9 @@ struct VersionView<'a> {
     version: i32,
     id: i32,
     guid: String,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    deleted: bool,
+    /// Present only if the request includes deleted versions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    deleted: Option<bool>,
 }
 
 #[derive(Serialize)]
@@ -70,11 +73,16 @@ impl<'a> SchemaView<'a> {
         })
     }
 
-    fn of_version(image: &'a RegistryImage, subject: &'a str, version: i32) -> Result<(i32, Self), RegistryError> {
-        let (_, value) = image.version(subject, VersionSelector::Number(version), Deleted::Included)?;
+    fn of_version(
+        image: &'a RegistryImage,
+        call: &Call,
+        subject: &'a str,
+        (version, value): Version,
+    ) -> Result<Self, RegistryError> {
         let guid = image.guid(value.id).unwrap_or_default().to_string();
-        let version = Some(VersionView { subject, version, id: value.id, guid, deleted: value.deleted });
-        Ok((value.id, Self { version, ..Self::of_schema(image, SchemaKey::Id(value.id))? }))
+        let deleted = (call.deleted() != Deleted::Excluded).then_some(value.deleted);
+        let version = Some(VersionView { subject, version, id: value.id, guid, deleted });
+        Ok(Self { version, ..Self::of_schema(image, SchemaKey::Id(value.id))? })
     }
 
     /// Builds the response, with the schema in the form that the `format` parameter asks for, if it has that form.
@@ -98,6 +106,11 @@ impl<'a> SchemaView<'a> {
 pub(super) async fn schema(registry: &Registry<'_>, call: &Call, key: SchemaKey, form: Form) -> Handled {
     call.subject_parameter("subject")?;
     let image = registry.image();
+    // Clients resolve references by subject and version, so they would decode records with the wrong schema.
+    if let Some(Reference { subject, version, .. }) = image.outdated_reference(image.schema(key)?.1) {
+        let reason = format!("it refers to version {version} of '{subject}', which is another schema since a reset");
+        return Err(RegistryError::new(40403, format!("Schema {key} not found: {reason}")));
+    }
     let max_id = call.flag("fetchMaxId").then_some(image.last_id);
     SchemaView { max_id, ..SchemaView::of_schema(&image, key)? }.respond(registry, call, key, form).await
 }
@@ -106,24 +119,28 @@ pub(super) async fn schema(registry: &Registry<'_>, call: &Call, key: SchemaKey,
 pub(super) async fn version(
     registry: &Registry<'_>,
     call: &Call,
-    subject: &str,
+    subject: &Subject,
     selector: VersionSelector,
     form: Form,
 ) -> Handled {
     let image = registry.image();
-    let (version, _) = image.version(subject, selector, call.deleted())?;
-    describe_version(registry, call, &image, (subject, version), form).await
+    let version = match image.inherited_version(subject, selector).filter(|_| call.deleted() != Deleted::Excluded) {
+        Some((version, id)) => (version, SubjectVersionValue { id, deleted: true }),
+        None => image.version(subject, selector, call.deleted())?,
+    };
+    describe_version(registry, call, &image, subject, version, form).await
 }
 
 pub(super) async fn describe_version(
     registry: &Registry<'_>,
     call: &Call,
     image: &RegistryImage,
-    (subject, version): (&str, i32),
+    subject: &str,
+    version: Version,
     form: Form,
 ) -> Handled {
-    let (id, view) = SchemaView::of_version(image, subject, version)?;
-    view.respond(registry, call, SchemaKey::Id(id), form).await
+    let key = SchemaKey::Id(version.1.id);
+    SchemaView::of_version(image, call, subject, version)?.respond(registry, call, key, form).await
 }
 
 /// `GET /schemas`
@@ -133,18 +150,17 @@ pub(super) async fn schemas(registry: &Registry<'_>, call: &Call) -> Handled {
         let (deleted, count) = (call.deleted(), if call.flag("latestOnly") { 1 } else { usize::MAX });
         let versions = image.subjects(call.subject_parameter("subjectPrefix")?, deleted).flat_map(|subject| {
             let newest: Vec<_> = image.versions(subject, deleted).rev().take(count).collect();
-            newest.into_iter().rev().map(move |(version, _)| (subject, version))
+            newest.into_iter().rev().map(move |version| (subject, version))
         });
         let (mut views, mut bytes) = (Vec::new(), 0);
         for (subject, version) in call.page(versions)? {
-            let (id, view) = SchemaView::of_version(image, subject, version)?;
-            bytes += image.schema(SchemaKey::Id(id))?.1.bytes();
+            bytes += image.schema(SchemaKey::Id(version.1.id))?.1.bytes();
             if bytes > LISTED_BYTES_MAX {
                 let message =
                     format!("The list exceeds {LISTED_BYTES_MAX} bytes; page through it with offset and limit");
                 return Err(RegistryError::too_large(message));
             }
-            views.push(view);
+            views.push(SchemaView::of_version(image, &call, subject, version)?);
         }
         ok(&views)
     };
@@ -181,13 +197,18 @@ pub(super) fn referrers(image: &RegistryImage, call: &Call, subject: &Subject, s
 
 /// `GET /schemas/ids/ID/versions`
 pub(super) fn versions_of_schema(image: &RegistryImage, call: &Call, key: SchemaKey) -> Handled {
-    let usages = call.page(image.usages(image.schema(key)?.0, call.deleted()))?;
+    let usages = call.page(image.usages(existing_id(image, key)?, call.deleted()))?;
     ok(&usages.map(|(subject, version)| json!({"subject": subject, "version": version})).collect::<Vec<_>>())
 }
 
 /// `GET /schemas/ids/ID/subjects`
 pub(super) fn subjects_of_schema(image: &RegistryImage, call: &Call, key: SchemaKey) -> Handled {
-    let mut subjects: Vec<_> = image.usages(image.schema(key)?.0, call.deleted()).map(|(subject, _)| subject).collect();
+    let mut subjects: Vec<_> =
+        image.usages(existing_id(image, key)?, call.deleted()).map(|(subject, _)| subject).collect();
     subjects.dedup();
     ok(&call.page(subjects.into_iter())?.collect::<Vec<_>>())
+}
+
+fn existing_id(image: &RegistryImage, key: SchemaKey) -> Result<i32, RegistryError> {
+    image.schema(key).map(|(id, _)| id).map_err(|_| RegistryError::no_such_schema())
 }

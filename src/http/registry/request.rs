@@ -37,7 +37,7 @@ pub(super) struct Call {
 impl Call {
     pub(super) async fn receive(request: Request<Incoming>) -> Result<Self, RegistryError> {
         let (head, body) = request.into_parts();
-        let segments = head.uri.path().split('/').filter(|segment| !segment.is_empty()).map(decode);
+        let segments = head.uri.path().trim_matches('/').split_terminator('/').map(decode);
         let pairs = head.uri.query().unwrap_or_default().split('&').filter_map(|pair| pair.split_once('='));
         let query = pairs.map(|(name, value)| Ok((name.to_owned(), decode(&value.replace('+', " "))?)));
         let (segments, query) = (segments.collect::<Result<_, _>>()?, query.collect::<Result<_, RegistryError>>()?);
@@ -49,7 +49,8 @@ impl Call {
         if let Some(content_type) = content_type.map(|value| String::from_utf8_lossy(value.as_bytes()))
             && !["json", "octet-stream"].iter().any(|accepted| content_type.to_ascii_lowercase().contains(accepted))
         {
-            let message = format!("Unsupported Media Type {content_type}; send Content-Type: {}", super::CONTENT_TYPE);
+            let message =
+                format!("HTTP 415 Unsupported Media Type {content_type}; send Content-Type: {}", super::CONTENT_TYPE);
             return Err(RegistryError::new(415, message));
         }
         let method = if head.method == Method::HEAD { Method::GET } else { head.method };
@@ -71,6 +72,11 @@ impl Call {
             (false, true) => Deleted::Included,
             (false, false) => Deleted::Excluded,
         }
+    }
+
+    /// Whether this is a lookup of a schema that may be soft-deleted, together with the versions that it refers to.
+    pub(super) fn includes_deleted_references(&self) -> bool {
+        self.flag("deleted") && self.segments.last().is_some_and(|segment| segment != "versions")
     }
 
     /// A subject or a prefix in a query parameter. Empty if the parameter is absent.
@@ -149,11 +155,13 @@ pub(super) fn parse_version(text: &str) -> Result<VersionSelector, RegistryError
 }
 
 /// Rejects the fields of a body that ask for a feature that this registry lacks. Clients also send them empty.
-pub(super) fn reject_unsupported(fields: &BTreeMap<String, Value>, names: &[&str]) -> Result<(), RegistryError> {
-    match names.iter().find(|name| fields.get(**name).is_some_and(|value| !is_empty(value))) {
-        Some(name) => Err(RegistryError::new(
+pub(super) fn reject_unsupported<'a>(
+    mut fields: impl Iterator<Item = (&'a String, &'a Value)>,
+) -> Result<(), RegistryError> {
+    match fields.find(|(_, value)| !is_empty(value)) {
+        Some((name, _)) => Err(RegistryError::new(
             422,
-            format!("The field '{name}' is not supported: this registry has no data contracts, rules or aliases"),
+            format!("The field '{name}' is not supported. This registry has no data contracts, rules or aliases"),
         )),
         None => Ok(()),
     }

@@ -22,7 +22,9 @@ pub(super) async fn dispatch(registry: &Registry<'_>, call: Call) -> Handled {
         ["subjects", subject, ref rest @ ..] => subject_routes(registry, &call, parse_subject(subject)?, rest).await,
         ["schemas", ref rest @ ..] if is_get => schema_routes(registry, &call, rest).await,
         ["compatibility", "subjects", subject, "versions", ref version @ ..] if version.len() <= 1 => {
-            require(&call, &Method::POST)?;
+            if call.method != Method::POST {
+                return Err(method_not_allowed());
+            }
             let version = version.first().copied().map(parse_version).transpose()?;
             writes::test_compatibility(registry, &call, parse_subject(subject)?, version).await
         }
@@ -41,7 +43,7 @@ pub(super) async fn dispatch(registry: &Registry<'_>, call: Call) -> Handled {
         }
         [] => ok(&json!({})),
         ["associations" | "dek-registry" | "exporters", ..] => Err(unsupported()),
-        ["subjects" | "contexts"] | ["schemas", ..] => Err(method_not_allowed(&call)),
+        ["subjects" | "contexts"] | ["schemas", ..] => Err(method_not_allowed()),
         _ => Err(not_found()),
     }
 }
@@ -66,14 +68,14 @@ async fn subject_routes(registry: &Registry<'_>, call: &Call, subject: Subject, 
         }
         (_, ["metadata"] | ["versions", _, "tags"]) => Err(unsupported()),
         (_, [] | ["versions"] | ["versions", _] | ["versions", _, "schema" | "referencedby"]) => {
-            Err(method_not_allowed(call))
+            Err(method_not_allowed())
         }
         _ => Err(not_found()),
     }
 }
 
 async fn schema_routes(registry: &Registry<'_>, call: &Call, path: &[&str]) -> Handled {
-    let id = |text: &str| text.parse().map(SchemaKey::Id).map_err(|_| RegistryError::schema_not_found(text));
+    let id = |text: &str| text.parse().map(SchemaKey::Id).map_err(|_| not_found());
     let guid = |text: &str| text.parse().map(SchemaKey::Guid).map_err(|_| RegistryError::schema_not_found(text));
     match *path {
         [] => reads::schemas(registry, call).await,
@@ -88,18 +90,15 @@ async fn schema_routes(registry: &Registry<'_>, call: &Call, path: &[&str]) -> H
     }
 }
 
-fn require(call: &Call, method: &Method) -> Result<(), RegistryError> {
-    if call.method == method { Ok(()) } else { Err(method_not_allowed(call)) }
-}
-
-pub(super) fn method_not_allowed(call: &Call) -> RegistryError {
-    RegistryError::new(405, format!("HTTP 405 Method Not Allowed: this route does not accept {}", call.method))
+pub(super) fn method_not_allowed() -> RegistryError {
+    RegistryError::new(405, "HTTP 405 Method Not Allowed")
 }
 
 fn not_found() -> RegistryError {
     RegistryError::new(404, "HTTP 404 Not Found")
 }
 
+/// Clients take status 404 to mean that the registry lacks a feature.
 fn unsupported() -> RegistryError {
-    RegistryError::new(422, "This registry has no data contracts, tags, associations, encryption keys or exporters")
+    RegistryError::new(404, "This registry has no data contracts, tags, associations, encryption keys or exporters")
 }

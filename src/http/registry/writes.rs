@@ -7,55 +7,70 @@ use serde_json::json;
 use super::candidate::Candidate;
 use super::reads::{Form, describe_version};
 use super::request::Call;
-use super::{Handled, ParsedSchemas, Registry, ok};
+use super::{Handled, Registry, Version, ok};
 use crate::runtime::Unavailable;
 use crate::state::registry::{
-    Change, Deleted, Mode, Outcome, Registration, RegistryError, RegistryImage, Subject, VersionSelector,
+    Change, Deleted, Mode, Outcome, Registration, RegistryError, RegistryImage, Subject, SubjectVersionValue,
+    VersionSelector,
 };
 
 /// What a registration turned out to be.
 enum Checked {
-    Existing { version: i32 },
+    Existing(Version),
     New(Registration),
 }
 
 /// `POST /subjects/SUBJECT/versions`
 pub(super) async fn register(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
+    // Serializers register their schemas at every startup. They need not wait for the checks of new schemas.
+    let (image, existing) = with_candidate(registry, call, &subject, |candidate| Ok(candidate.existing())).await?;
+    if let Some(version) = existing {
+        return describe_version(registry, call, &image, &subject, version, Form::Json).await;
+    }
     let writer = registry.api.writer.lock().await;
     let version = loop {
-        let (call, subject) = (call.clone(), Arc::clone(&subject));
-        match registry.offload(move |image, schemas| check_registration(image, schemas, &call, subject)).await? {
-            Checked::Existing { version } => break version,
-            Checked::New(registration) => match registry.submit(Change::Register(registration)).await? {
-                Outcome::Registered { version, .. } => break version,
-                // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
-                Outcome::Stale => {}
-                _ => return Err(Unavailable::Panicked.into()),
-            },
+        match with_candidate(registry, call, &subject, check_registration).await?.1 {
+            Checked::Existing(version) => break version,
+            Checked::New(registration) => {
+                let deleted = registration.deleted;
+                match registry.submit(Change::Register(registration)).await? {
+                    Outcome::Registered { id, version } => break (version, SubjectVersionValue { id, deleted }),
+                    // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
+                    Outcome::Stale => {}
+                    _ => return Err(Unavailable::Panicked.into()),
+                }
+            }
         }
     };
     let image = registry.image();
     drop(writer);
-    describe_version(registry, call, &image, (&subject, version), Form::Json).await
+    describe_version(registry, call, &image, &subject, version, Form::Json).await
 }
 
-fn check_registration(
-    image: &RegistryImage,
-    schemas: &ParsedSchemas,
+/// Parses the schema in `call` and runs `work` on it, on a blocking thread. Also returns the image that was used.
+async fn with_candidate<T: Send + 'static>(
+    registry: &Registry<'_>,
     call: &Call,
-    subject: Subject,
-) -> Result<Checked, RegistryError> {
-    let candidate = Candidate::parse(image, schemas, &subject, call)?;
-    // This comes first, so that serializers that register their schema at startup also work in read-only mode.
-    if let Some(version) = candidate.find(Deleted::Excluded) {
-        return Ok(Checked::Existing { version });
+    subject: &Subject,
+    work: impl FnOnce(Candidate<'_>) -> Result<T, RegistryError> + Send + 'static,
+) -> Result<(RegistryImage, T), RegistryError> {
+    let (call, subject) = (call.clone(), Arc::clone(subject));
+    let work = registry
+        .offload(move |image, schemas| Ok((image.clone(), work(Candidate::parse(image, schemas, &subject, &call)?)?)));
+    work.await
+}
+
+fn check_registration(candidate: Candidate<'_>) -> Result<Checked, RegistryError> {
+    if let Some(version) = candidate.existing() {
+        return Ok(Checked::Existing(version));
     }
-    image.check_writable(&subject)?;
-    if image.mode(&subject) != Mode::Import {
+    let Candidate { image, subject, id, version, deleted, .. } = candidate;
+    image.check_writable(subject)?;
+    if image.mode(subject) != Mode::Import {
         candidate.validate()?;
         let reasons = candidate.incompatibilities()?;
         if !reasons.is_empty() {
-            let (level, reasons) = (json!(image.compatibility(&subject)), reasons.join("; "));
+            let (level, reasons) = (json!(image.compatibility(subject)), reasons.join("; "));
             let message = format!(
                 "Schema being registered is incompatible with an earlier schema for subject \"{subject}\", whose \
                  compatibility level is {level}: {reasons}"
@@ -63,23 +78,18 @@ fn check_registration(
             return Err(RegistryError::new(409, message));
         }
     }
-    let Candidate { value: schema, id, version, .. } = candidate;
-    Ok(Checked::New(Registration { subject, schema, id, version, checked_at: image.lsn }))
+    let (subject, schema) = (subject.into(), candidate.value);
+    Ok(Checked::New(Registration { subject, schema, id, version, deleted, checked_at: image.lsn }))
 }
 
 /// `POST /subjects/SUBJECT`
 pub(super) async fn look_up(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
-    let (owned_call, owned_subject) = (call.clone(), Arc::clone(&subject));
-    let found = registry.offload(move |image, schemas| {
-        let (call, subject) = (owned_call, owned_subject);
-        image.version(&subject, VersionSelector::Latest, call.deleted())?;
-        let mut candidate = Candidate::parse(image, schemas, &subject, &call)?;
-        (candidate.id, candidate.version) = (None, None);
-        let version = candidate.find(Deleted::Excluded).or_else(|| candidate.find(call.deleted()));
-        Ok((version.ok_or_else(|| RegistryError::new(40403, "Schema not found"))?, image.clone()))
-    });
-    let (version, image) = found.await?;
-    describe_version(registry, call, &image, (&subject, version), Form::Json).await
+    let deleted = call.deleted();
+    registry.image().version(&subject, VersionSelector::Latest, deleted)?;
+    let (image, found) =
+        with_candidate(registry, call, &subject, move |candidate| Ok(candidate.look_up(deleted))).await?;
+    describe_version(registry, call, &image, &subject, found.ok_or_else(RegistryError::no_such_schema)?, Form::Json)
+        .await
 }
 
 /// `POST /compatibility/subjects/SUBJECT/versions[/VERSION]`
@@ -89,27 +99,24 @@ pub(super) async fn test_compatibility(
     subject: Subject,
     selector: Option<VersionSelector>,
 ) -> Handled {
-    let call = call.clone();
-    let check = registry.offload(move |image, schemas| {
-        let version = selector.map(|selector| (selector, image.version(&subject, selector, Deleted::Excluded)));
-        if let Some((number @ VersionSelector::Number(_), Err(_))) = version {
-            return Err(RegistryError::version_not_found(number));
-        }
-        let candidate = Candidate::parse(image, schemas, &subject, &call)?;
+    let version = selector.map(|selector| (selector, registry.image().version(&subject, selector, Deleted::Excluded)));
+    if let Some((number @ VersionSelector::Number(_), Err(_))) = version {
+        return Err(RegistryError::version_not_found(number));
+    }
+    let check = with_candidate(registry, call, &subject, move |candidate| {
         candidate.validate()?;
-        let messages = match version {
-            Some((_, Ok(version))) => candidate.incompatibilities_with(version)?,
-            Some((_, Err(_))) => Vec::new(),
-            None if candidate.find(Deleted::Excluded).is_some() => Vec::new(),
-            None => candidate.incompatibilities()?,
-        };
-        if call.flag("verbose") {
-            ok(&json!({"is_compatible": messages.is_empty(), "messages": messages}))
-        } else {
-            ok(&json!({"is_compatible": messages.is_empty()}))
+        match version {
+            Some((_, Ok(version))) => candidate.incompatibilities_with(version),
+            None if candidate.existing().is_none() => candidate.incompatibilities(),
+            _ => Ok(Vec::new()),
         }
     });
-    check.await
+    let (_, messages) = check.await?;
+    if call.flag("verbose") {
+        ok(&json!({"is_compatible": messages.is_empty(), "messages": messages}))
+    } else {
+        ok(&json!({"is_compatible": messages.is_empty()}))
+    }
 }
 
 /// `DELETE /subjects/SUBJECT`

@@ -28,8 +28,6 @@ pub(crate) struct AvroSchema {
     definitions: Box<[Definition]>,
     /// The number of leading `definitions` that come from dependencies.
     imported: usize,
-    /// A name that the text uses as `{"type": NAME}`. Other registries hold such schemas, but Java now rejects them.
-    wrapped_reference: Option<Box<str>>,
 }
 
 impl AvroSchema {

@@ -29,7 +29,7 @@ pub(super) fn parse(text: &str, dependencies: &[Dependency<'_>]) -> std::result:
     let imported = parser.slots.len();
     let root = parser.document(text)?;
     let definitions = parser.slots.into_iter().filter_map(|slot| slot.definition).collect();
-    Ok(AvroSchema { root, definitions, imported, wrapped_reference: parser.wrapped_reference })
+    Ok(AvroSchema { root, definitions, imported })
 }
 
 /// A name that was used or defined. A name may be used before its definition.
@@ -43,7 +43,6 @@ struct Parser {
     slots: Vec<Slot>,
     ids: BTreeMap<Box<str>, DefinitionId>,
     name_bytes: usize,
-    wrapped_reference: Option<Box<str>>,
     /// The number of uses of a name before the end of its definition.
     forward_uses: usize,
     /// The types of the current document that contain such a use. Java lets no document repeat their definitions.
@@ -54,7 +53,6 @@ impl Parser {
     fn document(&mut self, text: &str) -> std::result::Result<Type, SchemaError> {
         let known = self.slots.len();
         self.unrepeatable.clear();
-        self.wrapped_reference = None;
         let root = self.any_type(&Value::parse(&without_comments(text))?, "")?;
         match self.slots.iter().skip(known).find(|slot| slot.definition.is_none()) {
             Some(slot) => Err(SchemaError(undefined(slot.name.full()))),
@@ -130,10 +128,8 @@ impl Parser {
         match keyword {
             "array" => Ok(Type::Array(self.any_type(required(json, "items")?, namespace)?.into(), properties)),
             "map" => Ok(Type::Map(self.any_type(required(json, "values")?, namespace)?.into(), properties)),
-            _ => {
-                self.wrapped_reference = Some(keyword.into());
-                self.reference(keyword, namespace)
-            }
+            // Java accepts this form of a reference up to version 1.12.1, and so many schemas use it.
+            _ => self.reference(keyword, namespace),
         }
     }
 

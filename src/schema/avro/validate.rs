@@ -12,10 +12,6 @@ use crate::schema::{DEPTH_MAX, SchemaError, Value};
 const STEPS_MAX: usize = 2_000_000;
 
 pub(super) fn validate(schema: &AvroSchema) -> Result<(), SchemaError> {
-    if let Some(name) = &schema.wrapped_reference {
-        let name = Quoted(name);
-        return Err(SchemaError(format!("refer to {name} by its name alone, not as the \"type\" of an object")));
-    }
     let mut defaults = Defaults { schema, steps: 0 };
     for definition in schema.definitions.iter().skip(schema.imported) {
         let owner = Quoted(definition.name.full());

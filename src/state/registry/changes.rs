@@ -1,6 +1,6 @@
 //! The rules for changing the registry: ids and versions, deletion, configs and modes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::records::entry_bytes;
@@ -14,6 +14,8 @@ use crate::types::Lsn;
 pub(super) const VERSIONS_MAX: usize = 10_000;
 /// Maximum total size of the schemas that survive a test reset. The newest ones are kept.
 pub(super) const INHERITED_BYTES_MAX: usize = 8 << 20;
+/// The highest id that can be imported, which leaves ids for later schemas.
+const IMPORTED_ID_MAX: i32 = 2_000_000_000;
 
 /// A schema that has passed all checks that require parsing.
 #[derive(Clone, Debug)]
@@ -24,6 +26,8 @@ pub(crate) struct Registration {
     pub(crate) id: Option<i32>,
     /// The version to import the schema as. Outside import mode, it must be the next version.
     pub(crate) version: Option<i32>,
+    /// Whether to import the version as soft-deleted.
+    pub(crate) deleted: bool,
     /// The LSN of the image that the checks used.
     pub(crate) checked_at: Lsn,
 }
@@ -54,7 +58,8 @@ impl RegistryImage {
             }
             Change::SetMode { subject, mode, force } => {
                 if mode == Mode::Import && !force && self.mode(&subject) != Mode::Import && self.has_schemas(&subject) {
-                    let message = "Cannot import since found existing subjects; delete them or add ?force=true";
+                    let message =
+                        "Cannot import since found existing subjects; delete them permanently or add ?force=true";
                     return Err(RegistryError::not_permitted(message));
                 }
                 self.configure(subject, |config| config.mode = Some(mode))
@@ -107,7 +112,7 @@ impl RegistryImage {
     }
 
     fn register(&self, registration: Registration) -> Decided {
-        let Registration { subject, schema, id, version, checked_at } = registration;
+        let Registration { subject, schema, id, version, deleted, checked_at } = registration;
         if checked_at != self.lsn {
             return Ok((Outcome::Stale, Vec::new()));
         }
@@ -121,7 +126,7 @@ impl RegistryImage {
         if !self.has_value(id, &schema) {
             records.push(Record::Schema { id, value: Some(schema) });
         }
-        let value = Some(SubjectVersionValue { id, deleted: false });
+        let value = Some(SubjectVersionValue { id, deleted });
         records.push(Record::SubjectVersion { subject, version, value });
         Ok((Outcome::Registered { id, version }, records))
     }
@@ -130,16 +135,17 @@ impl RegistryImage {
         let rejected = |message: String| Err(RegistryError::not_permitted(message));
         match (self.mode(subject) == Mode::Import, requested) {
             (true, Some(id)) if self.is_in_use(id) && !self.has_value(id, schema) => {
-                rejected(format!("Overwrite new schema with id {id} is not permitted: another schema has this id"))
+                rejected(format!("Overwrite new schema with id {id} is not permitted."))
             }
-            (true, Some(id)) => Ok(id),
+            (true, Some(id @ ..=IMPORTED_ID_MAX)) => Ok(id),
+            (true, Some(_)) => rejected(format!("An imported id must be at most {IMPORTED_ID_MAX}")),
             (true, None) => rejected(format!("Subject {subject} is in import mode, so the request must have an id")),
             (false, Some(_)) => {
                 rejected(format!("Subject {subject} is not in import mode, so it cannot be given an id"))
             }
             (false, None) => match self.id_of(schema).or(self.last_id.checked_add(1)) {
                 Some(id) => Ok(id),
-                None => rejected(format!("No id is left, because a schema was imported with the id {}", self.last_id)),
+                None => rejected("All schema ids have been used".to_owned()),
             },
         }
     }
@@ -191,7 +197,7 @@ impl RegistryImage {
             (true, false) => Deleted::Excluded,
             (false, true) => Deleted::Only,
             (false, false) => {
-                let message = format!("Subject '{subject}' was soft deleted. Set permanent=true to delete permanently");
+                let message = format!("Subject '{subject}' was soft deleted.Set permanent=true to delete permanently");
                 return Err(RegistryError::new(40404, message));
             }
             (true, true) => {
@@ -206,14 +212,18 @@ impl RegistryImage {
         self.check_writable(subject)?;
         let numbers: BTreeSet<i32> = versions.iter().map(|(version, _)| *version).collect();
         let deleted = if is_permanent { Deleted::Included } else { Deleted::Excluded };
-        let remains =
-            |id| self.usages(id, deleted).any(|(other, version)| other != subject || !numbers.contains(&version));
+        // Many versions can have one id, so look at each id's versions only once.
+        let mut remaining = BTreeMap::new();
+        let mut remains = |id| {
+            let is_kept = |(other, version): (&Subject, i32)| other != subject || !numbers.contains(&version);
+            *remaining.entry(id).or_insert_with(|| self.usages(id, deleted).any(is_kept))
+        };
         let mut records = Vec::new();
         for (version, value) in versions.iter().copied() {
-            if let Some(id) = self.referrers(subject, version, deleted).find(|id| remains(*id)) {
+            if self.referrers(subject, version, deleted).any(&mut remains) {
                 let message = format!(
-                    "One or more references exist to version {version} of subject '{subject}', such as from the schema \
-                     with id {id}; delete those schemas first"
+                    "One or more references exist to the schema {{magic=1,keytype=SCHEMA,subject={subject},\
+                     version={version}}}."
                 );
                 return Err(RegistryError::new(42206, message));
             }

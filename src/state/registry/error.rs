@@ -27,6 +27,10 @@ impl RegistryError {
         Self::new(40403, format!("Schema {key} not found"))
     }
 
+    pub(crate) fn no_such_schema() -> Self {
+        Self::new(40403, "Schema not found")
+    }
+
     pub(crate) fn invalid_schema(reason: impl Display) -> Self {
         Self::new(42201, format!("Invalid schema: {reason}"))
     }

@@ -223,6 +223,24 @@ impl RegistryImage {
         value.map(|value| (number, value)).ok_or_else(|| RegistryError::version_not_found(number))
     }
 
+    /// The number and id of a version that a test reset has removed, if a schema that outlived the reset refers to it.
+    /// Running clients still ask for such versions.
+    pub(crate) fn inherited_version(&self, subject: &Subject, selector: VersionSelector) -> Option<(i32, i32)> {
+        let VersionSelector::Number(version) = selector else { return None };
+        let bound = |id| (Arc::clone(subject), version, id);
+        let (_, _, referrer) = self.referrers.range(bound(i32::MIN)..=bound(i32::MAX)).next_back()?;
+        let mut references = self.schemas.get(referrer)?.1.references.iter();
+        let reference = references.find(|reference| reference.subject == *subject && reference.version == version)?;
+        self.exact_version(subject, version).is_none().then_some((version, reference.id))
+    }
+
+    /// A reference whose subject and version have been given to another schema since a test reset.
+    pub(crate) fn outdated_reference<'a>(&self, schema: &'a SchemaValue) -> Option<&'a Reference> {
+        schema.references.iter().find(|reference| {
+            self.exact_version(&reference.subject, reference.version).is_some_and(|value| value.id != reference.id)
+        })
+    }
+
     /// The settings that a subject has itself.
     pub(crate) fn own_config(&self, subject: &str) -> SubjectConfigValue {
         self.configs.get(subject).copied().unwrap_or_default()

@@ -50,7 +50,7 @@ impl Registry {
         let references = reference.into_iter().collect();
         let schema = Arc::new(SchemaValue { schema_type: SchemaType::Avro, text: text.to_owned(), references });
         let (subject, checked_at) = (subject.into(), self.image.lsn);
-        Change::Register(Registration { subject, schema, id: None, version: None, checked_at })
+        Change::Register(Registration { subject, schema, id: None, version: None, deleted: false, checked_at })
     }
 
     fn register(&mut self, subject: &str, text: &str, referenced: &str) -> Reply {

@@ -85,6 +85,8 @@ fn normalization_ignores_the_order_of_keys() {
     assert_eq!(registry.ok("PUT /config", &json!({"normalize": true})), json!({"normalize": true}));
     assert_eq!(registry.register("t", &first), (2, 1));
     assert_eq!(registry.get("/schemas/ids/2"), second);
+    registry.delete("/config");
+    assert_eq!(registry.ok("POST /subjects/t", &first)["id"], 2);
 }
 
 #[test]
@@ -146,11 +148,13 @@ fn import_mode_takes_ids_and_versions_from_the_request() {
     assert_eq!(registry.register("s", &imported(&["a"], 100, 7)), (100, 7));
     assert_eq!(registry.register("s", &imported(&["incompatible"], 50, 3)), (50, 3));
     assert_eq!(registry.register("s", &imported(&["a"], 100, 7)), (100, 7));
-    for conflict in [imported(&["b"], 100, 8), imported(&["b"], 101, 7), order(&["b"])] {
+    for conflict in [imported(&["b"], 100, 8), imported(&["b"], 101, 7), imported(&["b"], i32::MAX, 8), order(&["b"])] {
         registry.fails("POST /subjects/s/versions", &conflict, 42205);
     }
+    registry.register("s", &with(imported(&["gone"], 110, 8), &json!({"deleted": true})));
     registry.ok("PUT /mode", &json!({"mode": "READWRITE"}));
-    assert_eq!(registry.register("s", &order(&["a", "b?"])), (101, 8));
+    assert_eq!(registry.register("s", &order(&["a", "b?"])), (111, 9));
+    assert_eq!(registry.get("/subjects/s/versions"), json!([3, 7, 9]));
 }
 
 #[test]
@@ -161,7 +165,9 @@ fn invalid_and_unsupported_requests_get_an_error_body_and_change_nothing() {
     let huge = json!({"schemaType": "JSON", "schema": json!({"title": "x".repeat(1 << 20)}).to_string()});
     let cases = [
         (register, json!({"schema": "{"}), 42201, "Invalid schema"),
-        (register, json!({}), 42201, "'schema' is required"),
+        (register, json!({}), 42201, "Empty schema"),
+        (register, json!({"type": "record"}), 42201, "jq -Rs"),
+        (register, json!({"schema": "message M {}"}), 42201, "no schemaType"),
         (register, json!({"schema": {"type": "int"}}), 42201, "must be a string"),
         (register, json!({"schema": "{}", "schemaType": "XML"}), 42201, "XML"),
         (register, Value::Null, 422, "empty"),
@@ -173,9 +179,9 @@ fn invalid_and_unsupported_requests_get_an_error_body_and_change_nothing() {
         ("GET /subjects/s/versions/0", Value::Null, 42202, "The specified version '0' is not a valid version id"),
         ("GET /subjects?limit=many", Value::Null, 400, "limit"),
         ("PUT /config", json!({"compatibility": "SIDEWAYS"}), 42203, "Invalid compatibility level"),
-        ("PUT /config/s", json!({"alias": "t"}), 422, "'alias' is not supported"),
+        ("PUT /config/s", json!({"normalise": true}), 422, "'normalise' is not supported"),
         ("PUT /mode", json!({"mode": "OFF"}), 42204, "Invalid mode"),
-        ("PUT /subjects/s", Value::Null, 405, "PUT"),
+        ("PUT /subjects/s", Value::Null, 405, "Not Allowed"),
         ("GET /metrics", Value::Null, 404, "Not Found"),
     ];
     for (request, body, code, expected) in cases {

@@ -1,5 +1,7 @@
 //! The registry across crashes, resets, snapshots, dumps and backups, and its listener's configuration.
 
+use std::io::{BufRead, BufReader, Write};
+use std::net::TcpStream;
 use std::process::Command;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
@@ -10,10 +12,6 @@ use super::{Registry, order};
 use crate::support::{Launcher, http};
 
 impl Registry {
-    fn control(&self, path: &str) {
-        assert_eq!(http::post(self.process.http(), &format!("/test/v1/{path}"), &json!({})).0, 200, "{path}");
-    }
-
     /// Registers two versions, soft-deletes the first and sets a config and a mode.
     fn fill(&self) {
         self.register("s", &order(&["a"]));
@@ -78,7 +76,7 @@ fn ids_keep_their_meaning_after_a_reset_and_a_snapshot_restore() {
     assert_eq!(registry.register("t", &order(&["a"])), (1, 1));
 
     registry.control("snapshots/filled/restore");
-    registry.control("crash");
+    registry.control("restart");
     assert_eq!(registry.contents(), contents);
     assert_eq!(registry.get(&format!("/schemas/ids/{later}")), later_schema);
     assert_eq!(registry.register("new", &order(&["d"])), (5, 1));
@@ -111,4 +109,17 @@ async fn embedded_server_has_a_registry_without_an_http_listener() {
     assert_eq!(server.schema_registry_url(), Some(&*format!("http://{address}")));
     assert_eq!(http::get(&address, "/schemas/types").unwrap(), (200, r#"["JSON","PROTOBUF","AVRO"]"#.into()));
     server.stop().await.unwrap();
+}
+
+#[test]
+fn idle_connections_do_not_block_new_clients() {
+    let registry = Registry::start();
+    let request = |_| {
+        let mut stream = TcpStream::connect(registry.address()).unwrap();
+        stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+        let mut lines = BufReader::new(&stream).lines().map(Result::unwrap).take_while(|line| !line.is_empty());
+        (lines.any(|line| line == "connection: close"), stream)
+    };
+    let connections: Vec<_> = (0..130).map(request).collect();
+    assert!(!connections[0].0 && connections.iter().any(|(is_closed, _)| *is_closed));
 }

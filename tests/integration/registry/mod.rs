@@ -66,6 +66,11 @@ impl Registry {
         body["message"].as_str().expect("an error has a message").to_owned()
     }
 
+    /// Posts to a test control route.
+    fn control(&self, path: &str) {
+        assert_eq!(http::post(self.process.http(), &format!("/test/v1/{path}"), &json!({})).0, 200, "{path}");
+    }
+
     /// Registers a schema and returns its id and version.
     #[track_caller]
     fn register(&self, subject: &str, body: &Value) -> (i64, i64) {

@@ -37,7 +37,7 @@ fn references_must_be_registered_and_are_returned_with_the_schema() {
     // Python and JavaScript serializers send and read Protobuf schemas as descriptors.
     let serialized = registry.get("/subjects/PROTOBUF/versions/1?format=serialized");
     assert!(!serialized["schema"].as_str().unwrap().contains(' '), "{serialized}");
-    assert_eq!(registry.ok("POST /subjects/PROTOBUF?normalize=true", &serialized)["version"], 1);
+    assert_eq!(registry.ok("POST /subjects/PROTOBUF", &serialized)["version"], 1);
 
     let written_out = json!({"schema": ORDER.replace("\"Money\"", MONEY)});
     assert_eq!(registry.ok("POST /subjects/AVRO", &written_out)["schema"], ORDER);
@@ -55,4 +55,20 @@ fn referenced_version_is_deleted_only_after_its_referrers() {
     registry.fails("DELETE /subjects/money?permanent=true", &Value::Null, 42206);
     registry.delete("/subjects/order?permanent=true");
     assert_eq!(registry.delete("/subjects/money?permanent=true"), json!([1]));
+}
+
+#[test]
+fn references_resolve_after_a_reset_until_they_would_name_another_schema() {
+    let registry = Registry::start();
+    registry.register("money", &json!({"schema": MONEY}));
+    let order = referring("AVRO", ORDER, "Money", "money");
+    registry.register("order", &order);
+    registry.control("reset");
+
+    // A new consumer reads the reference, and a running producer starts to write to another topic.
+    assert_eq!(registry.get("/subjects/money/versions/1?deleted=true")["schema"], MONEY);
+    assert_eq!(registry.register("refund", &order), (2, 1));
+
+    assert_eq!(registry.register("money", &json!({"schema": MONEY.replace("long", "string")})), (3, 1));
+    assert!(registry.fails("GET /schemas/ids/2", &Value::Null, 40403).contains("since a reset"));
 }

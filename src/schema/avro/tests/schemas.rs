@@ -127,7 +127,6 @@ fn prints_the_full_name_where_the_simple_name_would_mean_another_type() {
 #[test]
 fn only_validation_checks_names_and_defaults() {
     for (text, expected) in [
-        (with_field("['null',{'type':'R'}]"), "refer to 'R' by its name alone"),
         (record("a-b", ""), "invalid name 'a-b'"),
         (record("my-shop.R", ""), "invalid part of a namespace 'my-shop'"),
         (record("R", "{'name':'1st','type':'int'}"), "invalid field name '1st' in 'R'"),
