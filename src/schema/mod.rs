@@ -7,6 +7,7 @@
 
 mod avro;
 mod json_schema;
+mod message;
 mod protobuf;
 mod value;
 pub(crate) mod wire;

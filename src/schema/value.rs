@@ -78,6 +78,7 @@ impl<'a> Builder<'a> {
         while !self.closes() {
             items.push(self.value(depth)?);
         }
+        items.shrink_to_fit();
         Ok(Value::Array(items))
     }
 
@@ -93,6 +94,7 @@ impl<'a> Builder<'a> {
                 None => members.push((key, value)),
             }
         }
+        members.shrink_to_fit();
         Ok(Value::Object(members))
     }
 

@@ -103,6 +103,7 @@ impl Encoder<'_> {
 
     fn symbol(&mut self, symbols: &[Box<str>], value: &Value) -> Result<()> {
         let Some(index) = symbols.iter().position(|symbol| Some(&**symbol) == value.as_str()) else {
+            self.charge(symbols.len() / 64)?;
             let symbols = list(symbols.iter().map(|symbol| &**symbol));
             return Err(PathError::expected(&format!("one of the symbols {symbols}"), value));
         };
@@ -262,11 +263,10 @@ fn bytes(value: &Value, logical: Option<Logical>, size: Option<usize>, is_defaul
     })
 }
 
-/// Strings of digits alone do not count, because the bytes of small decimals often look like that.
+/// The bytes of a decimal can look like this too, but rejecting them is better than storing a wrong amount.
 fn looks_like_decimal(text: &str) -> bool {
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
-    let parts = text.strip_prefix('-').unwrap_or(text).split_once('.');
-    parts.is_some_and(|(whole, fraction)| is_digits(whole) && is_digits(fraction))
+    text.strip_prefix('-').unwrap_or(text).splitn(2, '.').all(is_digits)
 }
 
 /// Defines the conversion from JSON to a floating-point type.

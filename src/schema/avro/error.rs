@@ -2,40 +2,28 @@
 
 use std::fmt::{self, Write as _};
 
+use crate::schema::message::{excerpt, first_few};
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
-
-/// Maximum number of characters of a name or value that a message quotes.
-const QUOTED_CHARS_MAX: usize = 120;
-/// Maximum number of names that a message lists.
-const LISTED_MAX: usize = 20;
 
 /// Displays a name from the input in single quotes, escaped and shortened.
 pub(super) struct Quoted<'a>(pub(super) &'a str);
 
 impl fmt::Display for Quoted<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "'{}'", shortened(self.0).escape_debug())
+        write!(f, "'{}'", excerpt(self.0).escape_debug())
     }
 }
 
-fn shortened(text: &str) -> String {
-    let mut chars = text.chars();
-    let start: String = chars.by_ref().take(QUOTED_CHARS_MAX).collect();
-    if chars.next().is_some() { start + "..." } else { start }
-}
-
 /// Lists the first few names.
-pub(super) fn list<'a>(mut names: impl Iterator<Item = &'a str>) -> String {
-    let mut listed: Vec<_> = names.by_ref().take(LISTED_MAX).map(|name| Quoted(name).to_string()).collect();
-    listed.extend(names.next().map(|_| "...".to_owned()));
-    listed.join(", ")
+pub(super) fn list<'a>(names: impl Iterator<Item = &'a str>) -> String {
+    first_few(names.map(Quoted))
 }
 
 /// A short description of a JSON value.
 pub(super) fn describe(value: &Value) -> String {
     match value {
         Value::Null | Value::Bool(_) => value.to_string(),
-        Value::Number(text) => shortened(text),
+        Value::Number(text) => excerpt(text),
         Value::String(text) => format!("the string {}", Quoted(text)),
         Value::Array(_) => "an array".to_owned(),
         Value::Object(_) => "an object".to_owned(),
@@ -55,9 +43,9 @@ pub(super) enum Step<'a> {
 impl fmt::Display for Step<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Field(name) => write!(f, ".{}", shortened(name).escape_debug()),
+            Self::Field(name) => write!(f, ".{}", excerpt(name).escape_debug()),
             Self::Index(index) => write!(f, "[{index}]"),
-            Self::Key(key) => write!(f, "[{:?}]", shortened(key)),
+            Self::Key(key) => write!(f, "[{:?}]", excerpt(key)),
             Self::Any => f.write_str("[*]"),
         }
     }

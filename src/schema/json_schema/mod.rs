@@ -19,12 +19,10 @@ use std::fmt::Display;
 
 use serde_json::value::RawValue;
 
+use super::message::{excerpt, first_few};
 use super::{DECODED_BYTES_MAX, DEPTH_MAX, Dependency, Language, SchemaError, Value};
 use node::Graph;
 use pattern::Patterns;
-
-/// Maximum number of characters of a name or value that a message quotes.
-const EXCERPT_CHARS_MAX: usize = 200;
 
 #[derive(Debug)]
 pub(crate) struct JsonSchema {
@@ -100,20 +98,9 @@ fn compact(json: &str) -> Result<String, SchemaError> {
     Ok(compact)
 }
 
-/// The start of a name or value, for a message.
-fn excerpt(text: &str) -> String {
-    match text.char_indices().nth(EXCERPT_CHARS_MAX) {
-        Some((end, _)) => format!("{}...", text.get(..end).unwrap_or_default()),
-        None => text.to_owned(),
-    }
-}
-
 /// The first few of `items`, for a message.
 fn list(items: impl IntoIterator<Item = impl AsRef<str>>) -> String {
-    let mut items = items.into_iter();
-    let mut shown: Vec<_> = items.by_ref().take(10).map(|item| excerpt(item.as_ref())).collect();
-    shown.extend(items.next().map(|_| "...".to_owned()));
-    shown.join(", ")
+    first_few(items.into_iter().map(|item| excerpt(item.as_ref())))
 }
 
 /// The part of a JSON pointer that selects the member `name` of `keyword`.

@@ -98,6 +98,10 @@ fn translate(pattern: &str) -> String {
                 Some(char) if !char.is_ascii_alphanumeric() => out.push_str(&regex::escape(&char.to_string())),
                 next => out.extend(std::iter::once('\\').chain(next)),
             },
+            // A class such as `\d` cannot end a range.
+            '-' if in_class && matches!(chars.as_str().as_bytes(), [b'\\', b'd' | b'D' | b'w' | b'W', ..]) => {
+                out.push_str(r"\-");
+            }
             '[' | '&' | '~' if in_class => out.extend(['\\', char]),
             '[' | ']' => {
                 in_class = char == '[';

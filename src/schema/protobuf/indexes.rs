@@ -7,9 +7,7 @@ use prost_reflect::prost::encoding::{decode_varint, encode_varint};
 use prost_reflect::{FileDescriptor, MessageDescriptor};
 
 use super::{Result, fail};
-
-/// Maximum number of message names in an error.
-const NAMES_SHOWN_MAX: usize = 20;
+use crate::schema::message::first_few;
 
 pub(super) fn read(file: &FileDescriptor, payload: &mut &[u8]) -> Result<MessageDescriptor> {
     let mut next = || match decode_varint(payload) {
@@ -70,6 +68,5 @@ pub(super) fn find(file: &FileDescriptor, name: Option<&str>) -> Result<MessageD
 }
 
 fn names(messages: &[MessageDescriptor]) -> String {
-    let shown = messages.iter().take(NAMES_SHOWN_MAX).map(MessageDescriptor::full_name);
-    shown.chain((messages.len() > NAMES_SHOWN_MAX).then_some("...")).collect::<Vec<_>>().join(", ")
+    first_few(messages.iter().map(MessageDescriptor::full_name))
 }

@@ -1,6 +1,6 @@
 //! Prints the source of a file as `.proto` text, in the layout of Confluent's registry.
 //!
-//! The input can come from an unchecked descriptor, so nothing in it may change the structure of the text.
+//! The input can come from an unchecked descriptor. Options are not checked here, so such text must be parsed again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -105,7 +105,9 @@ fn decimals_are_exact_numbers() {
     for number in ["0.001", "1000", "1e99999999999999999999"] {
         assert_fails(encode(&price, &format!("{{'f':{number}}}")), "at most 5 digits, 2 of them after the point");
     }
-    assert_fails(encode(&price, "{'f':'12.34'}"), "without quotes");
+    for quoted in ["12.34", "100", "-5"] {
+        assert_fails(encode(&price, &format!("{{'f':'{quoted}'}}")), "without quotes");
+    }
     let fixed = |size| format!("{{'type':'fixed','name':'F','size':{size},'logicalType':'decimal','precision':76}}");
     assert_converts(&fixed(3), b"\xff\xff\xfe", "-2");
     assert_fails(encode(&fixed(1), "128"), "expected a decimal");

@@ -57,6 +57,13 @@ fn nesting_of_a_descriptor_is_limited() {
 }
 
 #[test]
+fn long_tokens_do_not_overflow_the_stack() {
+    let long = "é".repeat(20_000);
+    let schema = parse(&format!("option java_package = '{long}'; option a = {{ # {long}\n b: 1 }};"));
+    assert!(schema.normalized_text().contains(&long));
+}
+
+#[test]
 fn longest_chain_of_imports_loads() {
     let files: Vec<_> = (0..DEPENDENCIES_MAX).map(|n| (n.to_string(), format!("import '{}';", n + 1))).collect();
     let mut files: Vec<_> = files.iter().map(|(name, text)| (name.as_str(), text.as_str())).collect();
