@@ -28,6 +28,8 @@ type session struct {
 	scheme      string
 	isShared    bool
 	keepSeconds uint64
+	// schemaRegistry is the host:port of the schema registry, or "" if it is off.
+	schemaRegistry string
 
 	mutex sync.Mutex
 	// The names that the tests have used, and the names of the failed tests that have been explained.

@@ -42,8 +42,9 @@ type options struct {
 	binary, listen, url, token string
 	arguments, initialTopics   []string
 	// ownBrokerOptions names the options that were given and that cannot be applied to a running broker.
-	ownBrokerOptions []string
-	chaos            *ChaosOptions
+	ownBrokerOptions  []string
+	chaos             *ChaosOptions
+	hasSchemaRegistry bool
 }
 
 // Topic creates a topic at startup and after each reset, such as "orders", "orders:6" (six partitions) or
@@ -71,6 +72,13 @@ func Listen(address string) Option {
 // Binary sets the path to the streamkeeper binary. The default is STREAMKEEPER_BINARY, then a search of the PATH.
 func Binary(path string) Option {
 	return func(o *options) { o.binary, o.ownBrokerOptions = path, append(o.ownBrokerOptions, "Binary") }
+}
+
+// SchemaRegistry also serves a schema registry, on a free port. See Server.SchemaRegistryURL.
+func SchemaRegistry() Option {
+	return func(o *options) {
+		o.hasSchemaRegistry, o.ownBrokerOptions = true, append(o.ownBrokerOptions, "SchemaRegistry")
+	}
 }
 
 // URL attaches to the running broker with this HTTP address. The default is STREAMKEEPER_URL. "" starts a broker.
@@ -105,6 +113,16 @@ func (s *Server) IsShared() bool {
 	return s.state().isShared
 }
 
+// SchemaRegistryURL returns the URL of the schema registry. It fails the test without the SchemaRegistry option.
+func (s *Server) SchemaRegistryURL(t testing.TB) string {
+	t.Helper()
+	address := s.state().schemaRegistry
+	if address == "" {
+		t.Fatal("this fixture has no schema registry; pass SchemaRegistry() to Start")
+	}
+	return "http://" + address
+}
+
 // prepare applies the options that the broker forgets in a reset, and explains the test if it fails.
 func (s *Server) prepare(t testing.TB) {
 	t.Helper()
@@ -131,9 +149,13 @@ func (s *Server) launch(t testing.TB, config options) {
 	for _, topic := range config.initialTopics {
 		command.Args = append(command.Args, "--topic="+topic)
 	}
+	if config.hasSchemaRegistry {
+		command.Args = append(command.Args, "--schema-registry=127.0.0.1:0")
+	}
 	command.Env = append([]string{"STREAMKEEPER_LOG=warn"}, os.Environ()...)
 	// The server exits when this pipe closes, which happens even if this process is killed.
-	if _, err := command.StdinPipe(); err != nil {
+	input, err := command.StdinPipe()
+	if err != nil {
 		t.Fatal(err)
 	}
 	output, err := command.StdoutPipe()
@@ -155,9 +177,14 @@ func (s *Server) launch(t testing.TB, config options) {
 	if err != nil {
 		t.Fatalf("%s exited before it was ready (%v): %s", config.binary, command.Wait(), startupLog+line)
 	}
-	if err := json.Unmarshal([]byte(line), s); err != nil {
+	ready := struct {
+		*Server
+		SchemaRegistry string `json:"schema_registry"`
+	}{Server: s}
+	if err := json.Unmarshal([]byte(line), &ready); err != nil {
 		t.Fatal(err)
 	}
+	s.session.schemaRegistry = ready.SchemaRegistry
 	logDone := make(chan struct{})
 	go func() {
 		defer close(logDone)
@@ -168,6 +195,8 @@ func (s *Server) launch(t testing.TB, config options) {
 		}
 	}()
 	t.Cleanup(func() {
+		// Windows has no SIGTERM. There, the end of its input stops the server.
+		_ = input.Close()
 		_ = command.Process.Signal(syscall.SIGTERM)
 		killTimer := time.AfterFunc(stopTimeout, func() { _ = command.Process.Kill() })
 		defer killTimer.Stop()

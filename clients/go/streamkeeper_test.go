@@ -3,7 +3,9 @@ package streamkeeper
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"runtime"
@@ -20,13 +22,49 @@ func isOpen(address string) bool {
 	return err == nil
 }
 
+// watchData makes servers create their data directories in a new directory. The result reports whether it has any.
+func watchData(t *testing.T) func() bool {
+	// The cleanup of t.TempDir fails under Wine.
+	directory, err := os.MkdirTemp("", "server-test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = os.Remove(directory) })
+	t.Setenv("TMPDIR", directory)
+	t.Setenv("TMP", directory)
+	return func() bool {
+		entries, err := os.ReadDir(directory)
+		if err != nil {
+			t.Error(err)
+		}
+		return len(entries) > 0
+	}
+}
+
+func TestDataIsDeletedAfterTheTest(t *testing.T) {
+	hasData := watchData(t)
+	t.Run("with a server", func(t *testing.T) {
+		if Start(t, Topic("orders")); !hasData() {
+			t.Error("the server has no data directory")
+		}
+	})
+	if hasData() {
+		t.Error("the data directory still exists")
+	}
+}
+
 func TestServerExitsWhenTestProcessIsKilled(t *testing.T) {
 	if os.Getenv("STREAMKEEPER_WAIT") != "" {
 		fmt.Println(Start(t).Bootstrap)
 		time.Sleep(time.Minute)
 	}
-	// Some CI servers run tests under nohup.
-	tests := exec.Command("nohup", os.Args[0], "-test.run", t.Name())
+	hasData := watchData(t)
+	command := []string{os.Args[0], "-test.run", t.Name()}
+	if runtime.GOOS != "windows" {
+		// Some CI servers run tests under nohup.
+		command = append([]string{"nohup"}, command...)
+	}
+	tests := exec.Command(command[0], command[1:]...)
 	tests.Env = append(os.Environ(), "STREAMKEEPER_WAIT=1")
 	output, err := tests.StdoutPipe()
 	if err != nil {
@@ -44,9 +82,9 @@ func TestServerExitsWhenTestProcessIsKilled(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = tests.Wait()
-	for deadline := time.Now().Add(10 * time.Second); isOpen(address); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); isOpen(address) || hasData(); time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("the server is still running")
+			t.Fatal("the server is still running, or has left its data behind")
 		}
 	}
 }
@@ -88,10 +126,39 @@ func TestStartupErrorsReportTheCause(t *testing.T) {
 	}
 	defer func() { _ = taken.Close() }()
 	for want, option := range map[string]Option{
-		"in use": Listen(taken.Addr().String()),
+		taken.Addr().String():                              Listen(taken.Addr().String()),
 		"Invalid value x for configuration num.partitions": Setting("num.partitions", "x"),
-		"cargo install": Binary("/nowhere/streamkeeper"),
+		"cargo install":                                    Binary("/nowhere/streamkeeper"),
 	} {
 		expectFailure(t, want, func(t testing.TB) { Start(t, option) })
+	}
+}
+
+func TestSchemaRegistryIsServedOnRequest(t *testing.T) {
+	without := Start(t)
+	expectFailure(t, "pass SchemaRegistry()", func(t testing.TB) { without.SchemaRegistryURL(t) })
+
+	server := Start(t, SchemaRegistry())
+	subjects := server.SchemaRegistryURL(t) + "/subjects"
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	read := func(response *http.Response, err error) string {
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _ = response.Body.Close() }()
+		body, err := io.ReadAll(response.Body)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSpace(string(body))
+	}
+	schema := strings.NewReader(`{"schema": "\"string\""}`)
+	read(client.Post(subjects+"/orders-value/versions", "application/json", schema))
+	if got := read(client.Get(subjects)); got != `["orders-value"]` {
+		t.Errorf("the subjects are %s", got)
+	}
+	server.Reset(t)
+	if got := read(client.Get(subjects)); got != "[]" {
+		t.Errorf("the subjects after a reset are %s", got)
 	}
 }

@@ -13,6 +13,9 @@ export class Streamkeeper {
   /** Whether other test runs may use the broker, so that it cannot be reset, restarted or given faults. */
   readonly isShared: boolean;
 
+  /** Returns the URL of the schema registry. Throws unless the option `schemaRegistry` is set. */
+  schemaRegistryUrl(): string;
+
   /**
    * Starts the server before the tests, resets it before each unless it is shared, and stops it afterwards. When a test
    * fails, prints `explain()` and reports what any unfinished wait was missing.
@@ -112,6 +115,8 @@ export interface Options {
   url?: string;
   /** Turns on chaos mode with this seed, or with these options. Defaults to STREAMKEEPER_CHAOS. */
   chaos?: number | Chaos;
+  /** Also serves a schema registry, on a free port. See `schemaRegistryUrl`. */
+  schemaRegistry?: boolean;
 }
 
 /** The hooks of a test framework: `globalThis` in Jest, or the module `vitest` or `node:test`. */

@@ -2,13 +2,12 @@
 
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');
-const { existsSync } = require('node:fs');
 const http = require('node:http');
 const https = require('node:https');
-const { join } = require('node:path');
 const { createInterface } = require('node:readline');
 const { text } = require('node:stream/consumers');
 const { setTimeout: sleep } = require('node:timers/promises');
+const { findBinary } = require('./binary.js');
 const { hasFailed } = require('./frameworks.js');
 const { fromJson, toJson } = require('./records.js');
 
@@ -17,7 +16,7 @@ const WAIT_MS = 30_000;
 const FREE_PORT = '127.0.0.1:0';
 const CONTROL = '/test/v1';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
-const BUNDLED = join(__dirname, 'bin', 'streamkeeper');
+const IS_WINDOWS = process.platform === 'win32';
 
 /**
  * @import { ChaosReport, CoordinatorFault, Fault, GroupOffset, GroupState, GroupWait, Hooks } from './index'
@@ -47,6 +46,8 @@ class Streamkeeper {
   http = '';
   #binary;
   #arguments;
+  /** @type {string | undefined} */
+  #schemaRegistry;
   /** @type {import('node:child_process').ChildProcess | undefined} */
   #process;
 
@@ -66,23 +67,30 @@ class Streamkeeper {
   #waits = new Set();
 
   /** @param {Options} options */
-  constructor({ topics = [], settings = {}, listen = FREE_PORT, binary, url, chaos } = {}) {
+  constructor({ topics = [], settings = {}, listen = FREE_PORT, binary, url, chaos, schemaRegistry } = {}) {
     this.#topics = topics;
     this.#url = url ?? process.env.STREAMKEEPER_URL ?? '';
     this.isShared = this.#url !== '' && !numberVariable('STREAMKEEPER_EXCLUSIVE');
     this.#token = this.#url ? process.env.STREAMKEEPER_HTTP_TOKEN : settings['http.token'];
-    const options = { settings: Object.keys(settings).length, listen: listen !== FREE_PORT, binary };
+    const options = { settings: Object.keys(settings).length, listen: listen !== FREE_PORT, binary, schemaRegistry };
     this.#ownBrokerOptions = Object.entries(options).flatMap(([name, isSet]) => (isSet ? [name] : []));
     chaos ??= numberVariable('STREAMKEEPER_CHAOS');
     this.#chaos = typeof chaos === 'number' ? { seed: chaos } : chaos;
-    const path = [binary, process.env.STREAMKEEPER_BINARY, existsSync(BUNDLED) ? BUNDLED : ''].find(Boolean);
-    this.#binary = path ?? 'streamkeeper';
+    this.#binary = binary || process.env.STREAMKEEPER_BINARY;
     this.#arguments = [
       ...['serve', '--ephemeral', '--dev', '--test-control', '--until-stdin-ends', '--http=127.0.0.1:0'],
       `--listen=${listen}`,
       ...topics.map((topic) => `--topic=${topic}`),
       ...Object.entries(settings).map(([key, value]) => `--override=${key}=${value}`),
+      ...(schemaRegistry ? [`--schema-registry=${FREE_PORT}`] : []),
     ];
+  }
+
+  // A method, because test frameworks call getters when they print or compare an object.
+  schemaRegistryUrl() {
+    if (!this.#isStarted) throw new Error('the server has not been started');
+    if (!this.#schemaRegistry) throw new Error('this fixture has no schema registry; pass schemaRegistry: true');
+    return `http://${this.#schemaRegistry}`;
   }
 
   /** @param {Hooks} hooks */
@@ -113,7 +121,10 @@ class Streamkeeper {
   }
 
   async #launch() {
-    const child = spawn(this.#binary, this.#arguments, { env: { STREAMKEEPER_LOG: 'warn', ...process.env } });
+    const { path, advice } = findBinary(this.#binary);
+    const env = { STREAMKEEPER_LOG: 'warn', ...process.env };
+    // On Windows, a child that is not detached is killed with this process, before it can delete its data.
+    const child = spawn(path, this.#arguments, { env, detached: IS_WINDOWS, windowsHide: true });
     let startupLog = '';
     /** @param {string} text */
     const collect = (text) => (startupLog += text);
@@ -124,14 +135,13 @@ class Streamkeeper {
         else startupLog += `${line}\n`;
       });
       child.once('error', ({ message }) => {
-        const advice = '`cargo install --locked --path .` in a Streamkeeper checkout installs the binary';
-        reject(new Error(`${message}: ${advice}; to use one that is not on the PATH, set STREAMKEEPER_BINARY`));
+        reject(new Error(`${message}: ${advice}; to use a binary that is not on the PATH, set STREAMKEEPER_BINARY`));
       });
       child.once('close', (code) => {
-        reject(new Error(`${this.#binary} exited with code ${code} before it was ready: ${startupLog.trim()}`));
+        reject(new Error(`${path} exited with code ${code} before it was ready: ${startupLog.trim()}`));
       });
     });
-    ({ bootstrap: this.bootstrap, http: this.http } = JSON.parse(ready));
+    ({ bootstrap: this.bootstrap, http: this.http, schema_registry: this.#schemaRegistry } = JSON.parse(ready));
     process.stderr.write(startupLog);
     child.stderr.off('data', collect).on('data', (text) => process.stderr.write(text));
     // Do not let the child keep this process alive. The server exits when its stdin closes.
@@ -153,7 +163,9 @@ class Streamkeeper {
     child.ref();
     const killTimer = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
     const exited = once(child, 'exit');
-    child.kill();
+    // Windows has no signal for a graceful shutdown.
+    if (IS_WINDOWS) child.stdin?.destroy();
+    else child.kill();
     await exited;
     clearTimeout(killTimer);
   }

@@ -2,11 +2,16 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Kafka, logLevel } from 'kafkajs';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { Streamkeeper } from '../streamkeeper.js';
+
+vi.setConfig({ testTimeout: 120_000 });
 
 /** @param {string} address */
 const isOpen = async (address) => {
@@ -29,13 +34,34 @@ const occupyPort = async () => {
   return { server, address: `127.0.0.1:${String(port)}` };
 };
 
+/** Makes servers create their data directories in a new directory, and returns a function that lists them. */
+const watchDataDirectories = () => {
+  const directory = mkdtempSync(join(tmpdir(), 'server-test-'));
+  for (const name of ['TMPDIR', 'TMP']) vi.stubEnv(name, directory);
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(directory, { recursive: true });
+  });
+  return () => readdirSync(directory);
+};
+
+test('stop deletes the data', async () => {
+  const dataDirectories = watchDataDirectories();
+  const server = await new Streamkeeper({ topics: ['orders'] }).start();
+  expect(dataDirectories()).not.toEqual([]);
+  await server.stop();
+  expect(dataDirectories()).toEqual([]);
+});
+
 test.each(['wait', 'end'])('server exits with the test process (%s)', async (mode) => {
+  const dataDirectories = watchDataDirectories();
   const code = `new (require('.').Streamkeeper)().start().then((server) => {
     console.log(server.bootstrap);
     if ('${mode}' === 'wait') setInterval(() => {}, 1000);
   })`;
   // Some CI servers run tests under nohup.
-  const tests = spawn('nohup', [process.execPath, '-e', code], { stdio: ['ignore', 'pipe', 'inherit'] });
+  const [program, ...rest] = [...(process.platform === 'win32' ? [] : ['nohup']), process.execPath, '-e', code];
+  const tests = spawn(program, rest, { stdio: ['ignore', 'pipe', 'inherit'] });
   const address = String((await once(createInterface(tests.stdout), 'line'))[0]);
   if (mode === 'wait') {
     expect(await isOpen(address)).toBe(true);
@@ -43,7 +69,8 @@ test.each(['wait', 'end'])('server exits with the test process (%s)', async (mod
   }
   await vi.waitFor(async () => {
     expect(await isOpen(address)).toBe(false);
-  }, 10_000);
+    expect(dataDirectories()).toEqual([]);
+  }, 60_000);
 });
 
 test('client can start before server', async () => {
@@ -62,11 +89,26 @@ test('client can start before server', async () => {
 
 test('startup errors report the cause', async () => {
   const { server: taken, address } = await occupyPort();
-  await expect(new Streamkeeper({ listen: address }).start()).rejects.toThrow('in use');
+  await expect(new Streamkeeper({ listen: address }).start()).rejects.toThrow(/in use|os error 10048/);
   taken.close();
   const misconfigured = new Streamkeeper({ settings: { 'num.partitions': 'x' } });
   await expect(misconfigured.start()).rejects.toThrow('Invalid value x for configuration num.partitions');
   const missing = new Streamkeeper({ binary: '/nowhere/streamkeeper' });
   await expect(missing.start()).rejects.toThrow(/\/nowhere\/streamkeeper.*cargo install/);
   await expect(missing.reset()).rejects.toThrow('has not been started');
+});
+
+test('schema registry is served on request', async () => {
+  const servers = [new Streamkeeper(), new Streamkeeper({ schemaRegistry: true })];
+  for (const server of servers) onTestFinished(() => server.stop());
+  const [without, server] = await Promise.all(servers.map((server) => server.start()));
+  expect(() => without.schemaRegistryUrl()).toThrow('pass schemaRegistry: true');
+  const subjects = `${server.schemaRegistryUrl()}/subjects`;
+  const headers = { 'content-type': 'application/json', connection: 'close' };
+  const list = async () => (await fetch(subjects, { headers })).json();
+  const body = JSON.stringify({ schema: '"string"' });
+  await fetch(`${subjects}/orders-value/versions`, { method: 'POST', headers, body });
+  expect(await list()).toEqual(['orders-value']);
+  await server.reset();
+  expect(await list()).toEqual([]);
 });

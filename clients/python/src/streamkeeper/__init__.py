@@ -24,6 +24,7 @@ STOP_SECONDS = 10
 FREE_PORT = "127.0.0.1:0"
 CONTROL = "/test/v1"
 BODY_BYTES_MAX = 4 * 1024 * 1024
+IS_WINDOWS = os.name == "nt"
 
 __tracebackhide__ = True  # pytest omits the frames of this module from a failure, unless it runs with --full-trace.
 
@@ -43,6 +44,7 @@ class Streamkeeper:
         url: The HTTP address of a running broker to attach to. Defaults to STREAMKEEPER_URL. "" starts a broker.
         chaos: A seed that turns on chaos mode, or a mapping with "seed" and optionally "intensity" and "kinds".
             Defaults to STREAMKEEPER_CHAOS.
+        schema_registry: Also serve a schema registry, on a free port. See `schema_registry_url`.
     """
 
     bootstrap: str
@@ -61,6 +63,7 @@ class Streamkeeper:
         binary: str | os.PathLike[str] | None = None,
         url: str | None = None,
         chaos: int | Mapping[str, object] | None = None,
+        schema_registry: bool = False,
     ) -> None:
         self._binary = binary
         self._topics = [topics] if isinstance(topics, str) else list(topics)
@@ -68,6 +71,7 @@ class Streamkeeper:
         self.is_shared = bool(self._url) and not _number_variable("STREAMKEEPER_EXCLUSIVE")
         self._token = os.environ.get("STREAMKEEPER_HTTP_TOKEN") if self._url else (settings or {}).get("http.token")
         options = {"settings": settings, "listen": listen != FREE_PORT, "binary": binary}
+        options["schema_registry"] = schema_registry
         self._own_broker_options = [name for name, is_set in options.items() if is_set]
         chaos = _number_variable("STREAMKEEPER_CHAOS") if chaos is None else chaos
         self._chaos: Mapping[str, object] | None = {"seed": chaos} if isinstance(chaos, int) else chaos
@@ -79,6 +83,8 @@ class Streamkeeper:
         self._arguments = ["--ephemeral", "--dev", "--test-control", "--until-stdin-ends", "--http=127.0.0.1:0"]
         self._arguments += [f"--listen={listen}", *(f"--topic={topic}" for topic in self._topics)]
         self._arguments += [f"--override={key}={value}" for key, value in (settings or {}).items()]
+        self._arguments += [f"--schema-registry={FREE_PORT}"] if schema_registry else []
+        self._schema_registry: str | None = None
         self._process: subprocess.Popen[str] | None = None
         self._log_thread = threading.Thread()
 
@@ -87,6 +93,15 @@ class Streamkeeper:
 
     def __exit__(self, *_: object) -> None:
         self.stop()
+
+    @property
+    def schema_registry_url(self) -> str:
+        """The URL for clients to use as `schema.registry.url`."""
+        if not self._is_started:
+            raise StreamkeeperError("the server has not been started")
+        if self._schema_registry is None:
+            raise StreamkeeperError("this fixture has no schema registry; pass schema_registry=True to Streamkeeper")
+        return f"http://{self._schema_registry}"
 
     def start(self) -> Streamkeeper:
         """Start the server and wait until it is ready, or attach to the running one."""
@@ -123,6 +138,7 @@ class Streamkeeper:
             raise StreamkeeperError(f"{binary} exited with code {code} before it was ready: {startup_log.strip()}")
         ready = json.loads(line)
         self._process, self.bootstrap, self.http = process, ready["bootstrap"], ready["http"]
+        self._schema_registry = ready.get("schema_registry")
         self._log_thread = threading.Thread(target=_forward_log, args=(startup_log, process.stdout), daemon=True)
         self._log_thread.start()
         self._is_started = True
@@ -139,7 +155,10 @@ class Streamkeeper:
         if process is None:
             return
         with process:
-            process.terminate()
+            assert process.stdin is not None
+            process.stdin.close()
+            if not IS_WINDOWS:  # There, `terminate` would kill the server before it deletes its data.
+                process.terminate()  # A forked process may hold the pipe open.
             self._log_thread.join(STOP_SECONDS)  # The log thread ends when the server exits.
             process.kill()
 
@@ -433,12 +452,14 @@ def _number_variable(name: str) -> int | None:
 
 
 def _find_binary(binary: str | os.PathLike[str] | None) -> str:
-    bundled = Path(__file__).with_name("bin") / "streamkeeper"
+    bundled = Path(__file__).with_name("bin") / ("streamkeeper.exe" if IS_WINDOWS else "streamkeeper")
     candidate = binary or os.environ.get("STREAMKEEPER_BINARY") or (bundled if bundled.exists() else "streamkeeper")
-    found = shutil.which(candidate)
+    # Before Python 3.12, `which` adds no extension to a path with a directory, and accepts only strings on Windows.
+    path = os.fspath(candidate)
+    found = shutil.which(path) or (shutil.which(f"{path}.exe") if IS_WINDOWS else None)
     if found is None:
         raise StreamkeeperError(
-            f"found no program {os.fspath(candidate)!r}: `cargo install --locked --path .` in a Streamkeeper checkout "
+            f"found no program {path!r}: `cargo install --locked --path .` in a Streamkeeper checkout "
             "installs it; to use a binary that is not on the PATH, set STREAMKEEPER_BINARY"
         )
     return found

@@ -1,15 +1,11 @@
 package streamkeeper;
 
 import java.io.BufferedReader;
+import java.io.File;
 import java.io.IOException;
-import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -20,14 +16,12 @@ final class BrokerProcess {
     private static final int STOP_SECONDS = 10;
 
     final Map<String, Object> readyLine;
-    private final List<String> arguments;
     private final Process process;
 
     /** Starts the broker and waits until it is ready. Without {@code binary}, runs the bundled or installed one. */
     BrokerProcess(String binary, List<String> arguments) {
-        this.arguments = arguments;
         try {
-            process = binary == null || binary.isEmpty() ? launch() : launch(binary);
+            process = launch(binary == null || binary.isEmpty() ? BundledBinary.command() : binary, arguments);
             BufferedReader output =
                     new BufferedReader(new InputStreamReader(process.getInputStream(), StandardCharsets.UTF_8));
             StringBuilder startupLog = new StringBuilder();
@@ -52,30 +46,29 @@ final class BrokerProcess {
     }
 
     void stop() {
-        process.toHandle().destroy();
+        try {
+            process.getOutputStream().close();
+        } catch (IOException alreadyExited) {
+            // The pipe is closed either way.
+        }
+        // On Windows, this would kill the broker before it deletes its data. There, the end of its input stops it.
+        if (process.supportsNormalTermination()) {
+            process.toHandle().destroy();
+        }
         process.onExit().completeOnTimeout(process, STOP_SECONDS, TimeUnit.SECONDS).join();
         process.destroyForcibly();
     }
 
-    private Process launch() throws IOException {
-        try (InputStream bundled = Streamkeeper.class.getResourceAsStream("bin/streamkeeper")) {
-            if (bundled == null) {
-                return launch("streamkeeper");
-            }
-            Path copy = Files.createTempFile("streamkeeper", null);
-            try {
-                Files.copy(bundled, copy, StandardCopyOption.REPLACE_EXISTING);
-                Files.setPosixFilePermissions(copy, PosixFilePermissions.fromString("rwx------"));
-                return launch(copy.toString());
-            } finally {
-                Files.delete(copy);
-            }
-        }
+    /** By default, Java on Windows does not escape the quotes in an argument, so the broker would not receive them. */
+    private static String escapeQuotes(String argument) {
+        boolean isEscapedByJava = File.separatorChar == '/'
+                || "false".equalsIgnoreCase(System.getProperty("jdk.lang.Process.allowAmbiguousCommands"));
+        return isEscapedByJava ? argument : argument.replaceAll("(\\\\*)\"", "$1$1\\\\\"");
     }
 
-    private Process launch(String path) {
+    private static Process launch(String path, List<String> arguments) {
         List<String> command = new ArrayList<>(List.of(path));
-        command.addAll(arguments);
+        arguments.forEach(argument -> command.add(escapeQuotes(argument)));
         ProcessBuilder builder = new ProcessBuilder(command).redirectErrorStream(true);
         builder.environment().putIfAbsent("STREAMKEEPER_LOG", "warn");
         try {

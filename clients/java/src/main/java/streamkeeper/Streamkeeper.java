@@ -44,6 +44,7 @@ public class Streamkeeper implements AutoCloseable {
     private final Queue<String> uniqueTopics = new ConcurrentLinkedQueue<>();
     private String url = variable("STREAMKEEPER_URL");
     private String token;
+    private boolean hasSchemaRegistry;
     private Chaos chaos;
     private Long keepSeconds;
     private BrokerProcess process;
@@ -125,6 +126,17 @@ public class Streamkeeper implements AutoCloseable {
     }
 
     /**
+     * Also serves a schema registry, on a free port. See {@link #schemaRegistryUrl}.
+     *
+     * @return this server
+     */
+    public Streamkeeper schemaRegistry() {
+        hasSchemaRegistry = true;
+        ownBrokerOptions.add("schemaRegistry");
+        return this;
+    }
+
+    /**
      * Starts the server and waits until it is ready, or attaches to the running one.
      *
      * @return this server
@@ -141,6 +153,9 @@ public class Streamkeeper implements AutoCloseable {
             List<String> all = new ArrayList<>(arguments);
             topics.forEach(topic -> all.add("--topic=" + topic));
             all.add("--listen=" + listen);
+            if (hasSchemaRegistry) {
+                all.add("--schema-registry=127.0.0.1:0");
+            }
             process = new BrokerProcess(binary, all);
             bootstrap = (String) process.readyLine.get("bootstrap");
             http = (String) process.readyLine.get("http");
@@ -195,6 +210,23 @@ public class Streamkeeper implements AutoCloseable {
      */
     public String http() {
         return http;
+    }
+
+    /**
+     * Returns the URL of the schema registry.
+     *
+     * @return the value for {@code schema.registry.url}
+     * @throws IllegalStateException if the server was started without {@link #schemaRegistry}
+     */
+    public String schemaRegistryUrl() {
+        if (connection == null) {
+            throw new IllegalStateException("the server has not been started");
+        }
+        Object address = process == null ? null : process.readyLine.get("schema_registry");
+        if (address == null) {
+            throw new IllegalStateException("this fixture has no schema registry; call schemaRegistry() first");
+        }
+        return "http://" + address;
     }
 
     /** Deletes all topics, groups and offsets, resets the clock, and re-creates the initial topics. */

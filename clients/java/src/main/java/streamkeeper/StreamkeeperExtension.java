@@ -65,6 +65,12 @@ public class StreamkeeperExtension extends Streamkeeper
     }
 
     @Override
+    public StreamkeeperExtension schemaRegistry() {
+        super.schemaRegistry();
+        return this;
+    }
+
+    @Override
     public void beforeAll(ExtensionContext context) {
         if (owner == null) {
             start();
