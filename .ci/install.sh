@@ -37,3 +37,7 @@ install_semver_checks() {
     cargo install --quiet --locked --debug --root "$tools" cargo-semver-checks@0.51.0 \
       --config profile.dev.debug=false --config 'profile.dev.package."*".opt-level=0'
 }
+
+install_actionlint() {
+  command -v actionlint >/dev/null || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+}

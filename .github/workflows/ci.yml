@@ -1,0 +1,31 @@
+# Runs the stages that gate a change. docs/development.md describes them.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+jobs:
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    # .ci/run needs Debian and root. The full-disk tests mount file systems in user namespaces.
+    container:
+      image: rust:1.95-bookworm
+      options: --init --privileged
+    steps:
+      - uses: actions/checkout@v6
+        # The compatibility stages build the last release from the history.
+        with: { fetch-depth: 0, persist-credentials: false }
+      - uses: ./.github/actions/toolchains
+      - name: Prepare the container
+        run: |
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          apt-get update -qq && apt-get install -y -qq --no-install-recommends maven
+          rustup component add clippy rustfmt
+      - run: .ci/run
