@@ -7,18 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use http_body_util::{BodyExt, Empty, Limited};
 use hyper::body::Bytes;
-use hyper::client::conn::http1::{SendRequest, handshake};
-use hyper::header::{AUTHORIZATION, HOST};
+use hyper::header::AUTHORIZATION;
 use hyper::{Method, Request, StatusCode};
-use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::client::http::AnyError;
-use crate::client::security;
+use crate::client::http;
 use crate::config::{Address, ConfigError, Setting, parse_address, parse_properties};
 use crate::http::ui::TOOL_HEADER;
 use crate::security::{Settings, tls};
@@ -174,16 +170,9 @@ pub(super) fn get(
 /// A blocking client that keeps its connection open between requests.
 pub(super) struct Connection {
     runtime: tokio::runtime::Runtime,
-    server: Server,
-}
-
-struct Server {
     address: Endpoint,
     token: Option<String>,
-    tls: Option<Arc<ClientConfig>>,
-    response_bytes_max: usize,
-    /// The open connection, if the last request succeeded.
-    sender: Option<SendRequest<Empty<Bytes>>>,
+    inner: http::Connection,
 }
 
 impl Connection {
@@ -196,9 +185,12 @@ impl Connection {
         let failed = |reason: String| RequestFailed { address: address.clone(), reason };
         let tls = credentials.tls_for(address).map_err(|error| failed(error.to_string()))?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let server =
-            Server { address: address.clone(), token: credentials.token, tls, response_bytes_max, sender: None };
-        Ok(Self { runtime: runtime.map_err(|error| failed(error.to_string()))?, server })
+        Ok(Self {
+            runtime: runtime.map_err(|error| failed(error.to_string()))?,
+            address: address.clone(),
+            token: credentials.token,
+            inner: http::Connection::new(address.to_string(), tls, response_bytes_max),
+        })
     }
 
     /// Sends a request without a body, and returns the response's status and body. The server may have closed a reused
@@ -209,16 +201,13 @@ impl Connection {
         path: &str,
         timeout: Duration,
     ) -> Result<(StatusCode, Bytes), RequestFailed> {
-        let server = &mut self.server;
-        let exchange = async {
-            let is_reused = server.sender.is_some();
-            match server.send(method, path).await {
-                Err(_) if is_reused => server.send(method, path).await,
-                result => result,
-            }
-        };
-        let result = self.runtime.block_on(async { tokio::time::timeout(timeout, exchange).await });
-        let Server { address, token, .. } = &self.server;
+        let Self { runtime, address, token, inner } = self;
+        let mut request = Request::builder().method(method).uri(path).header(TOOL_HEADER, "1");
+        if let Some(token) = token {
+            request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
+        }
+        let exchange = async { inner.request(request.body(Bytes::new())?).await };
+        let result = runtime.block_on(async { tokio::time::timeout(timeout, exchange).await });
         let failed = |reason: String| RequestFailed::new(address, &reason);
         let reason = match result.map_err(|_| failed("timed out".to_owned()))? {
             Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => "the token is invalid".to_owned(),
@@ -227,49 +216,14 @@ impl Connection {
             }
             Ok((StatusCode::FORBIDDEN, body)) => String::from_utf8_lossy(&body).trim().to_owned(),
             Ok(response) => return Ok(response),
-            Err(error) if error.downcast_ref().is_some_and(hyper::Error::is_parse) => {
+            Err(error) if http::is_not_http(&error) => {
                 "the response is not HTTP; if the server uses TLS, use an https:// URL or set http.ssl.enable=true \
                  in --command-config"
                     .to_owned()
             }
-            Err(error) => {
-                let cause = error.downcast_ref().or_else(|| error.source()?.downcast_ref());
-                cause.and_then(tls::describe_failure).ok_or_else(|| failed(error.to_string()))?
-            }
+            Err(error) => http::describe_tls_failure(&error).ok_or_else(|| failed(error.to_string()))?,
         };
         Err(RequestFailed { address: address.clone(), reason })
-    }
-}
-
-impl Server {
-    async fn send(&mut self, method: &Method, path: &str) -> Result<(StatusCode, Bytes), AnyError> {
-        let address = self.address.to_string();
-        let mut request = Request::builder().method(method).uri(path).header(HOST, &address).header(TOOL_HEADER, "1");
-        if let Some(token) = &self.token {
-            request = request.header(AUTHORIZATION, format!("Bearer {}", token.trim()));
-        }
-        let (mut sender, driver) = if let Some(sender) = self.sender.take() {
-            (sender, None)
-        } else {
-            let (sender, connection) =
-                handshake(TokioIo::new(security::open(&address, self.tls.as_ref()).await?)).await?;
-            (sender, Some(tokio::spawn(connection)))
-        };
-        let response = async {
-            sender.ready().await?;
-            let (head, body) = sender.send_request(request.body(Empty::new())?).await?.into_parts();
-            Ok((head.status, Limited::new(body, self.response_bytes_max).collect().await?.to_bytes()))
-        };
-        let response: Result<_, AnyError> = response.await;
-        match (response, driver) {
-            (Ok(response), _) => {
-                self.sender = Some(sender);
-                Ok(response)
-            }
-            // If the connection failed before it took the request, only the connection has the cause.
-            (Err(error), Some(driver)) if driver.is_finished() => Err(driver.await?.err().map_or(error, Into::into)),
-            (Err(error), _) => Err(error),
-        }
     }
 }
 

@@ -1,12 +1,18 @@
-//! A minimal HTTP client that uses one connection per request.
+//! A minimal HTTP client: single requests on a given stream, and a [`Connection`] that stays open between requests.
+
+use std::sync::Arc;
 
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Bytes;
+use hyper::client::conn::http1::{SendRequest, handshake};
+use hyper::header::HOST;
 use hyper::http::response::Parts;
 use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
+use rustls::ClientConfig;
 
-use crate::security::Stream;
+use super::security;
+use crate::security::{Stream, tls};
 
 pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
@@ -25,7 +31,7 @@ pub(crate) async fn exchange(
     request: Request<Full<Bytes>>,
     bytes_max: usize,
 ) -> Result<(Parts, Bytes), AnyError> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
     let response = async move {
         let (head, body) = sender.send_request(request).await?.into_parts();
         Ok((head, Limited::new(body, bytes_max).collect().await?.to_bytes()))
@@ -34,4 +40,67 @@ pub(crate) async fn exchange(
         result = response => result,
         Err(error) = connection => Err(error.into()),
     }
+}
+
+/// A connection that is opened by the first request and kept open between requests.
+pub(crate) struct Connection {
+    address: String,
+    tls: Option<Arc<ClientConfig>>,
+    response_bytes_max: usize,
+    /// The open connection, if the last request succeeded.
+    sender: Option<SendRequest<Full<Bytes>>>,
+}
+
+impl Connection {
+    pub(crate) fn new(address: String, tls: Option<Arc<ClientConfig>>, response_bytes_max: usize) -> Self {
+        Self { address, tls, response_bytes_max, sender: None }
+    }
+
+    /// Sends a request and returns the response's status and body. The server may have closed a reused connection, so
+    /// the request may be sent twice.
+    pub(crate) async fn request(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
+        let is_reused = self.sender.is_some();
+        match self.request_once(request.clone()).await {
+            Err(_) if is_reused => self.request_once(request).await,
+            result => result,
+        }
+    }
+
+    /// Like [`Connection::request`], but never repeats the request.
+    pub(crate) async fn request_once(&mut self, mut request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
+        request.headers_mut().entry(HOST).or_insert(self.address.parse()?);
+        let (mut sender, driver) = if let Some(sender) = self.sender.take() {
+            (sender, None)
+        } else {
+            let stream = security::open(&self.address, self.tls.as_ref()).await?;
+            let (sender, connection) = handshake(TokioIo::new(stream)).await?;
+            (sender, Some(tokio::spawn(connection)))
+        };
+        let bytes_max = self.response_bytes_max;
+        let response = async {
+            sender.ready().await?;
+            let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
+            Ok((head.status, Limited::new(body, bytes_max).collect().await?.to_bytes()))
+        };
+        let response: Result<_, AnyError> = response.await;
+        match (response, driver) {
+            (Ok(response), _) => {
+                self.sender = Some(sender);
+                Ok(response)
+            }
+            // If the connection failed before it took the request, only the connection has the cause.
+            (Err(error), Some(driver)) if driver.is_finished() => Err(driver.await?.err().map_or(error, Into::into)),
+            (Err(error), _) => Err(error),
+        }
+    }
+}
+
+/// Whether a request failed because the response was not HTTP, which suggests that the server uses TLS.
+pub(crate) fn is_not_http(error: &AnyError) -> bool {
+    error.downcast_ref().is_some_and(hyper::Error::is_parse)
+}
+
+/// Explains why a request failed, if the cause is TLS.
+pub(crate) fn describe_tls_failure(error: &AnyError) -> Option<String> {
+    error.downcast_ref().or_else(|| error.source()?.downcast_ref()).and_then(tls::describe_failure)
 }
