@@ -10,6 +10,7 @@ pub mod admin;
 pub mod draft;
 pub(crate) mod http;
 pub(crate) mod records;
+pub(crate) mod registry;
 pub(crate) mod security;
 
 pub use self::admin::{Admin, AdminError, AdminOptions};

@@ -13,7 +13,7 @@ use bytes::Bytes;
 pub(crate) use self::member::{HeartbeatOutcome, Member, Subscription};
 pub(crate) use self::partitioner::partition_of;
 pub(crate) use self::producer::Producer;
-pub(crate) use self::reader::{FetchedRecord, ReadError, RecordReader, earliest_and_latest_offsets};
+pub(crate) use self::reader::{FetchedRecord, ReadError, RecordReader, Visit, earliest_and_latest_offsets};
 use crate::types::TimestampMs;
 
 /// A record to produce.

@@ -5,6 +5,8 @@ use std::fmt;
 
 use uuid::Uuid;
 
+use super::SchemaType;
+
 /// The headers that name the schema of a record's key and value, if the serializer is configured to use headers.
 pub(crate) const KEY_HEADER: &str = "__key_schema_id";
 pub(crate) const VALUE_HEADER: &str = "__value_schema_id";
@@ -54,6 +56,21 @@ pub(crate) fn frame(id: i32, payload: &[u8]) -> Vec<u8> {
     [&[ID_MAGIC][..], &id.to_be_bytes(), payload].concat()
 }
 
+/// Splits the result of `Schema::encode` into the value of a `KEY_HEADER` or `VALUE_HEADER` and the record's data.
+pub(crate) fn header(guid: Uuid, schema_type: SchemaType, payload: &[u8]) -> (Vec<u8>, &[u8]) {
+    let indexes_len = if schema_type == SchemaType::Protobuf { message_indexes_len(payload) } else { 0 };
+    let (indexes, data) = payload.split_at(indexes_len);
+    ([&[GUID_MAGIC][..], guid.as_bytes(), indexes].concat(), data)
+}
+
+/// The length of a Protobuf payload's message indexes: a count and that many indexes, all zigzag varints.
+fn message_indexes_len(payload: &[u8]) -> usize {
+    let mut varints = payload.split_inclusive(|byte| byte & 0x80 == 0);
+    let count = varints.next().unwrap_or_default();
+    let zigzag = count.iter().rev().fold(0, |value: usize, byte| value << 7 | usize::from(byte & 0x7f));
+    count.len() + varints.take(zigzag / 2).map(<[u8]>::len).sum::<usize>()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -67,6 +84,16 @@ mod tests {
         let header = [&[GUID_MAGIC][..], &[7; 16], &[2, 4]].concat();
         let guid = SchemaKey::Guid(Uuid::from_bytes([7; 16]));
         assert_eq!(split(b"abc", Some(&header)), Some((guid, b"\x02\x04abc"[..].into())));
+    }
+
+    #[test]
+    fn header_has_the_protobuf_message_indexes() {
+        let payload = b"\x04\x02\x80\x01abc";
+        for (schema_type, expected) in [(SchemaType::Protobuf, &b"abc"[..]), (SchemaType::Avro, payload)] {
+            let (header, data) = header(Uuid::nil(), schema_type, payload);
+            assert_eq!(data, expected);
+            assert_eq!(split(data, Some(&header)), Some((SchemaKey::Guid(Uuid::nil()), payload[..].into())));
+        }
     }
 
     #[test]

@@ -45,7 +45,11 @@ impl Settings {
     }
 
     pub(crate) fn for_http(values: BTreeMap<String, String>) -> Self {
-        Self { prefixes: vec!["http.".to_owned()], ..Self::new(values) }
+        Self::with_prefix("http.", values)
+    }
+
+    pub(crate) fn with_prefix(prefix: &str, values: BTreeMap<String, String>) -> Self {
+        Self { prefixes: vec![prefix.to_owned()], ..Self::new(values) }
     }
 
     /// Calls `read` with a view in which the settings of a SASL mechanism override those of the listener.

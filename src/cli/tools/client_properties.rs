@@ -2,6 +2,7 @@
 
 mod support;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 pub(super) use self::support::ClientKind;
@@ -57,6 +58,10 @@ impl ClientProperties {
     /// Returns every value that was given for a key.
     pub(super) fn all(&self, key: &'static str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |setting| setting.key == key).map(|setting| setting.value.trim())
+    }
+
+    pub(super) fn to_map(&self) -> BTreeMap<String, String> {
+        self.0.iter().map(|setting| (setting.key.clone(), setting.value.clone())).collect()
     }
 
     /// Parses the value of a key. The error quotes the value and its location, so do not use this for secrets.

@@ -1,5 +1,7 @@
 //! `streamkeeper consume` and `kafka-console-consumer`: print records to stdout, one per line.
 
+mod decode;
+mod format;
 mod group;
 mod last;
 mod print;
@@ -125,11 +127,9 @@ async fn read(
     if group.is_none() {
         let partitions = start::partitions(admin, plan).await?;
         if let StartPosition::Last(count) = plan.start {
-            match last::read(admin, plan, &partitions, count, reader).await.map_err(read_error)? {
-                // Stop as soon as the printer accepts no more records.
-                Ok(records) => drop(records.iter().try_for_each(|record| printer.print_formatted(record))),
-                Err(message) => return Err(ToolError::Failed(message)),
-            }
+            let records = last::read(admin, plan, &partitions, count, reader, &mut printer.formatter).await?;
+            // Stop as soon as the printer accepts no more records.
+            let _ = records.iter().try_for_each(|record| printer.print_formatted(record));
         } else {
             start::assign(admin, plan, &partitions, &std::collections::BTreeMap::new(), reader).await?;
         }
@@ -169,7 +169,8 @@ async fn read(
         {
             group.mark_printed(reader);
         }
-        if printer.count > count {
+        // Time spent waiting for a schema does not count as idle.
+        if printer.formatter.load_missing().await? || printer.count > count {
             (last_record_at, count) = (clock.now(), printer.count);
         }
     }

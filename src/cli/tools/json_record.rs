@@ -3,13 +3,19 @@
 //! UTF-8 data is written as a string (`"key"`, `"value"`) and other data as base64 (`"key_base64"`, `"value_base64"`).
 //! On input, a key or value that is neither a string nor `null` is stored as its JSON text, so objects need no
 //! escaping.
+//!
+//! With a schema registry, a decoded key or value is written as JSON, followed by its schema (`"value_schema_id"`) and
+//! its Protobuf message (`"value_message"`). A schema id of `null` marks data without a schema.
 
 use bytes::Bytes;
-use serde::ser::{SerializeMap, Serializer};
+use serde::ser::{Error as _, SerializeMap, Serializer};
 use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::Value;
 use serde_json::value::RawValue;
 
+use super::registry::{Part, Parts};
 use crate::client::records::{FetchedRecord, Record};
+use crate::schema::wire::SchemaKey;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use crate::types::{TimestampMs, base64};
 
@@ -19,15 +25,50 @@ pub(super) struct InputRecord {
     pub(super) topic: Option<String>,
     pub(super) partition: Option<i32>,
     pub(super) record: Record,
+    pub(super) forms: Parts<InputForm>,
 }
 
-/// Writes a record as JSON, without a line terminator.
-pub(super) fn write(record: &FetchedRecord<'_>, out: &mut Vec<u8>) {
-    // Serializing these fields to a `Vec` cannot fail.
-    let _ = serde_json::to_writer(out, &JsonOutput(record));
+/// How an input line gives a key or value.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct InputForm {
+    /// Whether the record has the contents of a JSON string, without the quotes.
+    pub(super) is_string: bool,
+    pub(super) schema: InputSchema,
+    /// The Protobuf message.
+    pub(super) message: Option<String>,
 }
 
-struct JsonOutput<'a>(&'a FetchedRecord<'a>);
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) enum InputSchema {
+    #[default]
+    Unspecified,
+    /// The data is base64 or missing, so it cannot be encoded.
+    Raw,
+    /// The data was consumed without a schema.
+    None,
+    Named(SchemaKey),
+}
+
+/// A key or value that was decoded with its schema.
+#[derive(Debug)]
+pub(super) struct Decoded {
+    pub(super) json: String,
+    pub(super) key: SchemaKey,
+    /// The Protobuf message.
+    pub(super) message: Option<String>,
+}
+
+/// Writes a record as JSON, without a line terminator. `decoded` is `None` if there is no schema registry.
+pub(super) fn write(
+    record: &FetchedRecord<'_>,
+    decoded: Option<&Parts<Option<Decoded>>>,
+    out: &mut Vec<u8>,
+) -> Result<(), String> {
+    serde_json::to_writer(out, &JsonOutput(record, decoded))
+        .map_err(|error| format!("{}, offset {}: {error}", record.partition, record.offset))
+}
+
+struct JsonOutput<'a>(&'a FetchedRecord<'a>, Option<&'a Parts<Option<Decoded>>>);
 
 impl Serialize for JsonOutput<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -37,14 +78,36 @@ impl Serialize for JsonOutput<'_> {
         map.serialize_entry("partition", &partition.partition)?;
         map.serialize_entry("offset", offset)?;
         map.serialize_entry("timestamp", &record.timestamp.0)?;
-        write_key(&mut map, record.key)?;
-        write_value(&mut map, record.value)?;
+        write_part(&mut map, Part::Key, record.key, self.1)?;
+        write_part(&mut map, Part::Value, record.value, self.1)?;
         if !record.headers.is_empty() {
             let headers: Vec<_> = record.headers.clone().map(|(name, value)| HeaderOutput(name, value)).collect();
             map.serialize_entry("headers", &headers)?;
         }
         map.end()
     }
+}
+
+fn write_part<M: SerializeMap>(
+    map: &mut M,
+    part: Part,
+    bytes: Option<&[u8]>,
+    decoded: Option<&Parts<Option<Decoded>>>,
+) -> Result<(), M::Error> {
+    let [name, id_name, message_name] = match part {
+        Part::Key => ["key", "key_schema_id", "key_message"],
+        Part::Value => ["value", "value_schema_id", "value_message"],
+    };
+    let Some(Decoded { json, key, message }) = decoded.and_then(|parts| parts.get(part).as_ref()) else {
+        if part == Part::Key { write_key(map, bytes) } else { write_value(map, bytes) }?;
+        return if decoded.is_some() && bytes.is_some() { map.serialize_entry(id_name, &()) } else { Ok(()) };
+    };
+    map.serialize_entry(name, serde_json::from_str::<&RawValue>(json).map_err(M::Error::custom)?)?;
+    match key {
+        SchemaKey::Id(id) => map.serialize_entry(id_name, id)?,
+        SchemaKey::Guid(guid) => map.serialize_entry(id_name, &guid.to_string())?,
+    }
+    message.as_ref().map_or(Ok(()), |message| map.serialize_entry(message_name, message))
 }
 
 struct HeaderOutput<'a>(&'a [u8], Option<&'a [u8]>);
@@ -90,6 +153,12 @@ struct JsonInput<'a> {
     #[serde(borrow, default, deserialize_with = "as_written")]
     value: Option<&'a RawValue>,
     value_base64: Option<String>,
+    #[serde(borrow, default, deserialize_with = "as_written")]
+    key_schema_id: Option<&'a RawValue>,
+    #[serde(borrow, default, deserialize_with = "as_written")]
+    value_schema_id: Option<&'a RawValue>,
+    key_message: Option<String>,
+    value_message: Option<String>,
     #[serde(borrow, default)]
     headers: Vec<HeaderInput<'a>>,
 }
@@ -122,6 +191,10 @@ pub(super) fn read(line: &[u8], now: TimestampMs) -> Result<InputRecord, String>
     if input.value.is_none() && input.value_base64.is_none() {
         return Err("missing value; use null for a tombstone".to_owned());
     }
+    let forms = Parts {
+        key: read_form(Part::Key, input.key, input.key_schema_id, input.key_message)?,
+        value: read_form(Part::Value, input.value, input.value_schema_id, input.value_message)?,
+    };
     let headers = input.headers.into_iter().map(|header| {
         let name = read_bytes("key", header.key, header.key_base64)?;
         let name = name.ok_or_else(|| "a header has no key".to_owned())?;
@@ -133,7 +206,29 @@ pub(super) fn read(line: &[u8], now: TimestampMs) -> Result<InputRecord, String>
         value: read_bytes("value", input.value, input.value_base64)?,
         headers: headers.collect::<Result<_, String>>()?,
     };
-    Ok(InputRecord { topic: input.topic, partition: input.partition, record })
+    Ok(InputRecord { topic: input.topic, partition: input.partition, record, forms })
+}
+
+fn read_form(
+    part: Part,
+    json: Option<&RawValue>,
+    schema_id: Option<&RawValue>,
+    message: Option<String>,
+) -> Result<InputForm, String> {
+    let key = |id: &RawValue| match serde_json::from_str::<Value>(id.get()).ok()? {
+        Value::String(guid) => guid.parse().ok().map(SchemaKey::Guid),
+        number => number.as_i64()?.try_into().ok().map(SchemaKey::Id),
+    };
+    let schema = match (json, schema_id) {
+        (None, Some(id)) if id.get() != "null" => return Err(format!("{part}_schema_id requires the field {part}")),
+        (None, _) => InputSchema::Raw,
+        (Some(_), None) => InputSchema::Unspecified,
+        (Some(_), Some(id)) if id.get() == "null" => InputSchema::None,
+        (Some(_), Some(id)) => {
+            InputSchema::Named(key(id).ok_or_else(|| format!("{part}_schema_id is not an id, a GUID or null"))?)
+        }
+    };
+    Ok(InputForm { is_string: json.is_some_and(|json| json.get().starts_with('"')), schema, message })
 }
 
 /// Decodes a field from its text or base64 form. Returns `None` if it is null or missing.
@@ -198,7 +293,7 @@ mod tests {
                 record: record.unwrap(),
             };
             let mut line = Vec::new();
-            write(&fetched, &mut line);
+            write(&fetched, None, &mut line).unwrap();
             let bytes = |bytes: &[u8]| Bytes::copy_from_slice(bytes);
             let record = Record {
                 timestamp: TimestampMs(5),
@@ -206,8 +301,8 @@ mod tests {
                 value: value.map(bytes),
                 headers: headers.iter().map(|(name, value)| (bytes(name), value.map(bytes))).collect(),
             };
-            let expected = InputRecord { topic: Some("orders".to_owned()), partition: Some(3), record };
-            assert_eq!(read(&line, NOW), Ok(expected));
+            let input = read(&line, NOW).unwrap();
+            assert_eq!((input.topic.as_deref(), input.partition, input.record), (Some("orders"), Some(3), record));
             lines.push(String::from_utf8(line).unwrap());
         }
         assert_eq!(
@@ -230,6 +325,8 @@ mod tests {
             ("{\"value\":\"a\",\"vaule\":1}", "column 20: unknown field `vaule`, expected one of "),
             ("{\"value_base64\":\"a\"}", "value_base64 is not valid base64"),
             ("{\"value\":1,\"value_base64\":\"\"}", "value and value_base64 are mutually exclusive"),
+            ("{\"value\":1,\"value_schema_id\":\"7\"}", "value_schema_id is not an id, a GUID or null"),
+            ("{\"value\":1,\"key_schema_id\":7}", "key_schema_id requires the field key"),
             ("{\"value\":1,\"headers\":[{\"value\":\"a\"}]}", "a header has no key"),
         ] {
             let error = value(line).unwrap_err();

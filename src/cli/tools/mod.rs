@@ -33,6 +33,7 @@ mod mirror;
 mod options;
 mod output;
 mod produce;
+mod registry;
 mod reset;
 mod reset_plan;
 mod reset_scope;
@@ -124,6 +125,9 @@ impl Tool {
 pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
     let name = program.rsplit('/').next().unwrap_or(program);
     let name = name.strip_suffix(".sh").unwrap_or(name);
+    if let Some((tool, arguments)) = registry::as_kafka_tool(name, arguments) {
+        return run_as(tool, &arguments);
+    }
     match name {
         "kafka-acls" => Some(acls::run(topics::Style::Kafka, arguments)),
         "kafka-configs" => Some(configs::run(topics::Style::Kafka, arguments)),

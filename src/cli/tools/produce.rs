@@ -1,8 +1,10 @@
 //! `streamkeeper produce` and `kafka-console-producer`: write each line of stdin as a record.
 
+mod encode;
 mod format;
 mod input;
 mod lines;
+mod schema_options;
 mod usage;
 
 use std::io::{IsTerminal, stdin};
@@ -10,10 +12,11 @@ use std::process::ExitCode;
 
 use tokio::time::Instant;
 
+use self::encode::Encoder;
 use self::usage::ProducePlan;
 use super::client_properties::ClientKind;
 use super::command::{Runner, Session, no_positional, positional_topics};
-use super::json_record::InputRecord;
+use super::json_record::{InputRecord, InputSchema};
 use super::signals::Signals;
 use super::specs::records as specs;
 use super::{DEFAULT_BOOTSTRAP, ToolError, output};
@@ -99,6 +102,7 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
         input::spawn_reader(format, clock.clone()).map_err(|error| ToolError::Failed(error.to_string()))?;
     let seed = usize::try_from(clock.wall().0).unwrap_or(0);
     let mut producer = Producer::new(plan.codec, seed, plan.ignores_keys);
+    let mut encoder = plan.encoding.take().map(Encoder::new);
     let mut refreshed_at = Instant::now();
     while let Some(chunk) = chunks.recv().await {
         if refreshed_at.elapsed() >= plan.metadata_max_age && !chunk.lines.is_empty() {
@@ -107,7 +111,7 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
         }
         let mut error = chunk.error;
         for (number, line) in chunk.lines {
-            if let Err(message) = add(&mut producer, admin, plan, line).await {
+            if let Err(message) = add(&mut producer, admin, plan, encoder.as_mut(), line).await {
                 error = Some(format!("line {number}: {message}"));
                 break;
             }
@@ -116,7 +120,8 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
                 flush(&mut producer, admin, progress).await?;
             }
         }
-        if let Some(request) = chunk.topic_limit_request.filter(|_| error.is_none())
+        // The length of a line says little about the size of its encoded record.
+        if let Some(request) = chunk.topic_limit_request.filter(|_| error.is_none() && encoder.is_none())
             && let Some(max) = topic_limit(admin, plan).await
         {
             let _ = request.send(max);
@@ -145,8 +150,15 @@ async fn topic_limit(admin: &mut Admin, plan: &ProducePlan) -> Option<usize> {
     configs.into_iter().find(|config| config.name == "max.message.bytes")?.value?.parse().ok()
 }
 
-async fn add(producer: &mut Producer, admin: &mut Admin, plan: &ProducePlan, line: InputRecord) -> Result<(), String> {
-    let Some(topic) = plan.topic.as_deref().or(line.topic.as_deref()) else {
+async fn add(
+    producer: &mut Producer,
+    admin: &mut Admin,
+    plan: &ProducePlan,
+    encoder: Option<&mut Encoder>,
+    mut line: InputRecord,
+) -> Result<(), String> {
+    let own_topic = line.topic.take();
+    let Some(topic) = plan.topic.as_deref().or(own_topic.as_deref()) else {
         return Err("no topic in the record or on the command line".to_owned());
     };
     if topic.len() > topic_names::BYTES_MAX {
@@ -157,10 +169,19 @@ async fn add(producer: &mut Producer, admin: &mut Admin, plan: &ProducePlan, lin
         ));
     }
     let partition = plan.partition.or(line.partition.filter(|_| plan.keeps_partitions));
-    let mut record = line.record;
-    record.key = plan.key.clone().or(record.key);
+    let InputRecord { record, forms, .. } = &mut line;
+    record.key = plan.key.clone().or(record.key.take());
     record.headers.extend_from_slice(&plan.headers);
     record.value.take_if(|value| plan.empty_is_null && value.is_empty());
+    let names_schema = [&forms.key, &forms.value]
+        .iter()
+        .any(|form| matches!(form.schema, InputSchema::Named(_)) || form.message.is_some());
+    match encoder {
+        Some(encoder) => encoder.encode(topic, &mut line).await?,
+        None if names_schema => return Err("the record names a schema, which requires --schema-registry".to_owned()),
+        None => {}
+    }
+    let record = line.record;
     if let Some(max) = plan.record_bytes_max.filter(|max| record.size_estimate() > *max) {
         return Err(format!("the record is {} bytes, but max.request.size is {max}", record.size_estimate()));
     }

@@ -22,6 +22,21 @@ pub(crate) struct FetchedRecord<'a> {
     pub(crate) record: Record<'a>,
 }
 
+/// How [`RecordReader::poll`] continues after a record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Visit {
+    Continue,
+    Stop,
+    /// Stop without consuming the record, so that a later poll delivers it again.
+    Defer,
+}
+
+impl From<ControlFlow<()>> for Visit {
+    fn from(flow: ControlFlow<()>) -> Self {
+        if flow.is_break() { Self::Stop } else { Self::Continue }
+    }
+}
+
 /// A position that was out of range and was reset to the nearest valid offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OffsetReset {
@@ -71,13 +86,13 @@ impl RecordReader {
         self.unread_positions().is_empty()
     }
 
-    /// Fetches records and passes them to `on_record`, in offset order within each partition, until `on_record` returns
-    /// `Break`. Waits up to `wait` for data. Returns the positions that were out of range and have been reset.
-    pub(crate) async fn poll(
+    /// Fetches records and passes them to `on_record`, in offset order within each partition, until `on_record` ends
+    /// the poll. Waits up to `wait` for data. Returns the positions that were out of range and have been reset.
+    pub(crate) async fn poll<V: Into<Visit>>(
         &mut self,
         admin: &mut Admin,
         wait: Duration,
-        mut on_record: impl FnMut(&FetchedRecord<'_>) -> ControlFlow<()>,
+        mut on_record: impl FnMut(&FetchedRecord<'_>) -> V,
     ) -> Result<Vec<OffsetReset>, ReadError> {
         let mut requested = self.unread_positions();
         if let Some((partition, offset)) = self.truncated.pop_first().and_then(|key| requested.remove_entry(&key)) {
@@ -153,11 +168,11 @@ pub(crate) async fn earliest_and_latest_offsets(
 
 /// Passes the records of a fetched partition to `on_record`, from `position` up to but excluding `end`. Advances
 /// `position` past each delivered record, and past control batches and aborted transactions.
-fn visit_records(
+fn visit_records<V: Into<Visit>>(
     partition: &TopicPartition,
     data: &PartitionData,
     (position, end): (&mut i64, i64),
-    on_record: &mut impl FnMut(&FetchedRecord<'_>) -> ControlFlow<()>,
+    on_record: &mut impl FnMut(&FetchedRecord<'_>) -> V,
 ) -> Result<ControlFlow<()>, BatchError> {
     let mut aborted: Vec<_> = data.aborted_transactions.iter().flatten().collect();
     aborted.sort_by_key(|transaction| transaction.first_offset);
@@ -190,9 +205,10 @@ fn visit_records(
                 }
                 let leader_epoch = Some(header.leader_epoch).filter(|epoch| *epoch >= 0);
                 let timestamp_type = header.attributes.timestamp_type();
-                let flow = on_record(&FetchedRecord { partition, offset, leader_epoch, timestamp_type, record });
-                *position = offset + 1;
-                if flow.is_break() {
+                let fetched = FetchedRecord { partition, offset, leader_epoch, timestamp_type, record };
+                let visit: Visit = on_record(&fetched).into();
+                *position = if visit == Visit::Defer { offset } else { offset + 1 };
+                if visit != Visit::Continue {
                     return Ok(ControlFlow::Break(()));
                 }
             }

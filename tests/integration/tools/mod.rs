@@ -14,6 +14,7 @@ mod native_commands;
 mod offsets;
 mod quotas;
 mod records;
+mod registry;
 mod streams;
 mod topics;
 mod transfer;

@@ -1,13 +1,14 @@
 //! `--last`: the newest records across all partitions, ordered by timestamp.
 
 use std::collections::BTreeMap;
-use std::ops::ControlFlow;
 use std::time::Duration;
 
-use super::print::format_record;
+use super::format::{Formatted, RecordFormatter};
 use super::usage::ConsumePlan;
+use super::{admin_error, read_error};
+use crate::cli::tools::ToolError;
 use crate::client::admin::{Admin, TopicPartition};
-use crate::client::records::{ReadError, RecordReader, earliest_and_latest_offsets};
+use crate::client::records::{FetchedRecord, RecordReader, Visit, earliest_and_latest_offsets};
 
 const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// The factor by which the range of offsets to read grows on each attempt. Offsets can have gaps, so the last N offsets
@@ -29,8 +30,9 @@ pub(super) async fn read(
     partitions: &[TopicPartition],
     limit: usize,
     reader: &mut RecordReader,
-) -> Result<Result<Vec<Vec<u8>>, String>, ReadError> {
-    let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await?;
+    formatter: &mut RecordFormatter,
+) -> Result<Vec<Vec<u8>>, ToolError> {
+    let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
     let mut lookback = i64::try_from(limit).unwrap_or(i64::MAX);
     loop {
         let start = |(partition, end): (&TopicPartition, &i64)| {
@@ -43,27 +45,33 @@ pub(super) async fn read(
         let mut newest_records: BTreeMap<(i64, TopicPartition, i64), Vec<u8>> = BTreeMap::new();
         let mut failure = None;
         while failure.is_none() && !reader.is_done() {
-            let on_record = |fetched: &crate::client::records::FetchedRecord<'_>| {
+            let on_record = |fetched: &FetchedRecord<'_>| {
+                let mut line = Vec::new();
+                match formatter.format(fetched, &mut line) {
+                    Ok(Formatted::Written) => {}
+                    Ok(Formatted::Skipped) => return Visit::Continue,
+                    Ok(Formatted::Deferred) => return Visit::Defer,
+                    Err(error) => {
+                        failure = Some(error);
+                        return Visit::Stop;
+                    }
+                }
                 let entry = by_partition.entry(fetched.partition.clone()).or_default();
                 entry.count += 1;
                 // Timestamps can go backwards. To keep each partition's records in offset order, sort a record by the
                 // highest timestamp seen so far in its partition.
                 entry.newest_ms = entry.newest_ms.max(fetched.record.timestamp.0);
-                let mut formatted = Vec::new();
-                if let Err(error) = format_record(&plan.format, fetched, &mut formatted) {
-                    failure = Some(error);
-                    return ControlFlow::Break(());
-                }
-                newest_records.insert((entry.newest_ms, fetched.partition.clone(), fetched.offset), formatted);
+                newest_records.insert((entry.newest_ms, fetched.partition.clone(), fetched.offset), line);
                 if newest_records.len() > limit {
                     newest_records.pop_first();
                 }
-                ControlFlow::Continue(())
+                Visit::Continue
             };
-            reader.poll(admin, FETCH_WAIT, on_record).await?;
+            reader.poll(admin, FETCH_WAIT, on_record).await.map_err(read_error)?;
+            formatter.load_missing().await?;
         }
         if let Some(error) = failure {
-            return Ok(Err(error));
+            return Err(ToolError::Failed(error));
         }
         let has_enough = |(partition, start): (&TopicPartition, &i64)| {
             let count = by_partition.get(partition).map_or(0, |entry| entry.count);
@@ -73,7 +81,7 @@ pub(super) async fn read(
             if plan.follows {
                 reader.ends.clear();
             }
-            return Ok(Ok(newest_records.into_values().collect()));
+            return Ok(newest_records.into_values().collect());
         }
         lookback = lookback.saturating_mul(LOOKBACK_FACTOR);
     }

@@ -1,11 +1,11 @@
-//! Formats records and writes them to stdout through a buffer.
+//! Writes formatted records to stdout through a buffer.
 
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::ops::ControlFlow;
 
-use super::usage::{ConsumePlan, RecordFormat};
-use crate::cli::tools::{json_record, output};
-use crate::client::records::FetchedRecord;
+use super::format::{Formatted, RecordFormatter};
+use super::usage::ConsumePlan;
+use crate::client::records::{FetchedRecord, Visit};
 use crate::types::printable::{printable_json, printable_lines};
 
 /// The buffer size that triggers a flush.
@@ -23,8 +23,7 @@ pub(super) enum StopReason {
 
 /// A buffered writer of records to stdout.
 pub(super) struct Printer {
-    format: RecordFormat,
-    skips_errors: bool,
+    pub(super) formatter: RecordFormatter,
     count_max: Option<u64>,
     buffer: Vec<u8>,
     /// Whether stdout is a terminal, in which case records are escaped. A pipe or file gets their exact bytes.
@@ -37,8 +36,7 @@ pub(super) struct Printer {
 impl Printer {
     pub(super) fn new(plan: &ConsumePlan) -> Self {
         Self {
-            format: plan.format.clone(),
-            skips_errors: plan.skips_errors,
+            formatter: RecordFormatter::new(plan),
             count_max: plan.max_records,
             buffer: Vec::new(),
             is_terminal: io::stdout().is_terminal(),
@@ -47,18 +45,13 @@ impl Printer {
         }
     }
 
-    /// Prints a record. Returns `Break` if no more records should be read.
-    pub(super) fn print(&mut self, record: &FetchedRecord<'_>) -> ControlFlow<()> {
-        let before = self.buffer.len();
-        if let Err(error) = format_record(&self.format, record, &mut self.buffer) {
-            self.buffer.truncate(before);
-            if !self.skips_errors {
-                return self.stop(StopReason::Failed(error));
-            }
-            output::eprint_now(format_args!("{error}; skipping the record"));
-            return ControlFlow::Continue(());
+    pub(super) fn print(&mut self, record: &FetchedRecord<'_>) -> Visit {
+        match self.formatter.format(record, &mut self.buffer) {
+            Ok(Formatted::Written) => self.count_record().into(),
+            Ok(Formatted::Skipped) => Visit::Continue,
+            Ok(Formatted::Deferred) => Visit::Defer,
+            Err(error) => self.stop(StopReason::Failed(error)).into(),
         }
-        self.count_record()
     }
 
     /// Prints a record that is already formatted.
@@ -90,7 +83,7 @@ impl Printer {
     /// Writes the buffer to stdout. Returns `false` if the printer has stopped because of an error or a closed pipe.
     pub(super) fn flush(&mut self) -> bool {
         if self.is_terminal {
-            let escape = if self.format == RecordFormat::Json { printable_json } else { printable_lines };
+            let escape = if self.formatter.is_json() { printable_json } else { printable_lines };
             self.buffer = escape(&String::from_utf8_lossy(&self.buffer)).into_bytes();
         }
         let mut stdout = io::stdout().lock();
@@ -106,21 +99,4 @@ impl Printer {
         }
         !matches!(self.stopped, Some(StopReason::Closed | StopReason::Failed(_)))
     }
-}
-
-/// Formats a record, including its line terminator.
-pub(super) fn format_record(
-    format: &RecordFormat,
-    record: &FetchedRecord<'_>,
-    out: &mut Vec<u8>,
-) -> Result<(), String> {
-    match format {
-        RecordFormat::Json => {
-            json_record::write(record, out);
-            out.push(b'\n');
-        }
-        RecordFormat::Text(text) => text.print(record, out)?,
-        RecordFormat::NoOp => {}
-    }
-    Ok(())
 }

@@ -2,6 +2,8 @@
 
 use std::fmt::{Display, Write as _};
 
+use crate::cli::tools::json_record::Decoded;
+use crate::cli::tools::registry::{Parts, language_of_class};
 use crate::client::records::FetchedRecord;
 use crate::protocol::batch::TimestampType;
 
@@ -16,6 +18,9 @@ pub(super) struct TextFormatter {
     pub(super) headers: bool,
     pub(super) key: bool,
     pub(super) value: bool,
+    /// Whether a decoded key or value is followed by its schema id.
+    pub(super) schema_ids: bool,
+    pub(super) schema_id_separator: String,
     pub(super) separator: String,
     pub(super) line_end: String,
     pub(super) headers_separator: String,
@@ -36,6 +41,8 @@ impl Default for TextFormatter {
             headers: false,
             key: false,
             value: true,
+            schema_ids: false,
+            schema_id_separator: "\t".to_owned(),
             separator: "\t".to_owned(),
             line_end: "\n".to_owned(),
             headers_separator: ",".to_owned(),
@@ -60,10 +67,12 @@ pub(super) enum Deserializer {
     Long,
     Float,
     Double,
+    /// JSON, decoded with a schema from the registry.
+    Schema,
 }
 
 impl Deserializer {
-    const ALL: [(&str, Self); 11] = [
+    const ALL: [(&str, Self); 12] = [
         ("string", Self::Text),
         ("bytearray", Self::Text),
         ("bytebuffer", Self::Text),
@@ -75,11 +84,15 @@ impl Deserializer {
         ("long", Self::Long),
         ("float", Self::Float),
         ("double", Self::Double),
+        ("schema", Self::Schema),
     ];
 
     /// Parses a short name such as `long`, or a class name such as
     /// `org.apache.kafka.common.serialization.LongDeserializer`.
     pub(super) fn parse(name: &str) -> Result<Self, String> {
+        if language_of_class(name, "Kafka", "Deserializer").is_some() {
+            return Ok(Self::Schema);
+        }
         let short = name.trim().rsplit('.').next().unwrap_or_default();
         let short = short.strip_suffix("Deserializer").unwrap_or(short).to_lowercase();
         let entry = Self::ALL.iter().find(|(type_name, _)| *type_name == short);
@@ -104,7 +117,7 @@ impl Deserializer {
 
     fn decode(self, bytes: &[u8]) -> Option<String> {
         Some(match self {
-            Self::Text => return None,
+            Self::Text | Self::Schema => return None,
             Self::Bytes => bytes.iter().fold(String::new(), |mut text, byte| {
                 if (b' '..=b'~').contains(byte) {
                     text.push(char::from(*byte));
@@ -126,7 +139,12 @@ impl Deserializer {
 
 impl TextFormatter {
     /// Formats a record, including its line terminator.
-    pub(super) fn print(&self, fetched: &FetchedRecord<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+    pub(super) fn print(
+        &self,
+        fetched: &FetchedRecord<'_>,
+        decoded: &Parts<Option<Decoded>>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
         let mut is_first = true;
         let mut separate = |out: &mut Vec<u8>| {
             if !std::mem::take(&mut is_first) {
@@ -156,14 +174,24 @@ impl TextFormatter {
             separate(out);
             self.print_headers(fetched, out)?;
         }
-        for (is_enabled, kind, bytes, name) in [
-            (self.key, self.key_type, fetched.record.key, "key"),
-            (self.value, self.value_type, fetched.record.value, "value"),
+        for (is_enabled, kind, bytes, decoded, name) in [
+            (self.key, self.key_type, fetched.record.key, &decoded.key, "key"),
+            (self.value, self.value_type, fetched.record.value, &decoded.value, "value"),
         ] {
-            if is_enabled {
-                separate(out);
+            if !is_enabled {
+                continue;
+            }
+            separate(out);
+            if let Some(decoded) = decoded {
+                out.extend_from_slice(decoded.json.as_bytes());
+            } else {
                 let location = || format!("{name} of {}, offset {}", fetched.partition, fetched.offset);
                 self.print_bytes(kind, bytes, out).map_err(|error| format!("{}: {error}", location()))?;
+            }
+            if self.schema_ids && (decoded.is_some() || bytes.is_none() && kind == Deserializer::Schema) {
+                out.extend_from_slice(self.schema_id_separator.as_bytes());
+                let id = decoded.as_ref().map_or_else(|| self.null.clone(), |decoded| decoded.key.to_string());
+                out.extend_from_slice(id.as_bytes());
             }
         }
         out.extend_from_slice(self.line_end.as_bytes());

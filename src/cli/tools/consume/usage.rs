@@ -1,15 +1,19 @@
 //! Builds a consume plan from the options of `streamkeeper consume` or `kafka-console-consumer`.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::decode::{DecodePlan, Decoding};
 use super::text::{Deserializer, TextFormatter};
 use crate::cli::tools::client_properties::ClientProperties;
 use crate::cli::tools::command::properties;
 use crate::cli::tools::options::Options;
+use crate::cli::tools::registry::{self, Parts};
 use crate::cli::tools::time::{parse_datetime, parse_duration};
 use crate::cli::tools::{ToolError, output};
 use crate::client::admin::Isolation;
 use crate::client::records::Subscription;
+use crate::client::registry::RegistryConfig;
 use crate::config::OffsetReset;
 use crate::types::TimestampMs;
 
@@ -23,7 +27,7 @@ const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
 const METADATA_MAX_AGE: Duration = Duration::from_secs(5);
 
 /// The records to consume and how to print them.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub(super) struct ConsumePlan {
     pub(super) subscription: Subscription,
     pub(super) partition: Option<i32>,
@@ -37,6 +41,8 @@ pub(super) struct ConsumePlan {
     pub(super) isolation: Isolation,
     pub(super) group: Option<String>,
     pub(super) format: RecordFormat,
+    /// `None` without a schema registry.
+    pub(super) decoding: Option<DecodePlan>,
     /// Whether to skip records that cannot be formatted.
     pub(super) skips_errors: bool,
     /// Whether to exit like Kafka's console consumer, which prints a record count and does not treat a timeout as an
@@ -122,15 +128,8 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
         }
         (None, None) => StartPosition::Beginning,
     };
-    warn_unused(options, client);
-    let separator = options.value("key-separator").map(|text| text.replace("\\t", "\t"));
-    let text = TextFormatter {
-        key: separator.is_some(),
-        separator: separator.unwrap_or_default(),
-        key_type: deserializer(options.value("key-as"))?,
-        value_type: deserializer(options.value("value-as"))?,
-        ..TextFormatter::default()
-    };
+    let (format, decoding) = native_format(options)?;
+    warn_unused(options, client, decoding.is_some());
     let (group, follows) = (options.value("group").map(str::to_owned), options.has("follow"));
     let default_timeout = (group.is_some() && !follows).then_some(GROUP_IDLE_TIMEOUT);
     Ok(ConsumePlan {
@@ -142,21 +141,54 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
         idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis).or(default_timeout),
         isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
         group,
-        format: if options.has("json") { RecordFormat::Json } else { RecordFormat::Text(text) },
-        skips_errors: false,
+        format,
+        decoding,
+        skips_errors: options.has("skip-message-on-error"),
         is_console: false,
         consumer: ConsumerConfig::read(client)?,
     })
 }
 
+fn native_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>), ToolError> {
+    let separator = options.value("key-separator").map(|text| text.replace("\\t", "\t"));
+    let text = TextFormatter {
+        key: separator.is_some(),
+        separator: separator.unwrap_or_default(),
+        key_type: deserializer(options.value("key-as"))?,
+        value_type: deserializer(options.value("value-as"))?,
+        ..TextFormatter::default()
+    };
+    let types = [(text.key_type, "--key-as schema"), (text.value_type, "--value-as schema")];
+    let needed_by = types.into_iter().find(|(kind, _)| *kind == Deserializer::Schema).map(|(_, option)| option);
+    let is_json = options.has("json");
+    let parts = Parts {
+        key: decoding(text.key || is_json, text.key_type, options.has("key-as")),
+        value: decoding(true, text.value_type, options.has("value-as")),
+    };
+    let decoding = registry::native_config(options, needed_by)?.map(|registry| DecodePlan { registry, parts });
+    Ok((if is_json { RecordFormat::Json } else { RecordFormat::Text(text) }, decoding))
+}
+
+/// How a key or value is decoded if there is a registry. `is_chosen` says whether the user has set its type.
+fn decoding(is_printed: bool, kind: Deserializer, is_chosen: bool) -> Decoding {
+    match kind {
+        Deserializer::Schema if is_printed => Decoding::Always,
+        _ if is_printed && !is_chosen => Decoding::IfFramed,
+        _ => Decoding::Never,
+    }
+}
+
 /// Warns about options and properties that have no effect in combination with the other options.
-fn warn_unused(options: &Options, client: &ClientProperties) {
+fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool) {
     let has_start = ["from", "from-beginning", "last"].iter().any(|option| options.has(option));
     let has_reset = client.text("auto.offset.reset").is_some_and(|reset| reset != "earliest");
     let (is_json, has_group) = (options.has("json"), options.has("group"));
+    let has_key_type = options.has("key-separator") || is_json && has_registry;
+    let has_url = client.text(RegistryConfig::URL).is_some();
     for (is_unused, name, reason) in [
-        (options.has("key-as") && !options.has("key-separator"), "--key-as", "without --key-separator"),
-        (options.has("value-as") && is_json, "--value-as", "with --json"),
+        (options.has("key-as") && !has_key_type, "--key-as", "without --key-separator"),
+        (options.has("value-as") && is_json && !has_registry, "--value-as", "with --json"),
+        (has_url && !has_registry, RegistryConfig::URL, "here; decode values with --value-as schema"),
         // Inspecting a topic with an application's properties file must not commit offsets for that application's
         // group.
         (client.text("group.id").is_some() && !has_group, "group.id", "here; join a group with --group"),
@@ -244,6 +276,7 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
         (None, Some(StartPosition::Committed)) if partition.is_some() => StartPosition::End,
         (None, reset) => reset.unwrap_or(StartPosition::End),
     };
+    let (format, decoding) = console_format(options)?;
     Ok(ConsumePlan {
         subscription,
         partition,
@@ -253,7 +286,8 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
         idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis),
         isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
         group: group.map(str::to_owned),
-        format: console_format(options)?,
+        format,
+        decoding,
         skips_errors: options.has("skip-message-on-error"),
         is_console: true,
         consumer: ConsumerConfig::read(client)?,
@@ -273,19 +307,46 @@ fn console_offset(offset: &str) -> Result<StartPosition, ToolError> {
     }
 }
 
-fn console_format(options: &Options) -> Result<RecordFormat, ToolError> {
+fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>), ToolError> {
     let class = options.value("formatter").unwrap_or("DefaultMessageFormatter");
+    let mut text = TextFormatter::default();
     match class.rsplit(['.', '$']).next() {
         Some("DefaultMessageFormatter") => {}
-        Some("NoOpMessageFormatter") => return Ok(RecordFormat::NoOp),
+        Some("NoOpMessageFormatter") => return Ok((RecordFormat::NoOp, None)),
+        _ if registry::language_of_class(class, "", "MessageFormatter").is_some() => {
+            text.value_type = Deserializer::Schema
+        }
         _ => {
             return Err(usage_error(&format!(
                 "{class} is not supported; use streamkeeper consume --json to print all record fields"
             )));
         }
     }
-    let mut text = TextFormatter::default();
-    for (name, value) in properties(options, "formatter-config", &["property", "formatter-property"])? {
+    let mut properties = properties(options, "formatter-config", &["property", "formatter-property"])?;
+    let (mut has_key_type, mut has_value_type) = (false, false);
+    for (part, kind, is_chosen) in
+        [("key", &mut text.key_type, &mut has_key_type), ("value", &mut text.value_type, &mut has_value_type)]
+    {
+        let property = properties.remove(&format!("{part}.deserializer"));
+        if let Some(name) = options.value(&format!("{part}-deserializer")).or(property.as_deref()) {
+            (*kind, *is_chosen) = (deserializer(Some(name))?, true);
+        }
+    }
+    let is_needed = [text.key_type, text.value_type].contains(&Deserializer::Schema);
+    let registry = registry::console_config(options, &mut properties, is_needed)?;
+    apply_properties(&mut text, properties)?;
+    if text.schema_ids && registry.is_none() {
+        return Err(registry::missing_url("print.schema.ids"));
+    }
+    let parts = Parts {
+        key: decoding(text.key, text.key_type, has_key_type),
+        value: decoding(text.value, text.value_type, has_value_type),
+    };
+    Ok((RecordFormat::Text(text), registry.map(|registry| DecodePlan { registry, parts })))
+}
+
+fn apply_properties(text: &mut TextFormatter, properties: BTreeMap<String, String>) -> Result<(), ToolError> {
+    for (name, value) in properties {
         let is_true = value.trim().eq_ignore_ascii_case("true");
         match name.as_str() {
             "print.timestamp" => text.timestamp = is_true,
@@ -299,18 +360,16 @@ fn console_format(options: &Options) -> Result<RecordFormat, ToolError> {
             "line.separator" => text.line_end = value,
             "headers.separator" => text.headers_separator = value,
             "null.literal" => text.null = value,
-            "key.deserializer" => text.key_type = deserializer(Some(&value))?,
-            "value.deserializer" => text.value_type = deserializer(Some(&value))?,
+            "print.schema.ids" => text.schema_ids = is_true,
+            "schema.id.separator" => text.schema_id_separator = value,
             "header.deserializer" | "headers.deserializer" => text.header_type = deserializer(Some(&value))?,
             other => return Err(usage_error(&format!("{other} is not a known formatter property"))),
         }
     }
-    for (option, target) in [("key-deserializer", &mut text.key_type), ("value-deserializer", &mut text.value_type)] {
-        if options.has(option) {
-            *target = deserializer(options.value(option))?;
-        }
+    if text.header_type == Deserializer::Schema {
+        return Err(usage_error("Headers cannot be decoded with a schema"));
     }
-    Ok(RecordFormat::Text(text))
+    Ok(())
 }
 
 fn deserializer(name: Option<&str>) -> Result<Deserializer, ToolError> {

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 
 use crate::cli::tools::json_record::{self, InputRecord};
+use crate::cli::tools::registry::Parts;
 use crate::client::records::Record;
 use crate::types::TimestampMs;
 use crate::types::printable::EXCERPT_BYTES_MAX;
@@ -63,7 +64,7 @@ impl LineFormat {
             }
             Self::Text(text) => {
                 let record = text.read(line, number, now)?;
-                Ok(Some(InputRecord { topic: None, partition: None, record }))
+                Ok(Some(InputRecord { topic: None, partition: None, record, forms: Parts::default() }))
             }
         }
     }

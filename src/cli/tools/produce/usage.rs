@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::encode::{EncodePlan, SchemaChoice};
 use super::format::{LineFormat, TextFormat};
+use super::schema_options;
 use crate::cli::tools::command::properties;
 use crate::cli::tools::options::Options;
 use crate::cli::tools::{ToolError, output};
@@ -38,6 +40,8 @@ pub(super) struct ProducePlan {
     pub(super) codec: Compression,
     /// The format of input lines. `None` once it has been moved to the reader thread.
     pub(super) format: Option<LineFormat>,
+    /// `None` without a schema registry, and once it has been moved to the encoder.
+    pub(super) encoding: Option<EncodePlan>,
 }
 
 /// Builds the plan for `streamkeeper produce`.
@@ -57,9 +61,10 @@ pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
         return Err(usage_error("Only one topic is allowed; use --json to set a topic per record"));
     }
     let separator = separator.map(|text| text.replace("\\t", "\t"));
+    let encoding = schema_options::native(options)?;
     let text = TextFormat {
         has_key: separator.is_some(),
-        skips_blank: separator.is_some(),
+        skips_blank: separator.is_some() || encodes_values(encoding.as_ref()) && !options.has("tombstone"),
         key_separator: separator.unwrap_or_default(),
         ..TextFormat::default()
     };
@@ -70,6 +75,7 @@ pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
         key: options.value("key").map(bytes),
         headers: options.values("header").iter().map(|text| header(text)).collect::<Result<_, _>>()?,
         empty_is_null: options.has("tombstone"),
+        encoding,
         ..base_plan(options, options.value("codec").map(|name| codec("codec", name)).transpose()?, format)?
     })
 }
@@ -95,7 +101,12 @@ fn base_plan(
         metadata_max_age: metadata_max_age.or(client.millis("metadata.max.age.ms")?).unwrap_or(METADATA_MAX_AGE),
         codec: codec_override.map_or_else(configured_codec, Ok)?,
         format: Some(format),
+        encoding: None,
     })
+}
+
+fn encodes_values(encoding: Option<&EncodePlan>) -> bool {
+    encoding.is_some_and(|encoding| encoding.parts.value.schema != SchemaChoice::Plain)
 }
 
 fn bytes(text: &str) -> Bytes {
@@ -130,8 +141,16 @@ pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
     }
     let codec_name = options.has("compression-codec").then(|| options.value("compression-codec").unwrap_or("gzip"));
     let codec = codec_name.map(|name| codec("compression.type", name)).transpose()?;
-    let text = text_format(&properties(options, "reader-config", &["property", "reader-property"])?)?;
-    base_plan(options, codec, LineFormat::Text(check_separators(text)?))
+    let mut properties = properties(options, "reader-config", &["property", "reader-property"])?;
+    let encoding = schema_options::console(options, &mut properties)?;
+    let mut text = text_format(&properties)?;
+    text.skips_blank = encodes_values(encoding.as_ref()) && text.null_marker.as_deref() != Some("");
+    let has_key_schema =
+        |plan: &EncodePlan| !matches!(plan.parts.key.schema, SchemaChoice::Default | SchemaChoice::Plain);
+    if !text.has_key && encoding.as_ref().is_some_and(has_key_schema) {
+        return Err(usage_error("A key schema requires the property parse.key=true"));
+    }
+    Ok(ProducePlan { encoding, ..base_plan(options, codec, LineFormat::Text(check_separators(text)?))? })
 }
 
 fn codec(option: &str, name: &str) -> Result<Compression, ToolError> {

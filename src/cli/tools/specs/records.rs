@@ -12,6 +12,14 @@ const HELP_AND_VERSION: &[OptionSpec] =
     &[OptionSpec::flag("help", "Print help."), OptionSpec::flag("version", "Print the version.")];
 
 const TOPIC: OptionSpec = OptionSpec::value("topic", Arity::One("topic"), "The topic name.");
+const REGISTRY: OptionSpec = OptionSpec::value(
+    "schema-registry",
+    Arity::One("url"),
+    "Convert between JSON and Avro, Protobuf or JSON Schema records with the schemas in this Confluent-compatible \
+     registry. Accepts a comma-separated list.",
+);
+const SKIP_ERRORS: OptionSpec =
+    OptionSpec::flag("skip-message-on-error", "Skip records that cannot be formatted instead of exiting.");
 const DEPRECATED_ALIAS: &str = "Deprecated alias for the corresponding option above.";
 const NO_EFFECT: &str = "Accepted, no effect: records are sent in large batches, and every batch must be acknowledged.";
 
@@ -53,6 +61,42 @@ Exits with code 0 only if every record was acknowledged.",
             ]],
         },
         &Section {
+            title: "Schemas",
+            options: &[&[
+                REGISTRY,
+                OptionSpec::value(
+                    "value-subject",
+                    Arity::One("subject"),
+                    "The subject of the values' schema (default: TOPIC-value).",
+                ),
+                OptionSpec::value(
+                    "value-version",
+                    Arity::One("version"),
+                    "The subject's version: a number or latest (default).",
+                ),
+                OptionSpec::value(
+                    "value-schema-id",
+                    Arity::One("id"),
+                    "The id of the values' schema, instead of a subject.",
+                ),
+                OptionSpec::value(
+                    "value-message",
+                    Arity::One("name"),
+                    "The Protobuf message of values (default: the schema's first).",
+                ),
+                OptionSpec::flag("plain-value", "Write values unchanged, and encode only keys."),
+                OptionSpec::value(
+                    "key-subject",
+                    Arity::One("subject"),
+                    "The subject of the keys' schema (default: TOPIC-key if it exists, and otherwise none).",
+                ),
+                OptionSpec::value("key-version", Arity::One("version"), "Like --value-version, for keys."),
+                OptionSpec::value("key-schema-id", Arity::One("id"), "Like --value-schema-id, for keys."),
+                OptionSpec::value("key-message", Arity::One("name"), "Like --value-message, for keys."),
+                OptionSpec::flag("plain-key", "Write keys unchanged, even if TOPIC-key exists."),
+            ]],
+        },
+        &Section {
             title: "Producer options",
             options: &[&[
                 OptionSpec::value(
@@ -76,6 +120,7 @@ Exits with code 0 only if every record was acknowledged.",
         ("Write a record with a key and a header", "orders --key 42 --header source=cli <<< hello"),
         ("Write key:value lines from a file", "orders --key-separator : < orders.txt"),
         ("Restore records saved with consume --json", "--json < backup.jsonl"),
+        ("Encode JSON lines with the schema of orders-value", "orders --schema-registry localhost:8081 < orders.jsonl"),
     ],
 };
 
@@ -93,13 +138,15 @@ pub(in crate::cli::tools) const CONSOLE_PRODUCER: CommandSpec = CommandSpec {
                     Arity::Repeated("name=value"),
                     "Set a line reader property: parse.key, key.separator (default: tab), parse.headers, \
                      headers.delimiter (default: tab), headers.separator (default: comma), headers.key.separator \
-                     (default: colon), null.marker or ignore.error. May be repeated.",
+                     (default: colon), null.marker or ignore.error. To encode JSON, set schema.registry.url, and \
+                     optionally value.schema, value.schema.file or value.schema.id. May be repeated.",
                 ),
                 OptionSpec::value("reader-config", Arity::One("file"), "Read line reader properties from this file."),
                 OptionSpec::value("property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
-                OptionSpec::unsupported(
+                OptionSpec::value(
                     "line-reader",
-                    "Java classes cannot be loaded; use streamkeeper produce --json to write arbitrary records",
+                    Arity::One("class"),
+                    "Encode JSON with a schema: AvroMessageReader, ProtobufMessageReader or JsonSchemaMessageReader.",
                 ),
             ]],
         },
@@ -222,9 +269,12 @@ Exits after reading the existing records, unless --follow is given.",
                 OptionSpec::value(
                     "value-as",
                     Arity::One("type"),
-                    "Decode values as this type, such as long, integer, double or bytes (escaped).",
+                    "Decode values as this type, such as long, integer, double, bytes (escaped) or schema. With \
+                     --schema-registry, the default is to decode the values that name a schema.",
                 ),
                 OptionSpec::value("key-as", Arity::One("type"), "Decode keys as this type (see --value-as)."),
+                REGISTRY,
+                SKIP_ERRORS,
             ]],
         },
         &Section { title: "Connection", options: &[CLIENT, PROPERTIES, HELP_AND_VERSION] },
@@ -236,6 +286,7 @@ Exits after reading the existing records, unless --follow is given.",
             "orders --follow --max-messages 3 --timeout-ms 10000",
         ),
         ("Save a topic to a file", "orders --json > orders.jsonl"),
+        ("Print Avro, Protobuf or JSON Schema records as JSON", "orders --schema-registry localhost:8081"),
     ],
 };
 
@@ -286,8 +337,8 @@ pub(in crate::cli::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
                     Arity::Repeated("name=value"),
                     "Set a formatter property: print.timestamp, print.partition, print.offset, print.epoch, \
                      print.headers, print.key, print.value (each true or false), key.separator, line.separator, \
-                     headers.separator, null.literal, key.deserializer, value.deserializer or \
-                     header.deserializer. May be repeated.",
+                     headers.separator, null.literal, key.deserializer, value.deserializer, header.deserializer, \
+                     schema.registry.url, print.schema.ids or schema.id.separator. May be repeated.",
                 ),
                 OptionSpec::value("formatter-config", Arity::One("file"), "Read formatter properties from this file."),
                 OptionSpec::value("property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
@@ -304,9 +355,10 @@ pub(in crate::cli::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
                 OptionSpec::value(
                     "formatter",
                     Arity::One("class"),
-                    "Message formatter: DefaultMessageFormatter or NoOpMessageFormatter.",
+                    "Message formatter: DefaultMessageFormatter, NoOpMessageFormatter, AvroMessageFormatter, \
+                     ProtobufMessageFormatter or JsonSchemaMessageFormatter.",
                 ),
-                OptionSpec::flag("skip-message-on-error", "Skip records that cannot be formatted instead of exiting."),
+                SKIP_ERRORS,
                 OptionSpec::unsupported("enable-systest-events", "it is only used by Kafka's system tests"),
             ]],
         },

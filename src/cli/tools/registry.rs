@@ -1,0 +1,123 @@
+//! The schema registry options that `produce` and `consume` share.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::time::Duration;
+
+use super::ToolError;
+use super::options::Options;
+use crate::client::registry::RegistryConfig;
+use crate::schema::{SchemaType, wire};
+
+/// The default of Confluent's console tools. It applies only if one of their names or classes is used.
+const CONSOLE_URL: &str = "http://localhost:8081";
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// Each schema language, as it is spelled in the names of Confluent's console tools and of their classes.
+const CONSOLE_NAMES: [(SchemaType, &str, &str); 3] = [
+    (SchemaType::Avro, "avro", "Avro"),
+    (SchemaType::Protobuf, "protobuf", "Protobuf"),
+    (SchemaType::Json, "json-schema", "JsonSchema"),
+];
+
+/// A part of a record that can have a schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Part {
+    Key,
+    Value,
+}
+
+impl Part {
+    /// The subject that serializers use by default.
+    pub(super) fn subject(self, topic: &str) -> String {
+        format!("{topic}-{self}")
+    }
+
+    /// The name of the header that can identify this part's schema.
+    pub(super) fn header(self) -> &'static [u8] {
+        match self {
+            Self::Key => wire::KEY_HEADER.as_bytes(),
+            Self::Value => wire::VALUE_HEADER.as_bytes(),
+        }
+    }
+}
+
+impl fmt::Display for Part {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Self::Key { "key" } else { "value" })
+    }
+}
+
+/// One value for each [`Part`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Parts<T> {
+    pub(super) key: T,
+    pub(super) value: T,
+}
+
+impl<T> Parts<T> {
+    pub(super) fn try_from_fn<E>(mut create: impl FnMut(Part) -> Result<T, E>) -> Result<Self, E> {
+        Ok(Self { key: create(Part::Key)?, value: create(Part::Value)? })
+    }
+
+    pub(super) fn get(&self, part: Part) -> &T {
+        if part == Part::Key { &self.key } else { &self.value }
+    }
+}
+
+/// The registry of a native command. An application's properties file must not change what a command reads or writes,
+/// so `schema.registry.url` applies only if an option that needs a registry is given.
+pub(super) fn native_config(options: &Options, needed_by: Option<&str>) -> Result<Option<RegistryConfig>, ToolError> {
+    let property = options.client()?.text(RegistryConfig::URL).filter(|_| needed_by.is_some());
+    match (options.value("schema-registry").or(property), needed_by) {
+        (Some(urls), _) => config(options, urls, BTreeMap::new()).map(Some),
+        (None, Some(option)) => Err(ToolError::Usage(format!("{option} requires --schema-registry"))),
+        (None, None) => Ok(None),
+    }
+}
+
+/// The registry of a console tool, from its formatter or reader properties. The registry's properties are removed.
+pub(super) fn console_config(
+    options: &Options,
+    properties: &mut BTreeMap<String, String>,
+    is_needed: bool,
+) -> Result<Option<RegistryConfig>, ToolError> {
+    let own: BTreeMap<_, _> = properties.extract_if(.., |key, _| RegistryConfig::is_property(key)).collect();
+    let fallback = is_needed.then_some(options.client()?.text(RegistryConfig::URL).unwrap_or(CONSOLE_URL));
+    match (own.get(RegistryConfig::URL).map(String::as_str).or(fallback), own.keys().next()) {
+        (Some(urls), _) => config(options, urls, own.clone()).map(Some),
+        (None, Some(key)) => Err(missing_url(key)),
+        (None, None) => Ok(None),
+    }
+}
+
+pub(super) fn missing_url(property: &str) -> ToolError {
+    ToolError::Usage(format!("{property} requires the property {}", RegistryConfig::URL))
+}
+
+fn config(options: &Options, urls: &str, overrides: BTreeMap<String, String>) -> Result<RegistryConfig, ToolError> {
+    let client = options.client()?;
+    let timeout = client.millis("request.timeout.ms")?.unwrap_or(REQUEST_TIMEOUT);
+    let mut properties = client.to_map();
+    properties.extend(overrides);
+    RegistryConfig::new(urls, properties, timeout).map_err(|error| ToolError::Failed(error.to_string()))
+}
+
+/// The schema language of a Java class whose name, without its package, is `prefix`, the language and `suffix`.
+pub(super) fn language_of_class(class: &str, prefix: &str, suffix: &str) -> Option<SchemaType> {
+    let language = class.trim().rsplit('.').next()?.strip_prefix(prefix)?.strip_suffix(suffix)?;
+    CONSOLE_NAMES.iter().find(|(_, _, name)| *name == language).map(|(schema_type, _, _)| *schema_type)
+}
+
+/// Translates a call of a tool such as `kafka-avro-console-consumer` to the name and arguments of Kafka's tool.
+pub(super) fn as_kafka_tool(program: &str, arguments: &[String]) -> Option<(&'static str, Vec<String>)> {
+    let (language, role) = program.strip_prefix("kafka-")?.split_once("-console-")?;
+    let (_, _, language) = CONSOLE_NAMES.iter().find(|(_, name, _)| *name == language)?;
+    let (tool, option, suffix) = match role {
+        "consumer" => ("kafka-console-consumer", "--formatter", "MessageFormatter"),
+        "producer" => ("kafka-console-producer", "--line-reader", "MessageReader"),
+        _ => return None,
+    };
+    let has_class = arguments.iter().any(|argument| argument.split('=').next() == Some(option));
+    let class = (!has_class).then(|| format!("{option}={language}{suffix}"));
+    Some((tool, class.into_iter().chain(arguments.iter().cloned()).collect()))
+}

@@ -1,0 +1,223 @@
+//! A client for Confluent-compatible schema registries. It returns schemas parsed, together with their references.
+
+mod cache;
+mod config;
+mod transport;
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::json;
+
+use self::cache::Cache;
+pub(crate) use self::config::RegistryConfig;
+use self::transport::Transport;
+pub(crate) use self::transport::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
+use crate::schema::wire::SchemaKey;
+use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SCHEMA_BYTES_MAX, Schema, SchemaType};
+
+/// The characters that are escaped in a path segment.
+const SEGMENT_ESCAPES: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+
+/// A failed lookup or registration. The message never contains credentials.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum RegistryError {
+    /// The subject, version or schema does not exist.
+    #[error("{0}")]
+    NotFound(String),
+    /// The schema exists, but cannot be parsed or exceeds a limit.
+    #[error("{0}")]
+    Unusable(String),
+    /// The registry cannot be reached or has rejected the request.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// A version of a subject.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Version {
+    #[default]
+    Latest,
+    Number(i32),
+}
+
+impl fmt::Display for Version {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Latest => f.write_str("latest"),
+            Self::Number(number) => number.fmt(f),
+        }
+    }
+}
+
+/// A parsed schema from a registry.
+#[derive(Debug)]
+pub(crate) struct RegisteredSchema {
+    pub(crate) key: SchemaKey,
+    pub(crate) schema: Schema,
+    /// Whether serializers must apply data contract rules, such as field encryption.
+    pub(crate) has_rules: bool,
+    /// The size of the schema's text, including its dependencies.
+    text_bytes: usize,
+}
+
+pub(crate) type Lookup = Result<Arc<RegisteredSchema>, RegistryError>;
+
+/// A schema in a response. Registries differ in whether they omit an empty field or send `null`.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SchemaResponse {
+    id: Option<i32>,
+    schema: String,
+    schema_type: Option<SchemaType>,
+    references: Option<Vec<Reference>>,
+    rule_set: Option<RuleSet>,
+}
+
+#[derive(Deserialize)]
+struct Reference {
+    name: String,
+    subject: String,
+    version: i32,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RuleSet {
+    domain_rules: Option<Vec<IgnoredAny>>,
+    encoding_rules: Option<Vec<IgnoredAny>>,
+}
+
+pub(crate) struct RegistryClient {
+    transport: Transport,
+    cache: Cache,
+}
+
+impl RegistryClient {
+    /// Does not connect yet.
+    pub(crate) fn new(config: RegistryConfig) -> Self {
+        Self { transport: Transport::new(config), cache: Cache::default() }
+    }
+
+    /// The result of an earlier call of [`RegistryClient::schema`], if it is still cached.
+    pub(crate) fn cached(&self, key: SchemaKey) -> Option<&Lookup> {
+        self.cache.get(key)
+    }
+
+    /// Looks up a schema by its id or GUID. Every result except [`RegistryError::Failed`] is cached.
+    pub(crate) async fn schema(&mut self, key: SchemaKey) -> Lookup {
+        if let Some(lookup) = self.cache.get(key) {
+            return lookup.clone();
+        }
+        let path = match key {
+            SchemaKey::Id(id) => format!("/schemas/ids/{id}"),
+            SchemaKey::Guid(guid) => format!("/schemas/guids/{guid}"),
+        };
+        let lookup = match self.transport.call(&format!("schema {key}"), &path, None).await {
+            Ok(response) => self.parse(key, response).await,
+            Err(error) => Err(error),
+        };
+        if !matches!(lookup, Err(RegistryError::Failed(_))) {
+            self.cache.insert(key, lookup.clone());
+        }
+        lookup
+    }
+
+    /// Looks up a version of a subject.
+    pub(crate) async fn version(&mut self, subject: &str, version: Version) -> Lookup {
+        let name = match version {
+            Version::Latest => format!("subject '{subject}'"),
+            Version::Number(number) => format!("version {number} of subject '{subject}'"),
+        };
+        let path = format!("{}/{version}", versions_path(subject));
+        let response: SchemaResponse = self.transport.call(&name, &path, None).await?;
+        let id = response.id.ok_or_else(|| RegistryError::Failed(format!("the registry sent no id for {name}")))?;
+        self.parse(SchemaKey::Id(id), response).await
+    }
+
+    pub(crate) async fn has_subject(&mut self, subject: &str) -> Result<bool, RegistryError> {
+        match self.transport.call::<Vec<i32>>(&format!("subject '{subject}'"), &versions_path(subject), None).await {
+            Ok(versions) => Ok(!versions.is_empty()),
+            Err(RegistryError::NotFound(_)) => Ok(false),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Registers a schema that has no references, unless the subject already has it.
+    pub(crate) async fn register(&mut self, subject: &str, schema_type: SchemaType, text: &str) -> Lookup {
+        #[derive(Deserialize)]
+        struct Registered {
+            id: i32,
+        }
+        let body = json!({ "schema": text, "schemaType": schema_type });
+        let name = format!("the new schema of subject '{subject}'");
+        let Registered { id } = self.transport.call(&name, &versions_path(subject), Some(&body)).await?;
+        self.schema(SchemaKey::Id(id)).await
+    }
+
+    async fn parse(&mut self, key: SchemaKey, response: SchemaResponse) -> Lookup {
+        let SchemaResponse { schema: text, schema_type, references, rule_set, .. } = response;
+        if text.len() > SCHEMA_BYTES_MAX {
+            return Err(unusable(key, &format_args!("it is larger than {SCHEMA_BYTES_MAX} bytes")));
+        }
+        let texts = self.dependencies(key, references.unwrap_or_default()).await?;
+        let dependencies: Vec<_> = texts.iter().map(|(name, text)| Dependency { name, text }).collect();
+        let schema = Schema::parse(schema_type.unwrap_or_default(), &text, &dependencies);
+        let mut rules = rule_set.into_iter().flat_map(|set| [set.domain_rules, set.encoding_rules]).flatten();
+        Ok(Arc::new(RegisteredSchema {
+            key,
+            schema: schema.map_err(|error| unusable(key, &error))?,
+            has_rules: rules.any(|rules| !rules.is_empty()),
+            text_bytes: text.len() + texts.iter().map(|(_, text)| text.len()).sum::<usize>(),
+        }))
+    }
+
+    /// Fetches the names and texts of the direct and indirect references. Each comes after those that it refers to.
+    async fn dependencies(
+        &mut self,
+        key: SchemaKey,
+        references: Vec<Reference>,
+    ) -> Result<Vec<(String, String)>, RegistryError> {
+        let (mut resolved, mut names, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        // The path of a depth-first search: each schema with its references that have not been visited yet.
+        let mut stack = vec![(None, references.into_iter())];
+        while let Some((_, unvisited)) = stack.last_mut() {
+            let Some(Reference { name, subject, version }) = unvisited.next() else {
+                resolved.extend(stack.pop().and_then(|(dependency, _)| dependency));
+                continue;
+            };
+            if !names.insert(name.clone()) {
+                continue;
+            }
+            if names.len() > DEPENDENCIES_MAX {
+                return Err(unusable(key, &format_args!("it refers to more than {DEPENDENCIES_MAX} schemas")));
+            }
+            let description = format!("version {version} of subject '{subject}'");
+            let path = format!("{}/{version}?deleted=true", versions_path(&subject));
+            let response: SchemaResponse = match self.transport.call(&description, &path, None).await {
+                Err(RegistryError::NotFound(reason)) => return Err(unusable(key, &reason)),
+                response => response?,
+            };
+            let references = response.references.unwrap_or_default();
+            let reference_bytes = |it: &Reference| size_of::<Reference>() + it.name.len() + it.subject.len();
+            bytes += response.schema.len() + references.iter().map(reference_bytes).sum::<usize>();
+            if bytes > DEPENDENCY_BYTES_MAX {
+                return Err(unusable(key, &format_args!("its references exceed {DEPENDENCY_BYTES_MAX} bytes")));
+            }
+            stack.push((Some((name, response.schema)), references.into_iter()));
+        }
+        Ok(resolved)
+    }
+}
+
+fn versions_path(subject: &str) -> String {
+    format!("/subjects/{}/versions", utf8_percent_encode(subject, SEGMENT_ESCAPES))
+}
+
+fn unusable(key: SchemaKey, reason: &dyn fmt::Display) -> RegistryError {
+    RegistryError::Unusable(format!("schema {key} cannot be used: {reason}"))
+}

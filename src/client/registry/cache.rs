@@ -1,0 +1,57 @@
+//! A bounded cache of schema lookups.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::Lookup;
+use crate::schema::wire::SchemaKey;
+
+const ENTRIES_MAX: usize = 10_000;
+/// The maximum total size of the schemas' texts. The two schemas of one record always fit.
+const TEXT_BYTES_MAX: usize = 64 << 20;
+
+/// Evicts the oldest entries first.
+#[derive(Default)]
+pub(super) struct Cache {
+    entries: BTreeMap<SchemaKey, Lookup>,
+    order: VecDeque<SchemaKey>,
+    text_bytes: usize,
+}
+
+impl Cache {
+    pub(super) fn get(&self, key: SchemaKey) -> Option<&Lookup> {
+        self.entries.get(&key)
+    }
+
+    /// Adds a key that is not cached yet.
+    pub(super) fn insert(&mut self, key: SchemaKey, lookup: Lookup) {
+        self.text_bytes += text_bytes(&lookup);
+        self.entries.insert(key, lookup);
+        self.order.push_back(key);
+        while (self.order.len() > ENTRIES_MAX || self.text_bytes > TEXT_BYTES_MAX)
+            && let Some(oldest) = self.order.pop_front()
+        {
+            self.text_bytes -= self.entries.remove(&oldest).as_ref().map_or(0, text_bytes);
+        }
+    }
+}
+
+fn text_bytes(lookup: &Lookup) -> usize {
+    lookup.as_ref().map_or_else(|error| error.to_string().len(), |schema| schema.text_bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::RegistryError;
+    use super::*;
+
+    #[test]
+    fn oldest_entries_are_evicted_by_count_and_by_size() {
+        for (bytes, capacity) in [(1, ENTRIES_MAX), (TEXT_BYTES_MAX / 16, 16)] {
+            let (mut cache, last) = (Cache::default(), i32::try_from(capacity).unwrap());
+            for id in 0..=last {
+                cache.insert(SchemaKey::Id(id), Err(RegistryError::Unusable("x".repeat(bytes))));
+            }
+            assert_eq!([0, 1, last].map(|id| cache.get(SchemaKey::Id(id)).is_some()), [false, true, true]);
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! Sends requests to the servers of a registry, with failover and retries, and turns failures into messages.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
+use hyper::{Request, StatusCode};
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use tokio::time::{Instant, sleep, timeout};
+
+use super::RegistryError;
+use super::config::{RegistryConfig, ServerConfig};
+use crate::client::http::{self, AnyError, Connection};
+use crate::schema::SCHEMA_BYTES_MAX;
+use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated};
+
+pub(crate) const MEDIA_TYPE: &str = "application/vnd.schemaregistry.v1+json";
+/// Enough for the largest schema, even if every character is escaped.
+pub(crate) const RESPONSE_BYTES_MAX: usize = 8 * SCHEMA_BYTES_MAX;
+/// The pauses before all servers are tried again.
+const RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(200), Duration::from_secs(1)];
+/// The error codes for an unknown subject, version and schema.
+const NOT_FOUND_CODES: [i32; 3] = [40401, 40402, 40403];
+
+pub(super) struct Transport {
+    /// The server that responded last comes first.
+    servers: Vec<Server>,
+    timeout: Duration,
+}
+
+struct Server {
+    config: ServerConfig,
+    connection: Connection,
+}
+
+#[derive(Deserialize)]
+struct ErrorBody {
+    error_code: i32,
+    message: String,
+}
+
+impl Transport {
+    pub(super) fn new(config: RegistryConfig) -> Self {
+        let server = |config: ServerConfig| Server {
+            connection: Connection::new(config.url.address.clone(), config.tls.clone(), RESPONSE_BYTES_MAX),
+            config,
+        };
+        Self { servers: config.servers.into_iter().map(server).collect(), timeout: config.timeout }
+    }
+
+    /// Sends a GET request, or a POST request if there is a body. The request must be idempotent. `name` describes the
+    /// requested resource in errors.
+    pub(super) async fn call<T: DeserializeOwned>(
+        &mut self,
+        name: &str,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<T, RegistryError> {
+        let (started_at, mut pauses) = (Instant::now(), RETRY_PAUSES.into_iter());
+        loop {
+            let mut failures = Vec::new();
+            for (index, server) in self.servers.iter_mut().enumerate() {
+                let reason = match timeout(self.timeout, server.send(path, body)).await {
+                    Ok(Ok((status, body))) if is_retriable(status) => server.describe_status(status, &body),
+                    Ok(Ok((status, body))) => {
+                        let result = server.parse(name, status, &body);
+                        self.servers.rotate_left(index);
+                        return result;
+                    }
+                    Ok(Err(error)) => describe_error(&error),
+                    Err(_) => format!("no response within {:?}", self.timeout),
+                };
+                failures.push(server.failure(name, &reason));
+            }
+            match pauses.next().filter(|_| started_at.elapsed() < self.timeout) {
+                Some(pause) => sleep(pause).await,
+                None => return Err(RegistryError::Failed(failures.join("; "))),
+            }
+        }
+    }
+}
+
+impl Server {
+    async fn send(&mut self, path: &str, body: Option<&Value>) -> Result<(StatusCode, Bytes), AnyError> {
+        let uri = format!("{}{path}", self.config.url.path);
+        let request = match body {
+            Some(_) => Request::post(uri).header(CONTENT_TYPE, MEDIA_TYPE),
+            None => Request::get(uri),
+        };
+        let body = body.map_or_else(Bytes::new, |body| body.to_string().into());
+        let mut request = request.header(ACCEPT, format!("{MEDIA_TYPE}, application/json")).body(body)?;
+        request.headers_mut().extend(self.config.headers.clone());
+        self.connection.request(request).await
+    }
+
+    fn parse<T: DeserializeOwned>(&self, name: &str, status: StatusCode, body: &[u8]) -> Result<T, RegistryError> {
+        let failed = |reason: String| RegistryError::Failed(self.failure(name, &reason));
+        if status.is_success() {
+            return serde_json::from_slice(body)
+                .map_err(|error| failed(format!("the response is invalid ({error}); check the URL and its path")));
+        }
+        match serde_json::from_slice(body) {
+            Ok(ErrorBody { error_code, .. }) if NOT_FOUND_CODES.contains(&error_code) => {
+                Err(RegistryError::NotFound(format!("{name} does not exist in the registry at {}", self.config.url)))
+            }
+            _ => Err(failed(self.describe_status(status, body))),
+        }
+    }
+
+    fn describe_status(&self, status: StatusCode, body: &[u8]) -> String {
+        let advice = match status {
+            StatusCode::UNAUTHORIZED if self.config.headers.contains_key(AUTHORIZATION) => {
+                return "the credentials were rejected".to_owned();
+            }
+            StatusCode::UNAUTHORIZED => {
+                return "authentication is required; set basic.auth.user.info or bearer.auth.token".to_owned();
+            }
+            StatusCode::NOT_FOUND => "; check the URL and its path",
+            _ if status.is_redirection() => "; redirects are not followed, so check the URL",
+            _ => "",
+        };
+        match serde_json::from_slice(body) {
+            Ok(ErrorBody { error_code, message }) => {
+                format!("{} (error code {error_code}){advice}", abbreviated(&message, MESSAGE_BYTES_MAX))
+            }
+            Err(_) => format!("HTTP status {status}{advice}"),
+        }
+    }
+
+    fn failure(&self, name: &str, reason: &str) -> String {
+        format!("the request to {} for {name} failed: {reason}", self.config.url)
+    }
+}
+
+fn is_retriable(status: StatusCode) -> bool {
+    status.is_server_error() || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
+}
+
+fn describe_error(error: &AnyError) -> String {
+    if http::is_not_http(error) {
+        return "the response is not HTTP; if the registry uses TLS, use an https:// URL".to_owned();
+    }
+    let tls_failure = http::describe_tls_failure(error);
+    tls_failure.map_or_else(|| error.to_string(), |reason| reason.replace("ssl.", "schema.registry.ssl."))
+}
