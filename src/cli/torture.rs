@@ -30,9 +30,10 @@ pub(super) struct TortureArguments {
     /// to listen on at 127.0.0.1 (`PORT`), a second free port (`SPARE_PORT`) and the data directory (`DATA_DIR`).
     #[arg(long, value_name = "CMD")]
     server: Option<String>,
-    /// The client workloads to run. Use this for a broker that does not support all of them.
+    /// The client workloads to run. Use this for a broker that does not support all of them. The default is all, except
+    /// that with --server, "schemas" runs only if it is listed. The command must then also start a schema registry on
+    /// `REGISTRY_PORT`.
     #[arg(long, value_name = "LIST", value_delimiter = ',',
-        default_values = Role::all().map(Role::name),
         value_parser = PossibleValuesParser::new(Role::all().map(Role::name)))]
     clients: Vec<String>,
     /// The directory in which to create data directories [default: the system's temporary directory].
@@ -64,8 +65,11 @@ pub(super) enum TortureFailed {
 /// Runs the crash test and prints the report.
 pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
     let is_json = arguments.output == "json";
-    let roles: Vec<Role> =
-        Role::all().filter(|role| arguments.clients.iter().any(|name| name == role.name())).collect();
+    let roles: Vec<Role> = match (arguments.clients.as_slice(), &arguments.server) {
+        ([], None) => Role::all().collect(),
+        ([], Some(_)) => Role::kafka().collect(),
+        (names, _) => Role::all().filter(|role| names.iter().any(|name| name == role.name())).collect(),
+    };
     let scenario = if arguments.mode == Scenario::BACKUP_MODE { Scenario::Backups } else { Scenario::Crashes };
     if scenario == Scenario::Backups && arguments.server.is_some() {
         return Err(TortureFailed::BackupOfOtherServer);

@@ -123,8 +123,15 @@ impl Runner {
         let data = backups.dir.join("restored");
         run(backups.command(&["restore".as_ref(), backup.as_ref(), data.as_ref()])).await?;
         let command = BrokerCommand::Own(backups.binary.clone());
-        let host = Host { command, data, log: backups.dir.join("restored.log"), shim: None };
+        let host = Host {
+            command,
+            data,
+            log: backups.dir.join("restored.log"),
+            shim: None,
+            registry_port: self.host.registry_port,
+        };
         let restored = host.start(&[]).await?;
+        self.workload.set_registry(&restored.registry_address);
         self.workload.check_backup(&restored.address).await?;
         restored.kill().await;
         Ok(remove(&host.data)?)

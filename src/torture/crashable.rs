@@ -34,7 +34,8 @@ impl CrashableServer {
         let library = can_lose_power.then(|| shim::compile(dir)).transpose()?;
         let shim = library.as_ref().map(|library| Shim::new(library, &dir.join("machine"), &data)).transpose()?;
         let command = BrokerCommand::External { command: command.to_owned(), port, spare_port };
-        Ok(Self { process: None, host: Host { command, data, log: dir.join("server.log"), shim }, _library: library })
+        let host = Host { command, data, log: dir.join("server.log"), shim, registry_port: None };
+        Ok(Self { process: None, host, _library: library })
     }
 
     /// Starts the server and waits until it responds. Returns the id of its process group.

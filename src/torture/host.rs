@@ -12,6 +12,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::clients::Registry;
 use super::fault::{Fault, FaultKind};
 use super::shim::Shim;
 use super::{RoundFailure, TortureError};
@@ -31,15 +32,16 @@ pub(super) enum BrokerCommand {
 }
 
 impl BrokerCommand {
-    /// Uses `command` if given, and this binary otherwise.
-    pub(super) fn new(command: Option<&str>) -> Result<Self, TortureError> {
+    /// Uses `command` if given, and this binary otherwise. Also returns a port for the broker's schema registry.
+    pub(super) fn new(command: Option<&str>) -> Result<(Self, u16), TortureError> {
         let Some(command) = command else {
-            return Ok(Self::Own(
-                std::env::current_exe().map_err(TortureError::io("find", Path::new("the current executable")))?,
-            ));
+            let path =
+                std::env::current_exe().map_err(TortureError::io("find", Path::new("the current executable")))?;
+            return Ok((Self::Own(path), 0));
         };
-        let (port, spare_port) = free_ports().map_err(TortureError::io("find", Path::new("a free port")))?;
-        Ok(Self::External { command: command.to_owned(), port, spare_port })
+        let [port, spare_port, registry_port] =
+            free_ports().map_err(TortureError::io("find", Path::new("a free port")))?;
+        Ok((Self::External { command: command.to_owned(), port, spare_port }, registry_port))
     }
 
     pub(super) const fn is_own(&self) -> bool {
@@ -47,10 +49,11 @@ impl BrokerCommand {
     }
 }
 
-/// Finds two free ports. If another process takes one before the broker binds it, the broker fails to start.
-fn free_ports() -> std::io::Result<(u16, u16)> {
-    let (first, second) = (TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?);
-    Ok((first.local_addr()?.port(), second.local_addr()?.port()))
+/// Finds three free ports. If another process takes one before the broker binds it, the broker fails to start.
+fn free_ports() -> std::io::Result<[u16; 3]> {
+    let bind = || TcpListener::bind("127.0.0.1:0");
+    let (first, second, third) = (bind()?, bind()?, bind()?);
+    Ok([first.local_addr()?.port(), second.local_addr()?.port(), third.local_addr()?.port()])
 }
 
 /// The broker's command, data directory, log file and optional fault-injection shim.
@@ -60,6 +63,8 @@ pub(super) struct Host {
     /// The log file. It receives the broker's stderr, and also the stdout of an external broker.
     pub(super) log: PathBuf,
     pub(super) shim: Option<Shim>,
+    /// The port of the schema registry, if the test uses one. Our own broker gets 0 and reports the actual port.
+    pub(super) registry_port: Option<u16>,
 }
 
 /// A running broker process. It is killed on drop.
@@ -68,6 +73,8 @@ pub(super) struct BrokerProcess {
     pub(super) process_group: Option<Pid>,
     /// The bootstrap address.
     pub(super) address: String,
+    /// The address of the schema registry. Empty if the test uses none.
+    pub(super) registry_address: String,
     /// The time from launch until the broker was ready.
     pub(super) ready_after: Duration,
     /// The stdout of our own broker, which prints its ready line there.
@@ -95,6 +102,7 @@ impl Host {
 
     /// Starts the broker without waiting for it to be ready.
     pub(super) fn launch(&self, settings: &[(&str, &str)]) -> Result<BrokerProcess, TortureError> {
+        let registry = self.registry_port.map(|port| format!("127.0.0.1:{port}"));
         let log = File::options().create(true).append(true).open(&self.log);
         let log = log.map_err(TortureError::io("open", &self.log))?;
         let mut command = match &self.command {
@@ -102,6 +110,7 @@ impl Host {
                 let mut command = Command::new(path);
                 command.args(["serve", "--dev", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data-dir"]);
                 command.arg(&self.data).stdout(Stdio::piped());
+                command.args(registry.iter().flat_map(|address| ["--schema-registry", address]));
                 for (key, value) in settings {
                     command.args(["--override", &format!("{key}={value}")]);
                 }
@@ -111,6 +120,7 @@ impl Host {
                 let mut command = Command::new("sh");
                 command.args(["-c", text]).env("DATA_DIR", &self.data);
                 command.env("PORT", port.to_string()).env("SPARE_PORT", spare_port.to_string());
+                command.envs(self.registry_port.map(|port| ("REGISTRY_PORT", port.to_string())));
                 command.stdout(log.try_clone().map_err(TortureError::io("use", &self.log))?);
                 command
             }
@@ -126,7 +136,8 @@ impl Host {
             BrokerCommand::Own(_) => String::new(),
             BrokerCommand::External { port, .. } => format!("127.0.0.1:{port}"),
         };
-        Ok(BrokerProcess { child, process_group, address, ready_after: Duration::ZERO, stdout })
+        let registry_address = registry.unwrap_or_default();
+        Ok(BrokerProcess { child, process_group, address, registry_address, ready_after: Duration::ZERO, stdout })
     }
 
     /// The last non-empty line of the broker's log, or the error from reading the log.
@@ -154,9 +165,11 @@ impl BrokerProcess {
             let mut line = String::new();
             stdout.read_line(&mut line).await?;
             let ready: serde_json::Value = serde_json::from_str(&line).unwrap_or_default();
-            return match ready.get("bootstrap").and_then(|address| address.as_str()) {
+            let field = |name: &str| ready.get(name).and_then(serde_json::Value::as_str);
+            return match field("bootstrap") {
                 Some(address) => {
                     address.clone_into(&mut self.address);
+                    field("schema_registry").unwrap_or_default().clone_into(&mut self.registry_address);
                     Ok(None)
                 }
                 None => self.child.wait().await.map(Some),
@@ -168,6 +181,7 @@ impl BrokerProcess {
             }
             if let Ok(mut broker) = Client::connect(&self.address).await
                 && broker.call(&ApiVersionsRequest::default(), 0).await.is_ok()
+                && (self.registry_address.is_empty() || Registry::new(&self.registry_address).is_ready().await)
             {
                 return Ok(None);
             }

@@ -2,7 +2,7 @@
 //!
 //! `workload` runs clients that track what was acknowledged. `host` runs the broker as a child process. `shim` is an
 //! `LD_PRELOAD` fault-injection library that simulates power loss and a full disk. `runner` drives the rounds. The test
-//! uses only the Kafka protocol, so it works with any Kafka-compatible broker.
+//! uses only the Kafka protocol and the schema registry's API, so it works with any Kafka-compatible broker.
 //!
 //! A `Fault` is a violation of the broker's guarantees that the test has detected, not an injected fault. `Mode`
 //! selects what is injected.

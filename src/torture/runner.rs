@@ -11,7 +11,7 @@ use super::report::Report;
 use super::rng::WorkloadRng;
 use super::shim::{Shim, ShimLibrary};
 use super::workload::{Workload, WorkloadControl};
-use super::{Mode, Plan, RoundFailure, TortureError};
+use super::{Mode, Plan, Role, RoundFailure, TortureError};
 
 /// How long an external broker may return retriable errors after it accepts its first connection.
 const WARM_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -78,7 +78,7 @@ impl Runner {
     /// Creates a new data directory under `dir`.
     pub(super) fn new(
         plan: &Plan,
-        roles: &[super::Role],
+        roles: &[Role],
         dir: &Path,
         seed: u64,
         library: Option<&ShimLibrary>,
@@ -87,6 +87,7 @@ impl Runner {
         std::fs::create_dir_all(&data).map_err(TortureError::io("create", &data))?;
         let shim = library.map(|library| Shim::new(library, &dir.join("machine"), &data)).transpose()?;
         let mut rng = WorkloadRng::new(seed);
+        let (command, registry_port) = BrokerCommand::new(plan.server.as_deref())?;
         Ok(Self {
             workload: Workload::with_roles(roles, &mut rng),
             rng,
@@ -95,10 +96,11 @@ impl Runner {
             has_min_free: false,
             crash_copy: dir.join("before"),
             host: Host {
-                command: BrokerCommand::new(plan.server.as_deref())?,
+                command,
                 data,
                 log: dir.join("server.log"),
                 shim,
+                registry_port: roles.contains(&Role::Schemas).then_some(registry_port),
             },
         })
     }
@@ -183,6 +185,7 @@ impl Runner {
         self.ready_after = running.ready_after;
         report.record_start(running.ready_after);
         let timeout = if self.host.command.is_own() { Duration::ZERO } else { WARM_UP_TIMEOUT };
+        self.workload.set_registry(&running.registry_address);
         self.workload.check(&running.address, timeout).await?;
         Ok(running)
     }

@@ -146,10 +146,10 @@ impl Workload {
         Self::with_roles(&Role::of(kinds), rng)
     }
 
-    /// Creates a workload with every kind of client, including members of consumer, classic and share groups.
+    /// Creates a workload with every kind of Kafka client, including members of consumer, classic and share groups.
     #[must_use]
     pub fn of_all(rng: &mut WorkloadRng) -> Self {
-        Self::with_roles(&Role::all().collect::<Vec<_>>(), rng)
+        Self::with_roles(&Role::kafka().collect::<Vec<_>>(), rng)
     }
 
     pub(super) fn with_roles(roles: &[Role], rng: &mut WorkloadRng) -> Self {
@@ -165,6 +165,11 @@ impl Workload {
             }));
         }
         Self { clients, is_prepared: false }
+    }
+
+    /// Sets the address of the schema registry of the broker that is used next.
+    pub(super) fn set_registry(&mut self, address: &str) {
+        self.clients.iter_mut().for_each(|client| client.worker.set_registry(address));
     }
 
     /// The number of successful operations by client kind. A run proves nothing if these are zero.

@@ -9,6 +9,8 @@ mod offsets;
 mod producer;
 mod queue;
 mod reader;
+mod registry;
+mod schemas;
 mod streams;
 mod table;
 mod topics;
@@ -16,6 +18,7 @@ mod transactions;
 
 use futures_util::future::BoxFuture;
 
+pub(super) use self::registry::Registry;
 use super::fault::{Fault, FaultKind};
 use super::rng::WorkloadRng;
 use crate::client::{Client, ClientError};
@@ -63,6 +66,9 @@ pub(super) trait Worker: Send + Sync {
 
     /// Checks that a restored backup has the state of some moment since the last mark.
     fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
+
+    /// Sets the schema registry's address for the following steps and checks.
+    fn set_registry(&mut self, _address: &str) {}
 }
 
 /// The kinds of clients that can be selected through the public API. [`Workload::of_all`](super::Workload::of_all) runs
@@ -122,7 +128,7 @@ impl ClientKind {
 
 /// Every kind of client. New kinds are added here, because adding a variant to the public [`ClientKind`] would be a
 /// breaking change.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Role {
     Kind(ClientKind),
     /// The members of a consumer group (KIP-848).
@@ -131,10 +137,17 @@ pub(crate) enum Role {
     Classic,
     /// A member of a share group.
     Queue,
+    /// A client of the schema registry.
+    Schemas,
 }
 
 impl Role {
     pub(crate) fn all() -> impl Iterator<Item = Self> {
+        Self::kafka().chain([Self::Schemas])
+    }
+
+    /// The clients that need only the Kafka protocol.
+    pub(crate) fn kafka() -> impl Iterator<Item = Self> {
         ClientKind::ALL.map(Self::Kind).into_iter().chain([Self::Consumers, Self::Classic, Self::Queue])
     }
 
@@ -149,6 +162,7 @@ impl Role {
             Self::Consumers => "consumers",
             Self::Classic => "classic",
             Self::Queue => "queue",
+            Self::Schemas => "schemas",
         }
     }
 
@@ -163,6 +177,7 @@ impl Role {
                 members.map(|member| -> Box<dyn Worker> { Box::new(member) }).collect()
             }
             Self::Queue => vec![Box::new(queue::Queue::new(base_timestamp, rng.split()))],
+            Self::Schemas => vec![Box::new(schemas::Schemas::new(rng.split()))],
         }
     }
 }

@@ -65,7 +65,7 @@ fn check_survives(mode: &str, rounds: u64) {
         panic!("{stderr}{report:#}\nsee {}", kept_dir.display());
     }
     assert_eq!((&report["mode"], &report["rounds"]), (&mode.into(), &rounds.into()));
-    for kind in Workload::of_all(&mut WorkloadRng::new(0)).answered().keys() {
+    for kind in Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["schemas"]) {
         assert!(report["answered"][kind].as_u64() > Some(0), "{kind}: {report:#}");
     }
     assert_eq!(count_files(dir.path()), 0, "no files are left behind");
@@ -117,6 +117,21 @@ fn torture_detects_a_server_that_acknowledges_before_fsync() {
     assert_eq!(report["faults"][0]["kind"], "lost", "{report:#}");
     let kept_dir = report["faults"][0]["kept"].as_str().expect("the first data directory is kept");
     assert!(Path::new(kept_dir).join("data/journal").exists());
+}
+
+#[test]
+fn torture_detects_a_registry_that_loses_schemas() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    // This broker starts with an empty data directory every time.
+    let server = format!(
+        "exec {} serve --dev --data-dir $DATA_DIR/$$ --listen 127.0.0.1:$PORT --http 127.0.0.1:0 \
+         --schema-registry 127.0.0.1:$REGISTRY_PORT",
+        env!("CARGO_BIN_EXE_streamkeeper")
+    );
+    let (code, report, stderr) = torture(dir.path(), 5, &["--server", &server, "--clients", "schemas"]);
+    assert_eq!(code, Some(1), "{stderr}{report:#}");
+    let violation = &report["faults"][0];
+    assert_eq!((&violation["kind"], &violation["place"]), (&"lost".into(), &"schemas".into()), "{report:#}");
 }
 
 #[test]

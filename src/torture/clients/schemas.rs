@@ -1,0 +1,293 @@
+//! A schema registry client that registers, evolves and deletes schemas, and changes compatibility levels.
+
+use std::collections::BTreeMap;
+
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
+use hyper::Method;
+use serde::Deserialize;
+use serde::de::IgnoredAny;
+use serde_json::{Value, json};
+
+use super::acknowledged::Acknowledged;
+use super::registry::Registry;
+use super::{Worker, WorkerError};
+use crate::client::Client;
+use crate::torture::{Fault, FaultKind, WorkloadRng};
+
+const SUBJECTS: [&str; 3] = ["orders-value", "orders-key", "payments-value"];
+/// The subject that has a compatibility level of its own. Its first version is never deleted, because registries differ
+/// in when a deletion also removes the subject's config.
+const CONFIGURED: &str = SUBJECTS[0];
+const VERSIONS_MAX: usize = 4;
+const LEVELS: [&str; 5] = ["NONE", "BACKWARD", "FORWARD", "FULL", "FULL_TRANSITIVE"];
+
+/// A version of a subject. The number and the id are `None` until the registry has reported them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Version {
+    number: Option<i32>,
+    id: Option<i32>,
+    /// Identifies the schema's content. See [`schema_request`].
+    serial: u64,
+    is_soft_deleted: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+struct State {
+    /// The versions of each of the `SUBJECTS`, in ascending order. A reused number would replace or reorder entries.
+    subjects: [Vec<Version>; 3],
+    /// `None` stands for the registry's default, which may be any level.
+    global_level: Option<String>,
+    subject_level: Option<String>,
+}
+
+#[derive(Deserialize)]
+struct SchemaResponse {
+    id: Option<i32>,
+    version: Option<i32>,
+    #[serde(default)]
+    schema: String,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ConfigResponse {
+    compatibility_level: String,
+}
+
+pub(super) struct Schemas {
+    address: String,
+    registry: Registry,
+    expected: Acknowledged<State>,
+    ids: Ids,
+    last_serial: u64,
+    rng: WorkloadRng,
+}
+
+/// The serial of the schema that each id has named, including permanently deleted ones.
+#[derive(Default)]
+struct Ids(BTreeMap<i32, u64>);
+
+impl Ids {
+    fn observe(&mut self, id: i32, serial: u64) -> Result<(), Fault> {
+        let first = *self.0.entry(id).or_insert(serial);
+        if first == serial {
+            return Ok(());
+        }
+        let detail = format!("it named the schema with field f{first}, and now names the one with field f{serial}");
+        Err(Fault::new(FaultKind::Strange, format!("schema id {id}"), detail))
+    }
+}
+
+/// A record with one optional field. Any two such schemas are compatible at every level.
+fn schema_request(serial: u64) -> Value {
+    let field = json!({ "name": format!("f{serial}"), "type": "int", "default": 0 });
+    json!({ "schema": json!({ "type": "record", "name": "Item", "fields": [field] }).to_string() })
+}
+
+fn serial_of(path: &str, response: &SchemaResponse) -> Result<u64, Fault> {
+    let schema: Value = serde_json::from_str(&response.schema).unwrap_or_default();
+    let serial = schema.pointer("/fields/0/name").and_then(|name| name.as_str()?.strip_prefix('f')?.parse().ok());
+    serial.ok_or_else(|| Fault::new(FaultKind::Strange, path, format!("nobody registered {}", response.schema)))
+}
+
+/// Whether `actual` matches `expected`, in which an unknown number or id matches any.
+fn is_same(expected: &State, actual: &State) -> bool {
+    let is_same_version = |(expected, actual): (&Version, &Version)| {
+        *actual == Version { number: expected.number.or(actual.number), id: expected.id.or(actual.id), ..*expected }
+    };
+    let is_same_subject = |(expected, actual): (&Vec<Version>, &Vec<Version>)| {
+        expected.len() == actual.len() && expected.iter().zip(actual).all(is_same_version)
+    };
+    expected.subjects.iter().zip(&actual.subjects).all(is_same_subject)
+        && expected.subject_level == actual.subject_level
+        && (expected.global_level.is_none() || expected.global_level == actual.global_level)
+}
+
+/// Reads the registry's state, and checks that the id of each version resolves to that version's schema.
+async fn read_state(registry: &mut Registry) -> Result<State, WorkerError> {
+    let mut state = State::default();
+    for (subject, versions) in SUBJECTS.into_iter().zip(&mut state.subjects) {
+        let list = format!("/subjects/{subject}/versions");
+        let live: Vec<i32> = registry.get(&list).await?.unwrap_or_default();
+        let mut all: Vec<i32> = registry.get(&format!("{list}?deleted=true")).await?.unwrap_or_default();
+        all.sort_unstable();
+        for number in all {
+            let path = format!("{list}/{number}?deleted=true");
+            let response: SchemaResponse = registry.send(&Method::GET, &path, None).await?;
+            let (id, serial) = (response.id, serial_of(&path, &response)?);
+            let by_id = format!("/schemas/ids/{}", id.unwrap_or(-1));
+            if serial_of(&by_id, &registry.send(&Method::GET, &by_id, None).await?)? != serial {
+                return Err(Fault::new(FaultKind::Strange, by_id, format!("the schema differs from {path}")).into());
+            }
+            versions.push(Version { number: Some(number), id, serial, is_soft_deleted: !live.contains(&number) });
+        }
+    }
+    let level = |config: Option<ConfigResponse>| config.map(|config| config.compatibility_level);
+    state.global_level = level(registry.get("/config").await?);
+    state.subject_level = level(registry.get(&format!("/config/{CONFIGURED}")).await?);
+    Ok(state)
+}
+
+impl Schemas {
+    pub(super) fn new(rng: WorkloadRng) -> Self {
+        let (expected, ids) = (Acknowledged::default(), Ids::default());
+        Self { address: String::new(), registry: Registry::new(""), expected, ids, last_serial: 0, rng }
+    }
+
+    async fn change(&mut self) -> Result<(), WorkerError> {
+        let mut after = self.expected.acked().clone();
+        let index = self.rng.len_below(SUBJECTS.len());
+        let Some((subject, versions)) = SUBJECTS.into_iter().zip(&mut after.subjects).nth(index) else { return Ok(()) };
+        let kept = usize::from(subject == CONFIGURED);
+        let (method, path, body) = if !versions.is_empty() && self.rng.one_in(5) {
+            self.change_level(&mut after, subject)
+        } else if versions.len() <= kept || versions.len() < VERSIONS_MAX && self.rng.percent(60) {
+            return self.register(subject, index).await;
+        } else {
+            (Method::DELETE, self.delete(subject, versions, kept), None)
+        };
+        self.expected.begin_write(after);
+        self.registry.send::<IgnoredAny>(&method, &path, body.as_ref()).await?;
+        self.expected.acknowledge();
+        Ok(())
+    }
+
+    /// Changes a level in `state`, and returns the request that does the same.
+    fn change_level(&mut self, state: &mut State, subject: &str) -> (Method, String, Option<Value>) {
+        let (path, level) = if subject == CONFIGURED {
+            (format!("/config/{subject}"), &mut state.subject_level)
+        } else {
+            ("/config".to_owned(), &mut state.global_level)
+        };
+        if subject == CONFIGURED && self.rng.one_in(3) && level.take().is_some() {
+            return (Method::DELETE, path, None);
+        }
+        *level = LEVELS.get(self.rng.len_below(LEVELS.len())).map(|level| (*level).to_owned());
+        (Method::PUT, path, Some(json!({ "compatibility": level })))
+    }
+
+    /// Deletes one or all of the versions after the first `kept`, and returns the path of the request that does the
+    /// same. What is already soft-deleted is deleted permanently.
+    fn delete(&mut self, subject: &str, versions: &mut Vec<Version>, kept: usize) -> String {
+        let index = kept + self.rng.len_below(versions.len() - kept);
+        let chosen = versions.get(index).and_then(|version| version.number).filter(|_| kept > 0 || !self.rng.one_in(3));
+        let is_chosen = |version: &Version| chosen.is_none() || version.number == chosen;
+        let path = match chosen {
+            Some(number) => format!("/subjects/{subject}/versions/{number}"),
+            None => format!("/subjects/{subject}"),
+        };
+        if versions.iter().all(|version| version.is_soft_deleted || !is_chosen(version)) {
+            versions.retain(|version| !is_chosen(version));
+            return format!("{path}?permanent=true");
+        }
+        versions.iter_mut().filter(|version| is_chosen(version)).for_each(|version| version.is_soft_deleted = true);
+        path
+    }
+
+    /// Registers a new schema, or a recent one, which another subject may have or have had.
+    async fn register(&mut self, subject: &str, index: usize) -> Result<(), WorkerError> {
+        let before = self.expected.acked().clone();
+        let recent = self.last_serial.saturating_sub(self.rng.below(4));
+        let is_absent =
+            before.subjects.get(index).is_some_and(|all| all.iter().all(|version| version.serial != recent));
+        self.last_serial += 1;
+        let serial = if is_absent && self.rng.one_in(3) { recent } else { self.last_serial };
+        let with_version = |number, id| {
+            let mut after = before.clone();
+            if let Some(versions) = after.subjects.get_mut(index) {
+                versions.push(Version { number, id, serial, is_soft_deleted: false });
+            }
+            after
+        };
+        let (request, path) = (schema_request(serial), format!("/subjects/{subject}"));
+        self.expected.begin_write(with_version(None, None));
+        let SchemaResponse { id, version, .. } =
+            self.registry.send(&Method::POST, &format!("{path}/versions"), Some(&request)).await?;
+        self.expected.begin_write(with_version(version, id));
+        self.expected.acknowledge();
+        id.map_or(Ok(()), |id| self.ids.observe(id, serial))?;
+        if version.is_none() {
+            // Older registries respond with only the id.
+            let found: SchemaResponse = self.registry.send(&Method::POST, &path, Some(&request)).await?;
+            self.expected.begin_write(with_version(found.version, id));
+            self.expected.acknowledge();
+        }
+        Ok(())
+    }
+
+    async fn check_state(&mut self) -> Result<(), WorkerError> {
+        let actual = read_state(&mut self.registry).await?;
+        for version in actual.subjects.iter().flatten() {
+            version.id.map_or(Ok(()), |id| self.ids.observe(id, version.serial))?;
+        }
+        self.expected.verify(actual, is_same).map_err(|actual| {
+            let acked = self.expected.acked();
+            let mut subjects = SUBJECTS.into_iter().zip(actual.subjects.iter().zip(&acked.subjects));
+            let levels = |state: &State| format!("{:?} and {:?}", state.global_level, state.subject_level);
+            let detail = match subjects.find(|(_, (found, acked))| found != acked) {
+                Some((subject, (found, acked))) => format!("{subject} has {found:?}; acknowledged {acked:?}"),
+                None => format!("the compatibility levels are {}; acknowledged {}", levels(&actual), levels(acked)),
+            };
+            Fault::new(FaultKind::Lost, "schemas", detail).into()
+        })
+    }
+}
+
+impl Worker for Schemas {
+    fn step<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        self.change().boxed()
+    }
+
+    fn check<'a>(&'a mut self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        self.check_state().boxed()
+    }
+
+    fn mark(&mut self) {
+        self.expected.mark();
+    }
+
+    fn check_backup<'a>(&'a self, _: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
+        async {
+            let actual = read_state(&mut Registry::new(&self.address)).await?;
+            Ok(self.expected.verify_backup("schemas", &actual, is_same)?)
+        }
+        .boxed()
+    }
+
+    fn set_registry(&mut self, address: &str) {
+        (self.address, self.registry) = (address.to_owned(), Registry::new(address));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn id_must_not_name_a_second_schema() {
+        let mut ids = Ids::default();
+        assert_eq!(
+            [(1, 7), (2, 7), (1, 7), (1, 8)].map(|(id, serial)| ids.observe(id, serial).is_ok()),
+            [true, true, true, false]
+        );
+    }
+
+    #[test]
+    fn lost_or_changed_versions_and_reused_numbers_are_detected() {
+        let old = Version { number: Some(1), id: Some(5), serial: 1, is_soft_deleted: true };
+        let new = Version { number: Some(2), id: Some(6), serial: 2, is_soft_deleted: false };
+        let state = |versions: &[Version]| State { subjects: [versions.to_vec(), vec![], vec![]], ..State::default() };
+        let expected = state(&[old, Version { number: None, id: None, ..new }]);
+        assert!(is_same(&expected, &state(&[old, new])));
+        for actual in [
+            state(&[old]),
+            state(&[Version { number: Some(1), ..new }]),
+            state(&[Version { id: Some(4), ..old }, new]),
+            state(&[Version { is_soft_deleted: false, ..old }, new]),
+            State { subject_level: Some("NONE".to_owned()), ..state(&[old, new]) },
+        ] {
+            assert!(!is_same(&expected, &actual), "{actual:?}");
+        }
+    }
+}
