@@ -46,13 +46,16 @@ fn run_scenarios(program: fn() -> Command, scenarios: &[(&str, &[&str])]) {
 
 fn run_scenarios_at(bootstrap: &str, prefix: &str, program: fn() -> Command, scenarios: &[(&str, &[&str])]) {
     for (scenario, checks) in scenarios {
-        let mut program = program();
-        let output =
-            program.args([*scenario, bootstrap, &format!("{prefix}{scenario}")]).output().expect("the program starts");
-        eprintln!("{}", String::from_utf8_lossy(&output.stderr));
-        let results: Vec<String> = String::from_utf8_lossy(&output.stdout).lines().map(summarize_check).collect();
-        assert_eq!(results, *checks, "{prefix}{scenario}: {}", output.status);
+        assert_checks(program().args([*scenario, bootstrap, &format!("{prefix}{scenario}")]), checks);
     }
+}
+
+/// Runs a client program, which must report exactly these checks as passed.
+pub fn assert_checks(program: &mut Command, checks: &[&str]) {
+    let output = program.output().expect("the program starts");
+    eprintln!("{}", String::from_utf8_lossy(&output.stderr));
+    let results: Vec<String> = String::from_utf8_lossy(&output.stdout).lines().map(summarize_check).collect();
+    assert_eq!(results, checks, "{program:?}: {}", output.status);
 }
 
 /// One line of a client program's output.

@@ -1,10 +1,10 @@
 //! Python stream processing libraries (Quix Streams and Faust), which create their own changelog topics to store state.
 
-use std::io::Write;
-use std::process::{Child, Command, Stdio};
+use std::process::Child;
 
 use tempfile::TempDir;
 
+use crate::cli::run_tool;
 use crate::polling::wait_until;
 use crate::support::{Launcher, Process, http};
 use crate::toolchains::python_stream_app;
@@ -43,27 +43,20 @@ impl Drop for Application {
     }
 }
 
-/// Runs `streamkeeper produce` or `streamkeeper consume` and returns its output. Records are formatted as `key=value`.
-fn run_tool(server: &Process, tool: &str, topic: &str, input: &str) -> String {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
-    command.args([tool, topic, "--key-separator", "=", "--bootstrap-server", server.bootstrap()]);
-    let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("the tool starts");
-    child.stdin.take().expect("stdin is piped").write_all(input.as_bytes()).expect("the tool reads stdin");
-    let output = child.wait_with_output().expect("the tool exits");
-    assert!(output.status.success(), "{tool}: {}", output.status);
-    String::from_utf8(output.stdout).expect("the output is UTF-8")
-}
-
 /// Produces the words for phase `phase`, starting at 1. Checks that the output topic has every count so far exactly
 /// once and in order.
 fn write_and_check(server: &Process, phase: usize) {
-    run_tool(server, "produce", "words", &WORDS.map(|word| format!("{word}={word}\n")).concat().repeat(REPEATS));
+    run_tool(
+        server,
+        "produce words --key-separator =",
+        &WORDS.map(|word| format!("{word}={word}\n")).concat().repeat(REPEATS),
+    );
     let records = format!("/topics/counts/wait?records={}", phase * REPEATS * WORDS.len());
     for path in [&records, "/groups/count/wait?for=caught-up"] {
         let (status, response) = http::json(server.http(), "GET", &format!("{path}&timeout_ms=180000"), "");
         assert_eq!(status, 200, "in phase {phase}: {response}");
     }
-    let counts = run_tool(server, "consume", "counts", "");
+    let counts = run_tool(server, "consume counts --key-separator =", "");
     for word in WORDS {
         let actual: Vec<&str> = counts.lines().filter(|line| line.starts_with(word)).collect();
         let expected: Vec<String> = (1..=phase * REPEATS).map(|count| format!("{word}={count}")).collect();

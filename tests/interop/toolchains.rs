@@ -12,16 +12,33 @@ use crate::support::tools::require;
 pub fn java(client: &str, main_class: &str) -> Command {
     static IS_BUILT: OnceLock<()> = OnceLock::new();
     let module = source_dir("java");
-    let build = || run(Command::new("mvn").args(["-q", "-B", "package"]).current_dir(&module));
-    IS_BUILT.get_or_init(|| set_up(&["java", "mvn"], build));
+    IS_BUILT.get_or_init(|| package(&module));
     let target = module.join("target");
     let client = target.join(format!("client-{client}"));
     assert!(client.is_dir(), "the pom copies the client to {}", client.display());
     let class_path =
         format!("{}:{}/*:{}/*", target.join("classes").display(), client.display(), target.join("lib").display());
+    jvm(&class_path, main_class)
+}
+
+/// Returns the command for the Streams application with Avro records, which has its own Maven project.
+pub fn avro_streams() -> Command {
+    static IS_BUILT: OnceLock<()> = OnceLock::new();
+    let module = source_dir("avro-streams");
+    IS_BUILT.get_or_init(|| package(&module));
+    let mut java = jvm(&format!("{0}/target/classes:{0}/target/lib/*", module.display()), "streamkeeper.AvroTotals");
+    java.env("JDK_JAVA_OPTIONS", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn");
+    java
+}
+
+fn package(module: &Path) {
+    set_up(&["java", "mvn"], || run(Command::new("mvn").args(["-q", "-B", "package"]).current_dir(module)));
+}
+
+fn jvm(class_path: &str, main_class: &str) -> Command {
     let mut java = Command::new("java");
     // The programs run for only seconds, so tune the JVM for startup time.
-    java.args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", &class_path, main_class]);
+    java.args(["-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", class_path, main_class]);
     java
 }
 

@@ -1,8 +1,9 @@
-// The franz-go client of the interop tests. It has four modes:
+// The franz-go client of the interop tests. It has five modes:
 //
 //	client first-send|records|transactions BOOTSTRAP NAME   runs a scenario of the client matrix
 //	client member …                                         runs a consumer group member
 //	client login …                                          tests authentication
+//	client registry URL                                     tests the schema registry client
 //	client history …                                        runs a worker of the history checker
 package main
 
@@ -38,6 +39,10 @@ func main() {
 	}
 	if len(os.Args) > 4 && os.Args[1] == "history" {
 		runHistoryWorker(os.Args[2], os.Args[3], os.Args[4], os.Args[5:]...)
+		return
+	}
+	if len(os.Args) == 3 && os.Args[1] == "registry" {
+		runRegistry(os.Args[2])
 		return
 	}
 	scenarios := map[string]func(scenario){"first-send": scenario.firstSend, "records": scenario.runRecords, "transactions": scenario.runTransactions}
