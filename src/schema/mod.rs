@@ -175,6 +175,11 @@ impl Schema {
         dispatch!(self, schema => schema.decode(payload))
     }
 
+    /// The full name of the Protobuf message in a payload, as `encode` accepts it.
+    pub(crate) fn message_name(&self, payload: &[u8]) -> Option<String> {
+        if let Parsed::Protobuf(schema) = &self.0 { schema.message_name(payload) } else { None }
+    }
+
     pub fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, SchemaError> {
         if message.is_some() && self.schema_type() != SchemaType::Protobuf {
             let schema_type = self.schema_type().name();

@@ -44,6 +44,10 @@ pub(crate) struct ProtobufSchema {
 }
 
 impl ProtobufSchema {
+    pub(super) fn message_name(&self, mut payload: &[u8]) -> Option<String> {
+        indexes::read(&self.linked, &mut payload).ok().map(|message| message.full_name().to_owned())
+    }
+
     fn normalize(&self) -> Result<String> {
         let symbols = Symbols::new(self.linked.parent_pool());
         let mut file = options::normalize(&self.source, &symbols)?;

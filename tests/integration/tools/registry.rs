@@ -29,7 +29,7 @@ impl Broker {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--schema-registry=127.0.0.1:0");
         let server = launcher.quiet().start();
-        let registry = server.ready["schema_registry"].as_str().expect("the registry's address").to_owned();
+        let registry = server.schema_registry().to_owned();
         let broker = Self { server, registry, dir };
         for fields in [ID_FIELD.to_owned(), format!(r#"{ID_FIELD},{{"name":"note","type":"string","default":""}}"#)] {
             broker.register("orders-value", &json!({ "schema": order_schema(&fields) }));
@@ -165,7 +165,8 @@ fn confluent_console_tools_are_understood() {
         (format!("kafka-protobuf-console-producer {url} --property value.schema.file={file}"), r#"{"id":1}"#),
         (
             format!(
-                "kafka-avro-console-producer {url} --property parse.key=true --property key.schema=\"long\" --property value.schema.id=1"
+                "kafka-avro-console-producer {url} --property parse.key=true --property key.schema=\"long\" \
+                 --property value.schema.id=1"
             ),
             "7\t{\"id\":2}\n8\tnull",
         ),
@@ -232,7 +233,8 @@ fn rejected_credentials_are_fatal_and_never_printed() {
         format!("--value-as schema -X schema.registry.url={address} -X bearer.auth.token=secret"),
     ] {
         let error = format!(
-            "Error: value of orders-0, offset 0: the request to http://{address} for schema 1 failed: the credentials were rejected\n"
+            "Error: value of orders-0, offset 0: the request to http://{address} for schema 1 failed: the \
+             credentials were rejected\n"
         );
         assert_eq!(
             broker.pipe(&format!("streamkeeper consume orders --skip-message-on-error {options}"), ""),

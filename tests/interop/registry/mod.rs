@@ -26,7 +26,7 @@ impl Registry {
 }
 
 fn url_of(server: &Process) -> String {
-    format!("http://{}", server.ready["schema_registry"].as_str().expect("the ready line has the registry's address"))
+    format!("http://{}", server.schema_registry())
 }
 
 /// Runs `streamkeeper produce` or `consume` with the server's registry, and returns its stdout.

@@ -15,9 +15,9 @@ use crate::toolchains::avro_streams;
 fn write_orders(server: &Process, extra_fields: &str) {
     let fields = format!(r#"{{"name":"customer","type":"string"}},{{"name":"cents","type":"long"}}{extra_fields}"#);
     let schema = format!(r#"{{"type":"record","name":"Order","namespace":"shop","fields":[{fields}]}}"#);
-    let (address, body) = (url_of(server).replace("http://", ""), json!({ "schema": schema }).to_string());
-    let headers = [("Host", address.as_str()), ("Content-Type", "application/json")];
-    let response = http::send(&address, "POST", "/subjects/orders-value/versions", &headers, &body);
+    let (address, body) = (server.schema_registry(), json!({ "schema": schema }).to_string());
+    let headers = [("Host", address), ("Content-Type", "application/json")];
+    let response = http::send(address, "POST", "/subjects/orders-value/versions", &headers, &body);
     assert_eq!(response.expect("the registry responds").0, 200);
     let orders = "{\"customer\":\"ann\",\"cents\":100}\n{\"customer\":\"bob\",\"cents\":5}\n";
     run_tool(server, "produce orders", orders);

@@ -106,7 +106,8 @@ impl Encoder {
         if *has_rules {
             return Err(format!("schema {key} has data contract rules, which this tool cannot apply"));
         }
-        let message = self.parts.get(part).message.as_deref().or(form.message.as_deref());
+        let own_message = form.message.as_deref().filter(|_| schema.schema_type() == SchemaType::Protobuf);
+        let message = self.parts.get(part).message.as_deref().or(own_message);
         let payload = schema.encode(&json, message).map_err(|error| format!("schema {key}: {error}"))?;
         // A copied header would name another schema.
         record.headers.retain(|(name, _)| name != part.header());

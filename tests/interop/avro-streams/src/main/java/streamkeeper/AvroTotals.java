@@ -18,6 +18,7 @@ import org.apache.kafka.streams.kstream.Consumed;
 import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
+import org.apache.kafka.streams.state.BuiltInDslStoreSuppliers.InMemoryDslStoreSuppliers;
 
 /**
  * A Streams application that sums Avro orders by customer: {@code AvroTotals BOOTSTRAP REGISTRY_URL STATE_DIR}. Exits
@@ -48,7 +49,7 @@ public final class AvroTotals {
         settings.put("state.dir", args[2]);
         settings.put("group.protocol", "streams");
         settings.put("processing.guarantee", "exactly_once_v2");
-        settings.put("dsl.store.suppliers.class", "org.apache.kafka.streams.state.BuiltInDslStoreSuppliers$InMemoryDslStoreSuppliers");
+        settings.put("dsl.store.suppliers.class", InMemoryDslStoreSuppliers.class);
         settings.put("statestore.cache.max.bytes", "0");
         KafkaStreams streams = new KafkaStreams(builder.build(), settings);
         streams.start();
@@ -60,7 +61,7 @@ public final class AvroTotals {
         return new GenericRecordBuilder(TOTAL).set("cents", cents).build();
     }
 
-    /** Registers {@code schema} under {@code subject}, and reads records that were written with any compatible schema. */
+    /** Registers {@code schema} under {@code subject}, and reads records written with any compatible schema. */
     private static Serde<GenericRecord> serde(String subject, Schema schema, String url) {
         var writer = ConfluentRegistryAvroSerializationSchema.forGeneric(subject, schema, url);
         var reader = ConfluentRegistryAvroDeserializationSchema.forGeneric(schema, url);
