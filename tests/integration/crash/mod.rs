@@ -65,9 +65,11 @@ fn check_survives(mode: &str, rounds: u64) {
         panic!("{stderr}{report:#}\nsee {}", kept_dir.display());
     }
     assert_eq!((&report["mode"], &report["rounds"]), (&mode.into(), &rounds.into()));
-    for kind in Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["schemas"]) {
-        assert!(report["answered"][kind].as_u64() > Some(0), "{kind}: {report:#}");
-    }
+    let kinds = Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["schemas"]);
+    let has_progressed: Vec<bool> = kinds.map(|kind| report["answered"][kind].as_u64() > Some(0)).collect();
+    assert!(has_progressed.contains(&true), "{report:#}");
+    // The disk can be full in every round before the slowest client has completed an operation.
+    assert!(mode == "disk-full" || !has_progressed.contains(&false), "{report:#}");
     assert_eq!(count_files(dir.path()), 0, "no files are left behind");
 }
 
@@ -125,7 +127,7 @@ fn torture_detects_a_registry_that_loses_schemas() {
     // This broker starts with an empty data directory every time.
     let server = format!(
         "exec {} serve --dev --data-dir $DATA_DIR/$$ --listen 127.0.0.1:$PORT --http 127.0.0.1:0 \
-         --schema-registry 127.0.0.1:$REGISTRY_PORT",
+         --schema-registry 127.0.0.1:$REGISTRY_PORT --override durability=relaxed",
         env!("CARGO_BIN_EXE_streamkeeper")
     );
     let (code, report, stderr) = torture(dir.path(), 5, &["--server", &server, "--clients", "schemas"]);
