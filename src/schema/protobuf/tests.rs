@@ -10,7 +10,6 @@ use prost_reflect::prost::Message;
 use prost_reflect::prost_types::DescriptorProto;
 
 use super::*;
-use crate::types::property::seeded;
 
 /// Uses most of proto2, in an untidy layout.
 const PROTO2: &str = r#"
@@ -393,7 +392,7 @@ fn mutate(mut bytes: Vec<u8>, edits: &[(prop::sample::Index, u8)]) -> Vec<u8> {
 }
 
 proptest! {
-    #![proptest_config(seeded(64))]
+    #![proptest_config(crate::types::property::seeded(64))]
 
     #[test]
     fn all_forms_keep_the_message_indexes(body in body()) {

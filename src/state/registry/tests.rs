@@ -8,7 +8,6 @@ use super::changes::{INHERITED_BYTES_MAX, VERSIONS_MAX};
 use super::*;
 use crate::schema::wire::SchemaKey;
 use crate::schema::{DEPENDENCIES_MAX, SchemaType};
-use crate::types::property::seeded;
 
 /// An image, and the last record of each key, as the KV store would have it.
 #[derive(Default)]
@@ -78,7 +77,7 @@ fn observe(image: &RegistryImage) -> String {
 }
 
 proptest! {
-    #![proptest_config(seeded(100))]
+    #![proptest_config(crate::types::property::seeded(100))]
 
     #[test]
     fn an_id_names_one_schema_and_references_never_dangle(

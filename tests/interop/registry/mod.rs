@@ -1,5 +1,6 @@
 //! Real clients against the schema registry.
 
+mod avro;
 mod clients;
 mod streams;
 
