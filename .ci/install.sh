@@ -20,6 +20,10 @@ install_debian() {
   [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
 }
 
+install_rust_target() {
+  rustup target list --installed | grep -qx "$1" || rustup --quiet target add "$1"
+}
+
 install_venv() {
   python3 -c 'import ensurepip, venv' 2>/dev/null || apt_install python3-venv
 }

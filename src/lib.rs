@@ -56,6 +56,7 @@ mod gateway;
 mod http;
 mod memory;
 mod metrics;
+mod platform;
 mod runtime;
 mod security;
 mod server;

@@ -12,6 +12,7 @@ use streamkeeper::protocol::ApiKey;
 const LAYERS: &[(&str, u8)] = &[
     ("types", 0),
     ("memory", 0),
+    ("platform", 0),
     ("config", 1),
     ("metrics", 1),
     ("protocol", 1),
@@ -53,8 +54,20 @@ const FORBIDDEN_IN_STATE: &[&str] =
     &["crate::storage", "tokio", "std::fs", "std::net", "std::thread", "Instant", "SystemTime", "HashMap", "HashSet"];
 
 /// The modules that may contain async code.
-const ASYNC_MODULES: &[&str] =
-    &["memory", "runtime", "server", "http", "client", "torture", "embed", "gateway", "cli", "cli::tools", "bin"];
+const ASYNC_MODULES: &[&str] = &[
+    "memory",
+    "runtime",
+    "server",
+    "http",
+    "client",
+    "torture",
+    "embed",
+    "gateway",
+    "cli",
+    "cli::tools",
+    "bin",
+    "platform",
+];
 
 /// Crates that only one module may use, so that they can be replaced.
 const CONFINED_CRATES: &[(&str, &str)] = &[
@@ -66,6 +79,23 @@ const CONFINED_CRATES: &[(&str, &str)] = &[
     ("protox", "schema"),
     ("prost_reflect", "schema"),
 ];
+
+/// What only `platform` may use, outside tests.
+const PLATFORM_WORDS: &[&str] = &[
+    "std::os::",
+    "::unix::",
+    "::windows::",
+    "(unix)",
+    "(windows)",
+    "target_os",
+    "rustix",
+    "winsafe",
+    "winapi_util",
+    "\"/proc",
+];
+
+/// The fault injection of `torture`, which exists only on Linux, and the module that declares it.
+const LINUX_ONLY_MODULES: &[&str] = &["torture", "torture::shim", "torture::power_loss"];
 
 const LINES_MAX: usize = 800;
 
@@ -118,7 +148,7 @@ fn sources() -> Vec<Source> {
     let source = |path: PathBuf| {
         let text = fs::read_to_string(&path).expect("a source file is text");
         let inside = path.strip_prefix(&src).expect("the file is in src");
-        let inside = inside.to_string_lossy();
+        let inside = inside.to_string_lossy().replace('\\', "/");
         let module = inside.trim_end_matches(".rs").trim_end_matches("/mod").replace('/', "::");
         Source { module, text, path: path.clone() }
     };
@@ -175,7 +205,7 @@ fn imports_point_down() {
         };
         for (number, path) in crate_paths(source) {
             let Some((other, layer)) = layer_of(&path) else { continue };
-            let is_lower = other == own || layer < own_layer;
+            let is_lower = other == own || layer < own_layer || (own, other) == ("memory", "platform");
             let may_use_state = STATE_USERS.iter().any(|user| is_within(own, user));
             if !is_lower || (is_within(other, "state") && !may_use_state) {
                 violations.push(format!(
@@ -226,6 +256,21 @@ fn replaceable_crates_are_used_in_one_module() {
         }
     }
     fail_if_any("some crates may be used in only one module", &violations);
+}
+
+#[test]
+fn differences_between_systems_stay_in_the_platform_module() {
+    let is_exempt = |source: &Source| {
+        source.is_test() || is_within(&source.module, "platform") || LINUX_ONLY_MODULES.contains(&&*source.module)
+    };
+    let mut violations = Vec::new();
+    for source in sources().iter().filter(|source| !is_exempt(source)) {
+        for (number, line) in source.code() {
+            let found = PLATFORM_WORDS.iter().filter(|word| line.contains(*word));
+            violations.extend(found.map(|word| format!("{}: `{word}`", at(source, number))));
+        }
+    }
+    fail_if_any("code that depends on the operating system belongs in src/platform", &violations);
 }
 
 #[test]

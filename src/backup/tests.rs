@@ -159,7 +159,7 @@ fn interrupted_backup_is_not_listed_and_harms_no_other() {
     ];
     let all = brokers.clone().map(|broker| broker.contents());
     for change in 1.. {
-        let (disk, [mut first, mut second, mut third]) = (SimDisk::new(), brokers.clone());
+        let (disk, [mut first, mut second, mut third]) = (SimDisk::of(crate::platform::Os::Windows), brokers.clone());
         first.back_up(&disk, OPTIONS).and_then(|_| second.back_up(&disk, OPTIONS)).unwrap();
         disk.die_at_change(change);
         let is_complete = third.back_up(&disk, OPTIONS).is_ok();
@@ -182,7 +182,7 @@ fn verify_names_the_backups_that_a_corrupt_byte_affects() {
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
     let mut broker = Broker::with("a", &[(FIRST, &["one", "two"])]);
     broker.back_up(&disk, OPTIONS).unwrap();
-    let path = Path::new(DIR).join("logs").join(FIRST);
+    let path = Path::new(DIR).join(format!("logs/{FIRST}"));
     for (position, affected) in [(100, "2"), (3, "1, 2")] {
         disk.flip_bit(&path, position, 0).unwrap();
         let problems = verify(StoredBackup::Directory(open(&disk)), &mut Silent).unwrap().problems;

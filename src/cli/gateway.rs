@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use clap::Args;
 use serde_json::json;
-use tokio::net::TcpListener;
 use tokio::process::Command;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -22,10 +21,11 @@ use crate::config::{Address, Config, Setting, parse_address};
 use crate::gateway::{self, Options, Role, SystemHost, watchdog};
 use crate::http::ui::{UiAccess, WebUi};
 use crate::http::{self, HttpAuth, HttpContext};
+use crate::platform;
+use crate::platform::system::raise_open_file_limit;
 use crate::runtime::{Clock, random_seed};
 use crate::server::ServerState;
 use crate::state::coordinator::Assignors;
-use crate::storage::disk::raise_open_file_limit;
 
 const NAME_CHARS_MAX: usize = 200;
 const WATCHDOG_TIMEOUT_MS: std::ops::RangeInclusive<u64> = 500..=3_600_000;
@@ -163,7 +163,7 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
     let system_host = Arc::new(if arguments.tls { SystemHost::with_tls(&config)? } else { SystemHost::default() });
     let advertised_host = match arguments.advertised_host {
         Some(host) => host,
-        None if arguments.listen.is_everywhere() => rustix::system::uname().nodename().to_string_lossy().into_owned(),
+        None if arguments.listen.is_everywhere() => platform::process::host_name(),
         None => arguments.listen.host.clone(),
     };
     let (state_sender, state_receiver) = watch::channel(ServerState::Loading);
@@ -233,7 +233,7 @@ async fn serve_http(
     stop: &CancellationToken,
 ) -> Result<SocketAddr, Box<dyn Error>> {
     let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
-    let listener = TcpListener::bind((host, address.port)).await;
+    let listener = platform::net::listen(host, address.port).await;
     let listener = listener
         .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another address with --http"))?;
     let (bound, auth) = (listener.local_addr()?, HttpAuth::new(config)?);

@@ -117,6 +117,10 @@ enum Command {
 /// Runs the CLI. When invoked under the name of one of Kafka's tools, the binary acts as that tool.
 #[must_use]
 pub fn main() -> ExitCode {
+    crate::platform::process::run_main(run)
+}
+
+fn run() -> ExitCode {
     let mut args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());
     let (invoked_as, rest) = (args.next().unwrap_or_default(), args.collect::<Vec<_>>());
     if let Some(exit_code) = tools::run_as(&invoked_as, &rest) {

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use sd_notify::NotifyState;
+use crate::platform::system::notify_ready;
 
 /// The log messages that Testcontainers waits for in Kafka's images, combined into one line. The line matches the
 /// patterns of the Java, Go and Python libraries, including Python's patterns for both `ZooKeeper` and `KRaft` mode.
@@ -11,8 +11,7 @@ const KAFKA_STARTED_LINE: &str =
 
 /// Announces readiness. Called once, when the broker starts accepting clients.
 pub(super) fn notify_started(is_container: bool) {
-    // This is a no-op outside systemd.
-    if let Err(error) = sd_notify::notify(&[NotifyState::Ready]) {
+    if let Some(error) = notify_ready() {
         tracing::warn!(%error, "failed to notify systemd that the server is ready");
     }
     if is_container {

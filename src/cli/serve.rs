@@ -3,8 +3,6 @@
 mod container;
 mod data_dir;
 
-use std::fs;
-use std::os::unix::process::parent_id;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -14,7 +12,7 @@ use serde::Serialize;
 use super::listeners::listeners;
 use super::notify::notify_started;
 use super::print;
-use super::signals::{StopSignals, is_hangup_ignored, stdin_closed};
+use super::signals::{StopSignals, stdin_closed};
 use super::topics::topics;
 use super::users::users;
 use crate::config::{
@@ -23,7 +21,10 @@ use crate::config::{
 };
 use crate::embed::{Chaos, ChaosIntensity, ChaosKind, ChaosState, Server, ServerBuilder, ServerFailed, StartError};
 use crate::http::base_url;
-use crate::storage::disk::raise_open_file_limit;
+use crate::platform::process::Parent;
+use crate::platform::signals::is_hangup_ignored;
+use crate::platform::system::raise_open_file_limit;
+use crate::platform::{self, Os};
 
 /// How often to check whether the parent process has exited.
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -135,7 +136,7 @@ pub(super) fn run(arguments: ServeArguments) -> Result<(), ServeError> {
 }
 
 async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeError> {
-    let (parent, exits_with_parent) = (parent_id(), is_for_test_run(&arguments));
+    let (parent, exits_with_parent) = (Parent::find(), is_for_test_run(&arguments));
     // Install the handlers first, so that a signal during a long startup is not lost.
     let mut signals = StopSignals::new().map_err(ServeError::System)?;
     if arguments.until_stdin_ends {
@@ -226,15 +227,16 @@ fn is_for_test_run(arguments: &ServeArguments) -> bool {
 }
 
 /// Completes when the parent process has exited. Never completes under `nohup`.
-async fn parent_exited(parent: u32) {
+async fn parent_exited(parent: Parent) {
     if is_hangup_ignored() == Some(true) {
         return std::future::pending().await;
     }
-    while parent_id() == parent {
+    while !parent.has_exited() {
         tokio::time::sleep(PARENT_CHECK_INTERVAL).await;
     }
+    let advice = if Os::CURRENT == Os::Windows { "on a fixed port" } else { "with nohup" };
     tracing::info!(
-        "the parent process exited, so this --ephemeral server is stopping; start it with nohup to keep it running"
+        "the parent process exited, so this --ephemeral server is stopping; start it {advice} to keep it running"
     );
 }
 
@@ -272,7 +274,7 @@ fn print_ready_line(server: &Server) -> std::io::Result<()> {
         http: &http,
         schema_registry: server.schema_registry_address().map(|address| address.to_string()),
         pid: std::process::id(),
-        data_dir: fs::canonicalize(&data_dir).unwrap_or(data_dir),
+        data_dir: platform::fs::canonicalize(&data_dir).unwrap_or(data_dir),
         ready_ms: u64::try_from(server.ready_after().as_millis()).unwrap_or(u64::MAX),
         loaded: LoadedCounts { groups: loaded.groups, records: loaded.records },
     };

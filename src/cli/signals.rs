@@ -1,11 +1,9 @@
 //! The signals that stop a broker or a gateway.
 
 use futures_util::future::OptionFuture;
-use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
-/// The bit of SIGHUP in the signal masks of `/proc/self/status`.
-const SIGHUP_BIT: u64 = 1;
+use crate::platform::signals::{Signal, SignalKind, is_hangup_ignored, signal};
 
 /// Listens for SIGTERM, SIGHUP, and either SIGINT or EOF on stdin.
 pub(super) struct StopSignals {
@@ -40,13 +38,6 @@ impl StopSignals {
             Some(_) = OptionFuture::from(self.stdin.as_mut()) => {}
         }
     }
-}
-
-/// Whether this process ignores SIGHUP, as under `nohup`. `None` on a system without `/proc`.
-pub(super) fn is_hangup_ignored() -> Option<bool> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
-    Some(u64::from_str_radix(mask.trim(), 16).ok()? & SIGHUP_BIT != 0)
 }
 
 /// Returns a receiver that completes at EOF on stdin. Any input is discarded.

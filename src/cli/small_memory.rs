@@ -1,12 +1,11 @@
 //! Limits the overhead of threads and the allocator when the process has a small memory limit.
 
 use std::io;
-use std::os::unix::process::CommandExt;
-use std::process::Command;
 
 use tokio::runtime::{Builder, Runtime};
 
 use crate::memory::process_limit;
+use crate::platform::system::restart_with_glibc_variable;
 
 const MIB: usize = 1024 * 1024;
 const BYTES_PER_THREAD: usize = 32 * MIB;
@@ -25,14 +24,13 @@ const WORKERS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 /// pipe, because the re-executed process cannot read the same input again.
 pub(super) fn limit_arenas() {
     let Some(limit) = process_limit().filter(|limit| *limit <= SMALL_LIMIT_BYTES) else { return };
-    if !cfg!(target_env = "gnu") || std::env::var_os(ARENA_MAX_VARIABLE).is_some() {
+    if std::env::var_os(ARENA_MAX_VARIABLE).is_some() {
         return;
     }
-    let mut arguments = std::env::args_os();
-    let (Ok(binary), Some(name)) = (std::env::current_exe(), arguments.next()) else { return };
     let arenas = (limit / BYTES_PER_ARENA).max(1).to_string();
-    let error = Command::new(binary).arg0(name).args(arguments).env(ARENA_MAX_VARIABLE, &arenas).exec();
-    tracing::warn!(%error, "could not limit the allocator's overhead; set {ARENA_MAX_VARIABLE}={arenas}");
+    if let Some(error) = restart_with_glibc_variable(ARENA_MAX_VARIABLE, &arenas) {
+        tracing::warn!(%error, "could not limit the allocator's overhead; set {ARENA_MAX_VARIABLE}={arenas}");
+    }
 }
 
 /// Builds the broker's Tokio runtime.

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
-use tokio::signal::unix::{SignalKind, signal};
 
 use super::print;
+use crate::platform::signals::{SignalKind, signal};
 use crate::torture::{Mode, Plan, Report, Role, Scenario, TortureError, run_with};
 
 /// Arguments of `torture`.

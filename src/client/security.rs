@@ -8,7 +8,6 @@ use std::{fmt, io};
 
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::config::{ConfigError, SecurityProtocol, parse_address};
@@ -92,7 +91,7 @@ fn protocol(settings: &Settings) -> Result<SecurityProtocol, ConfigError> {
 
 /// Connects to `host:port`, and performs the TLS handshake if `tls` is set.
 pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Stream>> {
-    let stream = TcpStream::connect(address).await?;
+    let stream = crate::platform::net::connect(address).await?;
     stream.set_nodelay(true)?;
     let Some(tls) = tls else { return Ok(Box::new(stream)) };
     let host = parse_address(address).map(|address| address.host).unwrap_or_default();

@@ -84,7 +84,7 @@ impl Address {
 
 /// The local host name, which is advertised for a listener that has no host.
 pub(crate) fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
+    crate::platform::process::host_name()
 }
 
 /// A listener's name and address.

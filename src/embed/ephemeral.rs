@@ -1,15 +1,14 @@
 //! Temporary data directories. Each is deleted when its server stops, or by a later start if the process was killed.
 
-use std::fs::{self, File};
-use std::os::unix::fs::MetadataExt;
+use std::fs;
 use std::path::Path;
 
-use rustix::fs::{Mode, OFlags};
 use tempfile::TempDir;
 
 use super::StartError;
+use crate::platform::fs::DirClaim;
 use crate::runtime::OpenError;
-use crate::storage::disk::{FileLock, private};
+use crate::storage::disk::private;
 use crate::storage::store::DataDir;
 
 const PREFIX: &str = "streamkeeper-ephemeral-";
@@ -17,10 +16,10 @@ const PREFIX: &str = "streamkeeper-ephemeral-";
 /// A temporary data directory, removed when dropped.
 #[derive(Debug)]
 pub(super) struct EphemeralDir {
+    /// Marks the directory as in use even while the server restarts after a simulated crash. Dropped first, because it
+    /// prevents the removal on Windows.
+    _claim: DirClaim,
     dir: TempDir,
-    /// A lock on the directory itself. It marks the directory as in use even while the server restarts after a
-    /// simulated crash.
-    _owner: FileLock,
 }
 
 impl EphemeralDir {
@@ -42,9 +41,7 @@ impl EphemeralDir {
     fn create_in(parent: &Path) -> Result<Self, StartError> {
         let create = || {
             let dir = private::temp_dir(parent, PREFIX)?;
-            let owner = File::open(dir.path())?;
-            owner.lock()?;
-            Ok(Self { dir, _owner: FileLock::new(owner) })
+            Ok(Self { _claim: DirClaim::new(dir.path())?, dir })
         };
         create().map_err(|source| StartError::TemporaryFolder { parent: parent.to_owned(), source })
     }
@@ -61,20 +58,11 @@ fn sweep(parent: &Path) {
         if !entry.file_name().to_string_lossy().starts_with(PREFIX) {
             continue;
         }
-        let Some(dir) = open_own_directory(&entry.path()) else { continue };
-        let Some(_lock) = FileLock::try_acquire(dir) else { continue };
+        let Some(_claim) = DirClaim::take_over(&entry.path()) else { continue };
         if DataDir::is_abandoned(&entry.path()) {
             let _ = fs::remove_dir_all(entry.path());
         }
     }
-}
-
-/// Opens `path` only if it is a directory owned by this user. Anyone can create a named pipe in the system's temporary
-/// directory, and opening a pipe would block.
-fn open_own_directory(path: &Path) -> Option<File> {
-    let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-    let directory = File::from(rustix::fs::open(path, flags, Mode::empty()).ok()?);
-    (directory.metadata().ok()?.uid() == rustix::process::geteuid().as_raw()).then_some(directory)
 }
 
 #[cfg(test)]
@@ -100,6 +88,7 @@ mod tests {
         assert!(!left_behind.exists(), "an abandoned directory is deleted");
     }
 
+    #[cfg(unix)]
     #[test]
     fn sweep_does_not_open_named_pipes() {
         let parent = tempfile::tempdir().unwrap();

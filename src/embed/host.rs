@@ -228,7 +228,8 @@ impl Host {
         let instance = &active.as_ref().ok_or_else(stopped_error)?.instance;
         let (data_dir, shift) = (instance.dir.path().to_owned(), self.options.clock.shift());
         let paused = instance.runtime.handle().pause().await?;
-        let snapshot = blocking(move || Snapshot::take(&data_dir, shift)).await;
+        let snapshot =
+            instance.runtime.handle().with_store(move |store| Snapshot::take(&data_dir, store, shift)).await?;
         drop(paused);
         self.snapshots.insert(name, snapshot?);
         Ok(())

@@ -21,6 +21,7 @@ use crate::http::control::Control;
 use crate::http::registry::{ParsedSchemas, RegistryApi};
 use crate::http::ui::{UiAccess, WebUi};
 use crate::http::{self, HttpAuth};
+use crate::platform;
 use crate::runtime::{Clock, Loaded, Status, random_seed};
 use crate::server::chaos::Chaos;
 use crate::server::{ConnectionRegistry, Endpoint, Faults, KafkaListener, ListenerSecurity, ServerState};
@@ -523,7 +524,7 @@ impl Server {
 async fn listen_for_clients(address: &str) -> Result<TcpListener, StartError> {
     let Address { host, port } = parse(address)?;
     if host.is_empty()
-        && let Ok(listener) = TcpListener::bind(("::", port)).await
+        && let Ok(listener) = platform::net::listen("::", port).await
     {
         return Ok(listener);
     }
@@ -533,7 +534,7 @@ async fn listen_for_clients(address: &str) -> Result<TcpListener, StartError> {
 async fn listen(address: &str) -> Result<TcpListener, StartError> {
     let Address { host, port } = parse(address)?;
     let host = if host.is_empty() { "0.0.0.0" } else { &host };
-    let listener = TcpListener::bind((host, port)).await;
+    let listener = platform::net::listen(host, port).await;
     listener.map_err(|source| StartError::Listen { address: address.to_owned(), source })
 }
 

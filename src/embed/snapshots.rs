@@ -8,7 +8,7 @@ use super::StartError;
 use super::ephemeral::EphemeralDir;
 use crate::http::ControlError;
 use crate::runtime::{ClockShift, OpenError};
-use crate::storage::store::DataDir;
+use crate::storage::store::{DataDir, KvStore};
 
 /// The maximum number of snapshots per server.
 const SNAPSHOTS_MAX: usize = 100;
@@ -23,9 +23,9 @@ pub(super) struct Snapshot {
 
 impl Snapshot {
     /// Copies a data directory, whose runtime must be paused. Blocks.
-    pub(super) fn take(data_dir: &Path, shift: ClockShift) -> Result<Self, StartError> {
+    pub(super) fn take(data_dir: &Path, store: &mut dyn KvStore, shift: ClockShift) -> Result<Self, StartError> {
         let dir = EphemeralDir::create()?;
-        DataDir::copy(data_dir, dir.path(), true).map_err(OpenError::from)?;
+        DataDir::copy_open(data_dir, store, dir.path()).map_err(OpenError::from)?;
         Ok(Self { dir, shift })
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, StreamExt, poll_fn};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
 use crate::config::{Address, Config, ConfigError};
@@ -59,7 +59,7 @@ impl Host for SystemHost {
         let tls = self.tls.clone();
         Box::pin(async move {
             let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
-            let listener = TcpListener::bind((host, address.port)).await?;
+            let listener = crate::platform::net::listen(host, address.port).await?;
             let port = listener.local_addr()?.port();
             let incoming = poll_fn(move |context| listener.poll_accept(context).map(Some)).map(move |accepted| {
                 let (stream, peer) = accepted?;

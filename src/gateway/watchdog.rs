@@ -8,26 +8,24 @@
 //! heartbeat. The watchdog exits when that pipe closes.
 
 use std::convert::Infallible;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read};
-use std::os::fd::AsFd;
-use std::os::unix::process::parent_id;
 use std::process::Stdio;
 use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
-use tokio::net::unix::pipe;
 use tokio::process::{Child, Command};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{sleep, timeout};
 
 use super::lease::Lease;
 use super::upstream::admin_options;
 use crate::client::{Admin, Security};
+use crate::platform::process::{Parent, into_blocking, stdin_pipe};
+use crate::platform::signals::{SignalKind, signal};
+use crate::platform::system::{exit_with_parent, is_busy};
 
 /// The number of heartbeat checks per watchdog timeout.
 const CHECKS_PER_TIMEOUT: u32 = 10;
@@ -95,7 +93,7 @@ async fn reap(child: Option<Child>) {
 
 async fn send_heartbeats(child: &mut Child, instructions: &Instructions) -> io::Result<Infallible> {
     if let Some(stdout) = child.stdout.take() {
-        exit_on_request(stdout.into_owned_fd()?.into())?;
+        exit_on_request(into_blocking(stdout)?)?;
     }
     let mut stdin = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
     stdin.write_all(&serde_json::to_vec(instructions)?).await?;
@@ -118,23 +116,23 @@ fn exit_on_request(mut requests: File) -> io::Result<()> {
 
 /// The watchdog process. Returns when the gateway has exited or was killed.
 pub(crate) fn run() -> io::Result<()> {
-    // Have the kernel kill the watchdog when the gateway exits. Unlike closing the pipe, this works even if the
-    // watchdog is stopped.
-    #[cfg(target_os = "linux")]
-    let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
-    let hung = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+    // Unlike closing the pipe, this works even if the watchdog is stopped.
+    exit_with_parent();
+    let gateway = Parent::find();
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let hung = runtime.block_on(async {
         // Ignore these signals, which terminals and service managers send to the whole process group. The watchdog must
         // keep running, because the gateway can also hang while it shuts down.
         let _ignored =
             [signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?, signal(SignalKind::hangup())?];
-        let mut lines =
-            BufReader::new(pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)?).lines();
+        let mut lines = BufReader::new(stdin_pipe()?).lines();
         let Some(first) = lines.next_line().await? else { return io::Result::Ok(None) };
         let instructions: Instructions = serde_json::from_str(&first)?;
         let is_hung = detect_hang(&mut lines, instructions.timeout, || is_busy(instructions.gateway_pid)).await;
         Ok(is_hung.then_some(instructions))
-    })?;
-    hung.map_or(Ok(()), kill)
+    });
+    runtime.shutdown_background();
+    hung?.map_or(Ok(()), |instructions| kill(&gateway, instructions))
 }
 
 /// Returns `true` when heartbeats have stopped, and `false` when the pipe closes or fails.
@@ -157,17 +155,9 @@ async fn detect_hang(
     true
 }
 
-/// Whether a thread of the process is runnable or waiting for the disk. Always `false` without `/proc`.
-fn is_busy(pid: u32) -> bool {
-    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
-    // The state follows the thread's name, which is in parentheses and may itself contain parentheses.
-    stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with(['R', 'D'])))
-}
-
 /// Releases the lease and kills the gateway. The lease is released first, because the watchdog does not outlive the
 /// gateway.
-fn kill(instructions: Instructions) -> io::Result<()> {
+fn kill(gateway: &Parent, instructions: Instructions) -> io::Result<()> {
     let pid = instructions.gateway_pid;
     let (finished, wait) = mpsc::sync_channel::<()>(0);
     // Log and release on another thread, because logging can block: a full stderr pipe may be why the gateway hangs.
@@ -180,14 +170,14 @@ fn kill(instructions: Instructions) -> io::Result<()> {
         drop(finished);
     });
     let _ = wait.recv_timeout(RELEASE_TIMEOUT);
-    // Kill the pid only if it is still this process's parent, which proves that it has not been reused.
-    let Some(gateway) = pid.try_into().ok().and_then(Pid::from_raw).filter(|_| parent_id() == pid) else {
+    // The gateway may have exited before this process looked for its parent.
+    if gateway.id() != pid || gateway.has_exited() {
         return Ok(());
-    };
+    }
     if pid == 1 {
         io::Write::write_all(&mut io::stdout(), b"\n")?;
     }
-    Ok(kill_process(gateway, if pid == 1 { Signal::CONT } else { Signal::KILL })?)
+    gateway.kill()
 }
 
 fn release_lease(instructions: &Instructions) -> Result<(), Box<dyn std::error::Error>> {
@@ -236,12 +226,5 @@ mod tests {
         };
         let mut lines = BufReader::new(watchdog).lines();
         assert!(!tokio::join!(biased; detect_hang(&mut lines, LIMIT, || false), pausing).0);
-    }
-
-    #[cfg(target_os = "linux")]
-    #[test]
-    fn a_running_process_is_busy() {
-        assert!(is_busy(std::process::id()));
-        assert!(!is_busy(u32::MAX));
     }
 }

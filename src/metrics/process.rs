@@ -1,15 +1,11 @@
-//! The standard Prometheus process metrics, read from `/proc` on each scrape.
+//! The standard Prometheus process metrics, read on each scrape.
 
-use std::fs;
 use std::sync::{Mutex, PoisonError};
-use std::time::Duration;
 
 use prometheus::{Counter, Gauge, IntGauge, Registry};
 
 use super::{float_gauge, gauge};
-
-/// `/proc` reports times in hundredths of a second, regardless of the kernel's internal tick rate.
-const TICK_MS: u64 = 10;
+use crate::platform;
 
 pub(super) struct ProcessMetrics {
     cpu_seconds: Counter,
@@ -48,54 +44,31 @@ impl ProcessMetrics {
     /// Re-reads the values. A value that the system does not report stays unchanged.
     pub(super) fn refresh(&self) {
         let _guard = self.refreshing.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Ok(entries) = fs::read_dir("/proc/self/fd") {
-            // Exclude the descriptor of the directory listing itself.
-            self.open_fds.set(i64::try_from(entries.count()).unwrap_or(i64::MAX).saturating_sub(1));
+        let usage = platform::system::usage();
+        set(&self.open_fds, usage.open_files);
+        set(&self.max_fds, usage.open_files_max);
+        set(&self.resident_bytes, usage.resident_bytes);
+        set(&self.virtual_bytes, usage.virtual_bytes);
+        set(&self.threads, usage.threads);
+        if let Some(time) = usage.cpu_time {
+            self.cpu_seconds.inc_by((time.as_secs_f64() - self.cpu_seconds.get()).max(0.0));
         }
-        set(&self.max_fds, number_after("/proc/self/limits", "Max open files"));
-        let status = |name| number_after("/proc/self/status", name);
-        set(&self.resident_bytes, status("VmRSS:").map(|kilobytes| kilobytes.saturating_mul(1024)));
-        set(&self.virtual_bytes, status("VmSize:").map(|kilobytes| kilobytes.saturating_mul(1024)));
-        set(&self.threads, status("Threads:"));
-        self.refresh_times();
-    }
-
-    fn refresh_times(&self) {
-        let Ok(stat) = fs::read_to_string("/proc/self/stat") else { return };
-        // The second field is the process name in parentheses, which may contain spaces.
-        let Some((_, fields)) = stat.rsplit_once(')') else { return };
-        let fields: Vec<&str> = fields.split_ascii_whitespace().collect();
-        let ticks = |index: usize| fields.get(index).and_then(|field| field.parse::<u64>().ok());
-        let seconds = |ticks: u64| Duration::from_millis(ticks.saturating_mul(TICK_MS)).as_secs_f64();
-        if let (Some(user), Some(system)) = (ticks(11), ticks(12)) {
-            let since_last = seconds(user.saturating_add(system)) - self.cpu_seconds.get();
-            self.cpu_seconds.inc_by(since_last.max(0.0));
-        }
-        if let (Some(start), Some(boot)) = (ticks(19), boot_time_seconds()) {
-            self.start_time_seconds.set(boot + seconds(start));
+        if let Some(time) = usage.start_time {
+            self.start_time_seconds.set(time.as_secs_f64());
         }
     }
 }
 
-fn set(gauge: &IntGauge, value: Option<i64>) {
+fn set(gauge: &IntGauge, value: Option<u64>) {
     if let Some(value) = value {
-        gauge.set(value);
+        gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
     }
-}
-
-/// The first number in the line of a file that begins with `name`.
-fn number_after(path: &str, name: &str) -> Option<i64> {
-    let text = fs::read_to_string(path).ok()?;
-    text.lines().find_map(|line| line.strip_prefix(name))?.split_ascii_whitespace().next()?.parse().ok()
-}
-
-fn boot_time_seconds() -> Option<f64> {
-    let stat = fs::read_to_string("/proc/stat").ok()?;
-    stat.lines().find_map(|line| line.strip_prefix("btime "))?.trim().parse().ok()
 }
 
 #[cfg(test)]
 mod tests {
+    #![cfg(target_os = "linux")]
+
     use super::*;
 
     #[test]

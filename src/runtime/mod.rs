@@ -262,7 +262,7 @@ impl LoadedRuntime {
         let handle = Handle { shared: Arc::new(shared) };
         // Do not retry writes on NFS. There, an error may belong to an earlier write and is reported only once, so a
         // successful retry could hide lost data.
-        if !crate::storage::disk::is_nfs(&options.data_dir) {
+        if !crate::platform::system::is_nfs(&options.data_dir) {
             recovery.space_wait.enable(Arc::clone(&space), maintenance_stop.clone());
         }
         let retention = maintenance::retention::RetentionTask::new(

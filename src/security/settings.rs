@@ -3,19 +3,19 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use percent_encoding::percent_decode_str;
 
 use crate::config::{Config, ConfigError, list_elements, properties_text, security_key};
+use crate::platform;
 
 /// The maximum size of a file that a setting refers to. For comparison, a bundle of all public CAs is about 300 KiB.
 const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-/// A file's inode, size and ctime, which change when it is written or replaced. `None` if the file does not exist.
-type FileStamp = Option<(u64, u64, i64, i64)>;
+/// A value that changes when a file is written or replaced. `None` if the file does not exist.
+type FileStamp = Option<[u64; 4]>;
 
 /// Settings by key. A prefixed key overrides the same key without a prefix. Does not implement `Debug`, because it
 /// holds passwords.
@@ -160,7 +160,7 @@ impl Settings {
 /// The path in a `file:` URL.
 pub(crate) fn file_of_url(url: &str) -> Option<PathBuf> {
     let path = url.strip_prefix("file://").or_else(|| url.strip_prefix("file:"))?;
-    Some(percent_decode_str(path).decode_utf8_lossy().into_owned().into())
+    Some(platform::fs::path_from_url(&percent_decode_str(path).decode_utf8_lossy()))
 }
 
 /// Reads a small file as trimmed text.
@@ -177,7 +177,7 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 fn stamp(path: &Path) -> FileStamp {
-    fs::metadata(path).ok().map(|metadata| (metadata.ino(), metadata.len(), metadata.ctime(), metadata.ctime_nsec()))
+    fs::metadata(path).ok().map(|metadata| platform::fs::change_stamp(&metadata))
 }
 
 #[cfg(test)]

@@ -83,7 +83,7 @@ impl ServerTls {
 
 /// Builds a client configuration. Without a trust store, the system's CAs are trusted.
 pub(crate) fn client_config(settings: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
-    let trusted = stores::trusted(settings)?.unwrap_or_else(|| rustls_native_certs::load_native_certs().certs);
+    let trusted = stores::trusted(settings)?.unwrap_or_else(crate::platform::system::trusted_certificates);
     let key = "ssl.endpoint.identification.algorithm";
     let checks_names = !settings.is_set(key) || settings.text(key).is_some();
     build_client_config(settings, ServerVerifier::new(trusted, checks_names), stores::identity(settings)?)

@@ -3,11 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rustix::process::Pid;
-
 use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};
 use super::shim::{self, Shim, ShimLibrary};
 use super::{RoundFailure, TortureError, WorkloadRng};
+use crate::platform::process::ProcessGroup;
 
 /// A server that speaks the Kafka protocol and can be killed and restarted. It is killed on drop.
 #[non_exhaustive]
@@ -49,8 +48,8 @@ impl CrashableServer {
                 TortureError::NotStarted(violations.into_iter().map(|violation| violation.detail).collect())
             }
         })?;
-        let group = self.process.insert(process).process_group;
-        group.map(Pid::as_raw_pid).ok_or_else(|| TortureError::NotStarted("it has exited".to_owned()))
+        let group = self.process.insert(process).process_group.as_ref();
+        group.map(ProcessGroup::id).ok_or_else(|| TortureError::NotStarted("it has exited".to_owned()))
     }
 
     /// Describes how the server ended, if it has exited without being killed.

@@ -1,15 +1,14 @@
 //! Runs the broker under test as a child process. It can be this binary or any other Kafka-compatible broker.
 
 use std::fs::{self, File};
+use std::io;
 use std::net::TcpListener;
-use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, test_kill_process_group, waitid};
 use tokio::io::{AsyncBufReadExt, BufReader};
-use tokio::process::{Child, ChildStdout, Command};
+use tokio::process::{Child, ChildStdin, ChildStdout, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::clients::Registry;
@@ -17,6 +16,8 @@ use super::fault::{Fault, FaultKind};
 use super::shim::Shim;
 use super::{RoundFailure, TortureError};
 use crate::client::Client;
+use crate::platform::Os;
+use crate::platform::process::{ProcessGroup, exit_signal};
 use crate::protocol::messages::ApiVersionsRequest;
 
 /// How long the broker may take to start.
@@ -39,6 +40,10 @@ impl BrokerCommand {
                 std::env::current_exe().map_err(TortureError::io("find", Path::new("the current executable")))?;
             return Ok((Self::Own(path), 0));
         };
+        if Os::CURRENT == Os::Windows {
+            let reason = io::Error::new(io::ErrorKind::Unsupported, "this requires Linux or macOS");
+            return Err(TortureError::io("run", Path::new("--server"))(reason));
+        }
         let [port, spare_port, registry_port] =
             free_ports().map_err(TortureError::io("find", Path::new("a free port")))?;
         Ok((Self::External { command: command.to_owned(), port, spare_port }, registry_port))
@@ -50,7 +55,7 @@ impl BrokerCommand {
 }
 
 /// Finds three free ports. If another process takes one before the broker binds it, the broker fails to start.
-fn free_ports() -> std::io::Result<[u16; 3]> {
+fn free_ports() -> io::Result<[u16; 3]> {
     let bind = || TcpListener::bind("127.0.0.1:0");
     let (first, second, third) = (bind()?, bind()?, bind()?);
     Ok([first.local_addr()?.port(), second.local_addr()?.port(), third.local_addr()?.port()])
@@ -70,7 +75,7 @@ pub(super) struct Host {
 /// A running broker process. It is killed on drop.
 pub(super) struct BrokerProcess {
     child: Child,
-    pub(super) process_group: Option<Pid>,
+    pub(super) process_group: Option<ProcessGroup>,
     /// The bootstrap address.
     pub(super) address: String,
     /// The address of the schema registry. Empty if the test uses none.
@@ -79,6 +84,8 @@ pub(super) struct BrokerProcess {
     pub(super) ready_after: Duration,
     /// The stdout of our own broker, which prints its ready line there.
     stdout: Option<BufReader<ChildStdout>>,
+    /// On Windows, which has no SIGTERM, closing this pipe stops our own broker.
+    stdin: Option<ChildStdin>,
 }
 
 impl Host {
@@ -109,7 +116,10 @@ impl Host {
             BrokerCommand::Own(path) => {
                 let mut command = Command::new(path);
                 command.args(["serve", "--dev", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data-dir"]);
-                command.arg(&self.data).stdout(Stdio::piped());
+                command.arg(&self.data).stdin(Stdio::null()).stdout(Stdio::piped());
+                if Os::CURRENT == Os::Windows {
+                    command.arg("--until-stdin-ends").stdin(Stdio::piped());
+                }
                 command.args(registry.iter().flat_map(|address| ["--schema-registry", address]));
                 for (key, value) in settings {
                     command.args(["--override", &format!("{key}={value}")]);
@@ -118,7 +128,7 @@ impl Host {
             }
             BrokerCommand::External { command: text, port, spare_port } => {
                 let mut command = Command::new("sh");
-                command.args(["-c", text]).env("DATA_DIR", &self.data);
+                command.args(["-c", text]).env("DATA_DIR", &self.data).stdin(Stdio::null());
                 command.env("PORT", port.to_string()).env("SPARE_PORT", spare_port.to_string());
                 command.envs(self.registry_port.map(|port| ("REGISTRY_PORT", port.to_string())));
                 command.stdout(log.try_clone().map_err(TortureError::io("use", &self.log))?);
@@ -128,16 +138,24 @@ impl Host {
         if let Some(shim) = &self.shim {
             command.envs(shim.environment());
         }
-        let spawned = command.stdin(Stdio::null()).stderr(log).process_group(0).kill_on_drop(true).spawn();
-        let mut child = spawned.map_err(TortureError::io("start", Path::new("the broker")))?;
-        let process_group = child.id().and_then(|pid| Pid::from_raw(i32::try_from(pid).unwrap_or(0)));
+        let spawned = ProcessGroup::spawn(command.stderr(log).kill_on_drop(true));
+        let (mut child, group) = spawned.map_err(TortureError::io("start", Path::new("the broker")))?;
+        let stdin = child.stdin.take();
         let stdout = child.stdout.take().map(BufReader::new);
         let address = match &self.command {
             BrokerCommand::Own(_) => String::new(),
             BrokerCommand::External { port, .. } => format!("127.0.0.1:{port}"),
         };
         let registry_address = registry.unwrap_or_default();
-        Ok(BrokerProcess { child, process_group, address, registry_address, ready_after: Duration::ZERO, stdout })
+        Ok(BrokerProcess {
+            child,
+            process_group: Some(group),
+            address,
+            registry_address,
+            ready_after: Duration::ZERO,
+            stdout,
+            stdin,
+        })
     }
 
     /// The last non-empty line of the broker's log, or the error from reading the log.
@@ -160,7 +178,7 @@ impl Host {
 
 impl BrokerProcess {
     /// Waits until the broker is ready. Returns its exit status if it exits first.
-    async fn wait_until_ready(&mut self) -> std::io::Result<Option<ExitStatus>> {
+    async fn wait_until_ready(&mut self) -> io::Result<Option<ExitStatus>> {
         if let Some(stdout) = &mut self.stdout {
             let mut line = String::new();
             stdout.read_line(&mut line).await?;
@@ -189,29 +207,23 @@ impl BrokerProcess {
         }
     }
 
-    fn signal(&self, signal: Signal) {
-        // This fails only if every process in the group has exited.
-        let _ = self.process_group.map(|group| kill_process_group(group, signal));
-    }
-
     /// Sends `SIGKILL` to the broker's process group and waits for it to exit.
     pub(super) async fn kill(mut self) {
-        self.signal(Signal::KILL);
+        self.process_group.iter().for_each(ProcessGroup::kill);
         let _ = self.child.wait().await;
         // We cannot wait on the shell's children, so poll for them. The deadline covers zombies that no init process
         // reaps.
         let deadline = Instant::now() + Duration::from_secs(2);
-        while self.process_group.is_some_and(|group| test_kill_process_group(group).is_ok())
-            && Instant::now() < deadline
-        {
+        while self.process_group.as_ref().is_some_and(ProcessGroup::is_running) && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;
         }
         self.process_group = None;
     }
 
-    /// Sends `SIGTERM`.
-    pub(super) fn terminate(&self) {
-        self.signal(Signal::TERM);
+    /// Asks the broker to stop gracefully.
+    pub(super) fn terminate(&mut self) {
+        self.stdin = None;
+        self.process_group.iter().for_each(ProcessGroup::terminate);
     }
 
     /// Waits up to `limit` for the broker to exit. Returns `None` if it is still running.
@@ -223,16 +235,17 @@ impl BrokerProcess {
 /// Blocks until the process has exited, because the caller removes its files next.
 impl Drop for BrokerProcess {
     fn drop(&mut self) {
-        self.signal(Signal::KILL);
-        if let Some(group) = self.process_group.filter(|_| self.child.id().is_some()) {
-            let _ = waitid(WaitId::Pid(group), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
+        let Some(group) = &self.process_group else { return };
+        group.kill();
+        if self.child.id().is_some() {
+            group.wait_for_child();
         }
     }
 }
 
 /// Formats an exit status for messages.
 pub(super) fn describe_exit(status: ExitStatus) -> String {
-    match (status.code(), status.signal()) {
+    match (status.code(), exit_signal(status)) {
         (Some(code), _) => format!("exit code {code}"),
         (None, Some(signal)) => format!("signal {signal}"),
         (None, None) => "an unknown status".to_owned(),

@@ -13,10 +13,12 @@ mod crashable;
 mod disk_full;
 mod fault;
 mod host;
+#[cfg(target_os = "linux")]
 mod power_loss;
 mod report;
 mod rng;
 mod runner;
+#[cfg_attr(not(target_os = "linux"), path = "no_shim.rs")]
 mod shim;
 mod workload;
 
@@ -240,10 +242,13 @@ pub(crate) async fn run_with(
 fn keep(dir: &Path, parent: &Path) -> Result<PathBuf, TortureError> {
     let temp_dir = tempfile::Builder::new().prefix("streamkeeper-torture-kept-").tempdir_in(parent);
     let kept_dir = temp_dir.map_err(TortureError::io("create a directory in", parent))?.keep();
-    std::fs::rename(dir, &kept_dir).map_err(TortureError::io("move", dir))?;
+    // Windows does not replace a directory.
+    std::fs::remove_dir(&kept_dir)
+        .and_then(|()| std::fs::rename(dir, &kept_dir))
+        .map_err(TortureError::io("move", dir))?;
     Ok(kept_dir)
 }
 
 fn remove(dir: &Path) -> Result<(), TortureError> {
-    std::fs::remove_dir_all(dir).map_err(TortureError::io("remove", dir))
+    crate::platform::fs::remove_dir_all(dir).map_err(TortureError::io("remove", dir))
 }

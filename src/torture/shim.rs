@@ -42,9 +42,6 @@ pub(super) struct Shim {
 
 /// Compiles the shim into `dir`.
 pub(super) fn compile(dir: &Path) -> Result<ShimLibrary, TortureError> {
-    if !cfg!(target_os = "linux") {
-        return Err(TortureError::NotLinux);
-    }
     let (source, library) = (dir.join("machine.c"), dir.join("machine.so"));
     fs::write(&source, SOURCE).map_err(TortureError::io("write", &source))?;
     let mut command = Command::new("cc");

@@ -9,13 +9,14 @@ use streamkeeper::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, Record
 use streamkeeper::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use streamkeeper::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use streamkeeper::protocol::messages::{CreateTopicsRequest, FetchRequest, ProduceRequest};
+use streamkeeper::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, FetchRequest, ProduceRequest};
 use streamkeeper::protocol::{Response, message};
 use streamkeeper::types::TimestampMs;
 use streamkeeper::{Config, Server};
 
 const TOPIC: &str = "table";
 const OFFSET_OUT_OF_RANGE: i16 = 1;
+const UNKNOWN_TOPIC_OR_PARTITION: i16 = 3;
 /// How long a test waits for a condition before it fails.
 const TIMEOUT: Duration = Duration::from_mins(1);
 const DAY: Duration = Duration::from_hours(24);
@@ -31,7 +32,10 @@ type FetchedRecord = (i64, String, Option<String>);
 
 impl Broker {
     async fn start(configs: &[(&str, &str)]) -> Self {
-        let mut config = Config::default();
+        Self::start_with(Config::default(), configs).await
+    }
+
+    async fn start_with(mut config: Config, configs: &[(&str, &str)]) -> Self {
         config.set("log.cleaner.backoff.ms", "1000").expect("a known key").expect("a valid value");
         let server = Server::builder().manual_clock().config(config).start().await.expect("the server starts");
         let client = Client::connect(server.bootstrap()).await.expect("the client connects");
@@ -83,10 +87,14 @@ impl Broker {
 
     /// Sends one fetch. Returns the records and the next offset to fetch, or the error code.
     async fn fetch(&mut self, offset: i64) -> Result<(Vec<FetchedRecord>, i64), i16> {
+        Self::fetch_with(&mut self.client, offset).await
+    }
+
+    async fn fetch_with(client: &mut Client, offset: i64) -> Result<(Vec<FetchedRecord>, i64), i16> {
         let partition = message!(FetchPartition { partition: 0, fetch_offset: offset, partition_max_bytes: 1_000_000 });
         let topic = message!(FetchTopic { topic: TOPIC.into(), partitions: vec![partition] });
         let request = message!(FetchRequest { max_bytes: 1_000_000, topics: vec![topic] });
-        let Response::Fetch(response) = self.client.send(request, 12).await.expect("a response") else { panic!() };
+        let Response::Fetch(response) = client.send(request, 12).await.expect("a response") else { panic!() };
         let partition = &response.responses[0].partitions[0];
         if partition.error_code != 0 {
             return Err(partition.error_code);
@@ -120,6 +128,15 @@ impl Broker {
             }
             offset = next;
         }
+    }
+
+    /// Advances the clock until the condition holds.
+    async fn wait_until(&self, description: &str, condition: impl Fn(&Server) -> bool) {
+        let poll = || {
+            self.server.clock().advance(Duration::from_secs(10));
+            condition(&self.server).then_some(())
+        };
+        crate::support::gateway::eventually(description, poll).await;
     }
 
     /// Advances the clock until the partition contains exactly these records.
@@ -235,4 +252,51 @@ async fn a_changelog_is_compacted_to_the_last_value_of_each_key() {
     assert_eq!(broker.produce(&[("end", None)]).await, 8);
     let table = [entry(3, "c", Some("1")), entry(7, "a", Some("4")), entry(8, "end", None)];
     broker.wait_for_compaction(&table).await;
+}
+
+/// The number of segments in each partition directory.
+fn segment_counts(server: &Server) -> Vec<usize> {
+    let entries = |dir| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+    let dirs = entries(server.data_dir().join("logs")).filter(|path| path.is_dir());
+    dirs.map(|dir| entries(dir).filter(|file| file.extension().is_some_and(|text| text == "log")).count()).collect()
+}
+
+/// Windows restricts what can be done with open files, which stops Kafka's broker there (KAFKA-1194).
+#[tokio::test(flavor = "multi_thread")]
+async fn segments_are_compacted_expired_and_deleted_while_a_consumer_reads_them() {
+    let mut config = Config::default();
+    config.set("checkpoint.interval.ms", "1000").expect("a known key").expect("a valid value");
+    let configs = [("cleanup.policy", "compact,delete"), ("segment.ms", "1"), ("min.cleanable.dirty.ratio", "0.01")];
+    let mut broker = Broker::start_with(config, &configs).await;
+    let keys: Vec<_> = (0..20).map(|number| (number % 10).to_string()).collect();
+    for key in &keys {
+        broker.produce(&[(key, Some("old"))]).await;
+        broker.server.clock().advance(Duration::from_millis(2));
+    }
+    // After a restart, reads come from the files.
+    let mut broker = broker.crash_and_restart().await;
+    let mut consumer = Client::connect(broker.server.bootstrap()).await.expect("the client connects");
+    let reading = tokio::spawn(async move {
+        for offset in (0..21).cycle() {
+            match Broker::fetch_with(&mut consumer, offset).await {
+                Ok(_) | Err(OFFSET_OUT_OF_RANGE) => {}
+                Err(code) => return code,
+            }
+        }
+        unreachable!("the offsets repeat forever")
+    });
+
+    broker.produce(&[("end", Some("1"))]).await;
+    let table = (10..).zip(&keys[10..]).map(|(offset, key)| entry(offset, key, Some("old")));
+    broker.wait_for_compaction(&table.chain([entry(20, "end", Some("1"))]).collect::<Vec<_>>()).await;
+
+    broker.server.clock().advance(8 * DAY);
+    broker.wait_until("the segments expire", |server| segment_counts(server).iter().all(|count| *count <= 1)).await;
+    assert_eq!(broker.produce(&[("new", Some("1"))]).await, 21);
+
+    let request = message!(DeleteTopicsRequest { topic_names: vec![TOPIC.into()], timeout_ms: 1000 });
+    broker.client.send(request, 5).await.expect("a response");
+    assert_eq!(reading.await.expect("the consumer does not panic"), UNKNOWN_TOPIC_OR_PARTITION);
+    broker.wait_until("the directory is removed", |server| segment_counts(server).is_empty()).await;
+    broker.server.stop().await.expect("the server has not failed");
 }

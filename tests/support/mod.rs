@@ -13,6 +13,7 @@ pub mod http;
 pub mod kafka;
 pub mod lag;
 pub mod mock_brokers;
+pub mod platform;
 pub mod secured;
 pub mod tools;
 
@@ -22,8 +23,11 @@ use std::io::{BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
+
+#[cfg(unix)]
+pub use platform::send_signal;
+pub use platform::{TEMP_DIR_VARIABLE, command_named};
 
 /// A server process. Killed when dropped.
 pub struct Process {
@@ -109,7 +113,7 @@ impl Launcher {
             command.env("STREAMKEEPER_LOG", "error");
         }
         if let Some(dir) = &self.temp_dir {
-            command.env("TMPDIR", dir);
+            command.env(TEMP_DIR_VARIABLE, dir);
         }
         if let Some(file) = &self.log {
             command.stderr(File::create(file).expect("a file can be created"));
@@ -126,6 +130,7 @@ impl Launcher {
 impl Process {
     /// Runs a server command and waits for its ready line.
     pub fn spawn(command: &mut Command) -> Self {
+        platform::allow_stop(command);
         let mut child = command.stdout(Stdio::piped()).spawn().expect("the server starts");
         let mut stdout = BufReader::new(child.stdout.take().expect("stdout is piped"));
         let mut ready_line = String::new();
@@ -201,21 +206,26 @@ impl Process {
     }
 
     /// Sends SIGTERM without waiting.
+    #[cfg(unix)]
     pub fn request_stop(&self) {
         self.signal("TERM");
     }
 
     /// Sends a signal to the process.
+    #[cfg(unix)]
     pub fn signal(&self, signal: &str) {
         send_signal(self.pid(), signal);
     }
 
-    /// Sends SIGTERM, waits for the process to exit and returns its exit code.
-    pub fn terminate(self) -> Option<i32> {
-        self.stop_with("TERM").0
+    /// Stops the process gracefully and returns its exit code.
+    pub fn terminate(mut self) -> Option<i32> {
+        platform::request_stop(&mut self.child);
+        self.stdout.read_to_string(&mut String::new()).expect("stdout is text");
+        self.wait()
     }
 
     /// Sends a signal and waits for the process to exit. Returns the exit code and the stdout after the ready line.
+    #[cfg(unix)]
     pub fn stop_with(mut self, signal: &str) -> (Option<i32>, String) {
         self.signal(signal);
         let mut printed = String::new();
@@ -241,19 +251,4 @@ pub fn expect_failure(command: &mut Command) -> String {
     let line = message.unwrap_or_else(|| panic!("not a streamkeeper error line: {stderr:?}"));
     assert!(!line.contains('\n'), "{stderr}");
     line.to_owned()
-}
-
-/// Sends a signal to a process. `signal` is a name without the `SIG` prefix, such as `TERM`.
-pub fn send_signal(pid: u32, signal: &str) {
-    let signal = match signal {
-        "CONT" => Signal::CONT,
-        "HUP" => Signal::HUP,
-        "INT" => Signal::INT,
-        "KILL" => Signal::KILL,
-        "STOP" => Signal::STOP,
-        "TERM" => Signal::TERM,
-        other => panic!("unknown signal {other}"),
-    };
-    let pid = pid.try_into().ok().and_then(Pid::from_raw).expect("a valid process id");
-    kill_process(pid, signal).expect("the process exists");
 }

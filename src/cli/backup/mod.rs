@@ -3,11 +3,8 @@
 mod progress;
 mod session;
 
-use std::fs::File;
 use std::io::{self, BufWriter, IsTerminal, Write};
-use std::os::fd::AsFd;
-use std::os::unix::fs::MetadataExt;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use clap::Args;
@@ -18,6 +15,8 @@ use super::serve::read_settings;
 use super::{environment, print};
 use crate::backup::{self, BackupDir, BackupError, LocalAccess, Manifest, Options, StoredBackup, Summary};
 use crate::config::Config;
+use crate::platform::fs::stdout_file;
+use crate::platform::permissions::owner_other_than_root;
 use crate::types::printable::printable;
 use progress::{ProgressBar, format_bytes};
 use session::BackupSession;
@@ -130,8 +129,9 @@ fn check_destination(path: &Path) -> Result<(), BackupError> {
             "{path} would be a directory; for an archive, run `streamkeeper backup - >{path}`"
         )));
     }
-    // As for scp and rclone, a colon in the first component names a host.
-    let is_remote = path.iter().next().is_some_and(|first| first.to_string_lossy().contains(':'));
+    // As for scp and rclone, a colon in the first component names a host. A Windows drive is a prefix component.
+    let is_remote =
+        matches!(path.components().next(), Some(Component::Normal(first)) if first.to_string_lossy().contains(':'));
     if is_remote && !path.is_dir() {
         return Err(rejected(&format!(
             "{} would be a local directory; to reach another host or object storage, pipe `streamkeeper backup -` \
@@ -186,16 +186,11 @@ fn check_outside(destination: &Path, data_dir: &Path) -> Result<(), BackupError>
     Ok(())
 }
 
-/// The user id of the owner of `path`, unless that is root.
-fn owner(path: &Path) -> Option<u32> {
-    path.metadata().ok().map(|metadata| metadata.uid()).filter(|uid| *uid != 0)
-}
-
 /// Fails if root would add private files to a directory of the broker's user, who could then neither back up nor
 /// restore.
 fn check_owner(destination: &Path, data_dir: &Path) -> Result<(), BackupError> {
-    match owner(destination) {
-        Some(uid) if rustix::process::geteuid().is_root() && owner(data_dir) == Some(uid) => Err(rejected(&format!(
+    match owner_other_than_root(destination) {
+        Some(uid) if owner_other_than_root(data_dir) == Some(uid) => Err(rejected(&format!(
             "{} belongs to the broker's user, who could not read root's files in it; run the backup with `sudo -u \
              '#{uid}'`",
             destination.display()
@@ -217,7 +212,7 @@ fn to_directory(
 fn to_stdout(session: &mut BackupSession, progress: &mut ProgressBar) -> Result<Summary, BackupError> {
     let error = |error| BackupError::io("write to", Path::new("stdout"))(error);
     // `io::stdout` would search the data for line ends, and cannot be synced.
-    let stdout = File::from(io::stdout().as_fd().try_clone_to_owned().map_err(error)?);
+    let stdout = stdout_file().map_err(error)?;
     let summary = backup::write_archive(&session.listing, &mut session.reader, &mut BufWriter::new(&stdout), progress)?;
     if stdout.metadata().is_ok_and(|metadata| metadata.is_file()) {
         stdout.sync_data().map_err(error)?;
@@ -245,7 +240,7 @@ fn list(dir: &BackupDir) -> Result<(), BackupError> {
 
 /// Restores a backup into the new data directory `dir`.
 pub(super) fn restore(backup: StoredBackup, number: Option<u64>, dir: &Path) -> Result<(), BackupError> {
-    if let Some(uid) = owner(dir).filter(|_| rustix::process::geteuid().is_root()) {
+    if let Some(uid) = owner_other_than_root(dir) {
         tracing::warn!(
             "the restored files will belong to root; if the broker runs as user {uid}, change their owner afterwards"
         );

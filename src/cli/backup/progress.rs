@@ -35,6 +35,9 @@ impl ProgressBar {
     /// `rate_max` is in MiB per second, or 0 for no limit.
     pub(super) fn new(rate_max: u32, has_progressed: Arc<AtomicBool>) -> Self {
         let (is_shown, began) = (io::stderr().is_terminal(), now());
+        if is_shown {
+            crate::platform::terminal::enable_escape_sequences();
+        }
         let rate_max = u64::from(rate_max) * MIB;
         Self {
             is_shown,

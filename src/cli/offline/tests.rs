@@ -1,5 +1,7 @@
 //! Tests of the offline commands, on data directories left by a clean shutdown or a crash.
 
+// Other file systems reject some of the corrupt names, or ignore a change of case.
+#[cfg(target_os = "linux")]
 mod corruption;
 mod give_up;
 mod migrations;

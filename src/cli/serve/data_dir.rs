@@ -7,6 +7,7 @@ use std::path::Path;
 
 use super::ServeArguments;
 use crate::config::{Config, ConfigError, Setting};
+use crate::platform::Os;
 
 const QUOTES: [char; 7] = ['"', '\'', '`', '\u{2018}', '\u{2019}', '\u{201c}', '\u{201d}'];
 
@@ -21,7 +22,7 @@ pub(super) fn check(arguments: &ServeArguments, config: &Config, settings: &[Set
         (None, _) => return Ok(()),
     };
     let name = path.to_string_lossy();
-    let Some(advice) = advice_for(&name).filter(|_| !path.exists()) else { return Ok(()) };
+    let Some(advice) = advice_for(&name, Os::CURRENT).filter(|_| !path.exists()) else { return Ok(()) };
     let text = format!(
         "the data directory '{name}' does not exist, and its name would be taken literally: {advice}. \
          If this name is intended, create the directory first"
@@ -30,21 +31,28 @@ pub(super) fn check(arguments: &ServeArguments, config: &Config, settings: &[Set
 }
 
 /// Returns advice if the name is unlikely to be meant literally.
-fn advice_for(name: &str) -> Option<&'static str> {
+fn advice_for(name: &str, os: Os) -> Option<&'static str> {
     let is_comment = |word: &str| word.starts_with(['#', ';', '!']) || word.starts_with("//");
     let is_variable = |part: &str| {
         part.starts_with('$') || part.contains("${") || part.matches('%').count() == 2 && part.ends_with('%')
     };
+    let separators: &[char] = if os == Os::Windows { &['/', '\\'] } else { &['/'] };
+    let after_drive =
+        name.strip_prefix(|drive: char| drive.is_ascii_alphabetic()).and_then(|rest| rest.strip_prefix(':'));
     if name.starts_with(QUOTES) || name.ends_with(QUOTES) {
         Some("write the path without quotes")
     } else if name.split_whitespace().skip(1).any(is_comment) {
         Some("put the comment on a line of its own")
     } else if name.starts_with('~') {
         Some("~ is not expanded, so write the full path")
-    } else if name.split('/').any(is_variable) {
+    } else if name.split(separators).any(is_variable) {
         Some("variables are not expanded, so write the full path")
-    } else if name.starts_with("file:") || matches!(name.as_bytes(), [drive, b':', ..] if drive.is_ascii_alphabetic()) {
-        Some("write a Unix path, not a URL or a Windows path")
+    } else if os != Os::Windows {
+        (name.starts_with("file:") || after_drive.is_some()).then_some("write a Unix path, not a URL or a Windows path")
+    } else if name.starts_with("file:") {
+        Some("write a path, not a URL")
+    } else if after_drive.is_some_and(|rest| !rest.starts_with(separators)) || name.contains(char::is_control) {
+        Some("a backslash is an escape character in a .properties file, so write the path with forward slashes")
     } else {
         None
     }
@@ -52,7 +60,17 @@ fn advice_for(name: &str) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use super::advice_for;
+    use super::*;
+
+    #[test]
+    fn windows_paths_that_lost_their_backslashes_are_rejected() {
+        for (name, advice) in [("C:kafkalogs", "forward"), ("data\temp", "forward"), (r"%TEMP%\x", "variables")] {
+            assert!(advice_for(name, Os::Windows).is_some_and(|text| text.contains(advice)), "{name}");
+        }
+        for name in ["C:/kafka", r"c:\kafka\logs", r"\\host\share\x", r".\data"] {
+            assert_eq!(advice_for(name, Os::Windows), None, "{name}");
+        }
+    }
 
     #[test]
     fn only_names_with_foreign_syntax_are_rejected() {
@@ -72,12 +90,12 @@ mod tests {
             ("C:/kafka", "Windows"),
             ("c:kafkalogs", "Windows"),
         ] {
-            assert!(advice_for(name).is_some_and(|text| text.contains(advice)), "{name}");
+            assert!(advice_for(name, Os::Linux).is_some_and(|text| text.contains(advice)), "{name}");
         }
         for name in
             ["/x", "data", "../my data", "/x#1", "/home/o'neil/x", "/x~", "/tmp/Outer$Inner", "/a%20b%20c", "/x/10:30"]
         {
-            assert_eq!(advice_for(name), None, "{name}");
+            assert_eq!(advice_for(name, Os::Linux), None, "{name}");
         }
     }
 }

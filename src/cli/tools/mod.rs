@@ -119,11 +119,12 @@ impl Tool {
     }
 }
 
-/// Runs the Kafka tool named by `program`, ignoring any directory and `.sh` suffix. Returns `None` if there is no such
-/// tool. The exit code is 1 on any failure.
+/// Runs the Kafka tool named by `program`, ignoring any directory and `.sh` or `.exe` suffix. Returns `None` if there
+/// is no such tool. The exit code is 1 on any failure.
 #[must_use]
 pub fn run_as(program: &str, arguments: &[String]) -> Option<ExitCode> {
-    let name = program.rsplit('/').next().unwrap_or(program);
+    let name = program.rsplit(std::path::is_separator).next().unwrap_or(program);
+    let name = name.strip_suffix(".exe").or_else(|| name.strip_suffix(".EXE")).unwrap_or(name);
     let name = name.strip_suffix(".sh").unwrap_or(name);
     if let Some((tool, arguments)) = registry::as_kafka_tool(name, arguments) {
         return run_as(tool, &arguments);

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use tokio::signal::unix::{Signal, SignalKind, signal};
+use crate::platform::signals::{Signal, SignalKind, signal};
 
 /// Listens for SIGINT and SIGTERM from the moment it is created.
 pub(crate) struct Signals {

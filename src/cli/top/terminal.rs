@@ -2,10 +2,10 @@
 
 use std::io::{self, Read};
 
-use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, Termios, tcgetattr, tcgetwinsize, tcsetattr};
 use tokio::sync::mpsc;
 
 use crate::cli::print;
+use crate::platform::terminal::{self, InputMode};
 
 /// `ENTER` switches to the alternate screen, hides the cursor and disables line wrapping. `LEAVE` reverts that.
 const ENTER: &str = "\x1b[?1049h\x1b[?25l\x1b[?7l";
@@ -23,16 +23,13 @@ pub(super) enum Key {
 
 /// A guard that restores the terminal when dropped.
 pub(super) struct Terminal {
-    original_modes: Termios,
+    _input: InputMode,
 }
 
 impl Terminal {
     pub(super) fn enter() -> io::Result<Self> {
-        let terminal = Self { original_modes: tcgetattr(io::stdin())? };
-        let mut modes = terminal.original_modes.clone();
-        modes.local_modes -= LocalModes::ICANON | LocalModes::ECHO | LocalModes::ISIG;
-        modes.special_codes[SpecialCodeIndex::VMIN] = 1;
-        tcsetattr(io::stdin(), OptionalActions::Now, &modes)?;
+        let terminal = Self { _input: InputMode::keys()? };
+        terminal::enable_escape_sequences();
         print(ENTER)?;
         Ok(terminal)
     }
@@ -42,14 +39,12 @@ impl Drop for Terminal {
     fn drop(&mut self) {
         // Errors are ignored: a closed terminal needs no restoring.
         let _ = print(LEAVE);
-        let _ = tcsetattr(io::stdin(), OptionalActions::Now, &self.original_modes);
     }
 }
 
 /// Returns the terminal's size as (columns, rows).
 pub(super) fn size() -> (usize, usize) {
-    let size = tcgetwinsize(io::stdout()).ok().filter(|size| size.ws_col > 0 && size.ws_row > 0);
-    size.map_or((80, 24), |size| (size.ws_col.into(), size.ws_row.into()))
+    terminal::size().filter(|(columns, rows)| *columns > 0 && *rows > 0).unwrap_or((80, 24))
 }
 
 /// Reads keys from stdin and sends them to `sender`. Blocks until stdin or the channel is closed.

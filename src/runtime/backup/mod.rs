@@ -53,7 +53,7 @@ pub(super) struct Backups {
     pub(super) compaction_lock: Arc<RwLock<()>>,
     /// All backups share one guard. A second reader would queue behind the cleaner, and so wait for the first backup.
     compaction_guard: tokio::sync::Mutex<Weak<OwnedRwLockReadGuard<()>>>,
-    checkpointer: mpsc::WeakSender<Work>,
+    pub(super) checkpointer: mpsc::WeakSender<Work>,
     space: Arc<DiskMonitor>,
     data_dir: PathBuf,
     /// Cancelled when the runtime stops.

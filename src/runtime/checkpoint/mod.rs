@@ -49,7 +49,7 @@ pub(super) struct Job {
 #[allow(clippy::large_enum_variant, reason = "the queue is short")]
 pub(super) enum Work {
     Checkpoint(Job),
-    /// Blocking work for a backup. It runs between two checkpoints.
+    /// Blocking work for a backup or a snapshot. It runs between two checkpoints.
     Task(StoreTask),
 }
 

@@ -6,7 +6,9 @@
 
 use tokio::sync::oneshot;
 
+use crate::runtime::checkpoint::Work;
 use crate::runtime::{Handle, Input, Unavailable};
+use crate::storage::store::KvStore;
 use crate::types::Lsn;
 
 /// The committer's side of a pause.
@@ -47,5 +49,20 @@ impl Handle {
         let wait_result = self.shared.checkpointed.clone().wait_for(|lsn| *lsn >= last_checkpoint).await.map(drop);
         wait_result.map_err(|_| self.stop_reason())?;
         Ok(guard)
+    }
+
+    /// Runs blocking work on the checkpointer's thread, which owns the KV store.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the runtime has stopped.
+    pub(crate) async fn with_store<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&mut dyn KvStore) -> T + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let (sender, receiver) = oneshot::channel();
+        let task = Work::Task(Box::new(move |store| drop(sender.send(work(store)))));
+        let checkpointer = self.shared.backups.as_ref().and_then(|backups| backups.checkpointer.upgrade());
+        checkpointer.ok_or_else(|| self.stop_reason())?.send(task).await.map_err(|_| self.stop_reason())?;
+        receiver.await.map_err(|_| self.stop_reason())
     }
 }

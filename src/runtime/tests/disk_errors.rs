@@ -1,23 +1,19 @@
 //! Disk errors at run time (I/O error, full disk, read-only file system): the error that clients get, the broker's exit
 //! message, and the state after a restart.
 
-use rustix::io::Errno;
-
 use super::workload::{TOPIC, append, commit, committed_offsets, create_topic, partition_of};
 use super::*;
+use crate::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
 use crate::storage::store::MemStore;
 use crate::storage::store::mem::Failure as Lost;
 use crate::types::ErrorCode;
 
-/// Each injected error and the expected end of the broker's exit message.
-const ERRORS: [(Errno, &str); 4] = [
-    (
-        Errno::IO,
-        "Input/output error (os error 5); the disk is failing: copy the data directory, or a backup of it, to another disk",
-    ),
-    (Errno::NOSPC, "No space left on device (os error 28); free up space on that disk"),
-    (Errno::ROFS, "Read-only file system (os error 30); remount that disk read-write"),
-    (Errno::MFILE, "Too many open files (os error 24); raise the open file limit (ulimit -n)"),
+/// Each injected error code and the advice at the end of the broker's exit message.
+const ERRORS: [(i32, &str); 4] = [
+    (DEVICE_FAILED, "the disk is failing: copy the data directory, or a backup of it, to another disk"),
+    (DISK_FULL, "free up space on that disk"),
+    (READ_ONLY, "remount that disk read-write"),
+    (TOO_MANY_FILES, "raise the open file limit (ulimit -n)"),
 ];
 
 /// Appends and commits until the runtime fails. Returns the last acknowledged commit and the error.
@@ -41,7 +37,8 @@ async fn write_until_failure(handle: &Handle) -> (i64, Unavailable) {
 #[tokio::test(flavor = "multi_thread")]
 async fn disk_error_stops_the_broker_with_a_message_and_loses_nothing() {
     for dir in ["journal", "logs"] {
-        for (error, expected_suffix) in ERRORS {
+        for (error, advice) in ERRORS {
+            let expected_suffix = format!("{}; {advice}", std::io::Error::from_raw_os_error(error));
             // Disable checkpoints so that the journal has to create new files.
             let settings = [("disk.free.min.bytes", "0"), ("checkpoint.interval.ms", "86400000")];
             let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &settings);
@@ -56,7 +53,10 @@ async fn disk_error_stops_the_broker_with_a_message_and_loses_nothing() {
             let codes = (rejection.error_code(true), rejection.error_code(false));
             assert_eq!(codes, (ErrorCode::KafkaStorageError, ErrorCode::CoordinatorNotAvailable));
             let failure = runtime.stop().await.unwrap_err().to_string();
-            assert!(failure.contains(failing_dir.to_str().unwrap()) && failure.ends_with(expected_suffix), "{failure}");
+            assert!(
+                failure.contains(failing_dir.to_str().unwrap()) && failure.ends_with(&expected_suffix),
+                "{failure}"
+            );
 
             let runtime = harness.start(&disk.process_kill()).unwrap();
             let recovered = committed_offsets(runtime.handle()).await.unwrap().get(&0).copied().unwrap_or(0);
@@ -117,7 +117,8 @@ async fn unreadable_journal_fails_startup_and_is_left_unchanged() {
         disk.set_readable(file.as_ref(), false).unwrap();
         let before = disk.contents();
         let rejection = harness.start(&disk).map(|_| ()).unwrap_err().to_string();
-        assert!(rejection.starts_with(&format!("cannot read {file}: ")), "{rejection}");
+        assert!(rejection.starts_with("cannot read "), "{rejection}");
+        assert!(rejection.replace('\\', "/").contains(&format!("{file}: ")), "{rejection}");
         assert!(disk.contents() == before, "the failed startup changed the data directory");
         disk.set_readable(file.as_ref(), true).unwrap();
         let runtime = harness.start(&disk).unwrap();

@@ -1,9 +1,8 @@
 //! Periodic state dumps are atomic under power loss, and a failed dump does not affect the broker.
 
-use rustix::io::Errno;
-
 use super::workload::{commit, create_topic};
 use super::*;
+use crate::platform::fs::{DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES};
 use crate::runtime::persist::dump::read_dump;
 use crate::storage::disk::Disk;
 
@@ -37,7 +36,7 @@ async fn published_dump_is_complete_after_any_power_loss() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_dump_is_reported_and_does_not_stop_the_broker() {
-    for error in [Errno::IO, Errno::NOSPC, Errno::ROFS, Errno::MFILE] {
+    for error in [DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES] {
         let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &[("dump.interval.ms", "1")]);
         let (disk, dir) = (harness.disk(), harness.options().data_dir.join("dumps"));
         disk.fail_dir(&dir, error);

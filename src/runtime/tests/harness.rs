@@ -47,7 +47,7 @@ struct Shared {
 impl Harness {
     pub(super) fn new(seed: u64, durability: Durability) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let disk = SimDisk::new();
+        let disk = SimDisk::for_seed(seed);
         disk.create_dir_all(dir.path()).unwrap();
         dir.path().ancestors().for_each(|ancestor| disk.sync_dir(ancestor).unwrap());
         let mut config = Config::default();

@@ -3,10 +3,7 @@
 //! Without this budget, client connections could use up all descriptors. The journal would then fail to open its next
 //! file, which stops the broker.
 
-use std::io;
-
-use rustix::io::Errno;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use crate::platform::process::open_file_limit;
 
 /// Descriptors reserved for the journal, the KV store, the HTTP server and the runtime's threads.
 const RESERVED: u64 = 160;
@@ -29,7 +26,7 @@ pub(crate) struct DescriptorBudget {
 impl DescriptorBudget {
     /// The budget under the process's current limit.
     pub(crate) fn of_process() -> Self {
-        Self::for_limit(getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX))
+        Self::for_limit(open_file_limit())
     }
 
     /// The Kafka connections that remain beside those of the schema registry. The registry gets at most half.
@@ -48,19 +45,6 @@ impl DescriptorBudget {
         let count = |count| usize::try_from(count).unwrap_or(usize::MAX);
         Self { log_files: count(log_files), connections: count(connections) }
     }
-}
-
-/// Raises the soft limit on open files to the hard limit. Call this only in a standalone process, not in an embedded
-/// broker.
-pub(crate) fn raise_open_file_limit() {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
-    // On failure the limit stays unchanged, and fewer connections are accepted.
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-}
-
-/// Whether the error is `EMFILE` or `ENFILE`.
-pub(super) fn is_out_of_descriptors(error: &io::Error) -> bool {
-    matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }
 
 #[cfg(test)]

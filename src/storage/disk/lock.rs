@@ -1,4 +1,4 @@
-//! An advisory file lock (`flock`) that is released as soon as its owner drops it.
+//! A file lock that is released as soon as its owner drops it.
 
 use std::fs::File;
 

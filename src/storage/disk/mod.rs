@@ -22,19 +22,16 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use descriptors::is_out_of_descriptors;
-pub(crate) use descriptors::{DescriptorBudget, raise_open_file_limit};
+pub(crate) use descriptors::DescriptorBudget;
 pub(crate) use finding::Finding;
 pub(crate) use lock::FileLock;
-pub(crate) use real::{RealDisk, check_writable};
+pub(crate) use real::RealDisk;
 pub(crate) use retrying::{RetryPolicy, RetryingDisk};
 pub(crate) use stream::Stream;
-pub(crate) use volume::{Volume, bytes_under, is_nfs, reserve, volume};
+pub(crate) use volume::{Volume, bytes_under, reserve, volume};
 
+use crate::platform::fs::{DEVICE_FAILED, is_out_of_descriptors};
 use crate::types::TimestampMs;
-
-/// The error that the operating system returns for a bad sector.
-const EIO: i32 = rustix::io::Errno::IO.raw_os_error();
 
 /// The number of written bytes after which [`DiskFile::begin_writeback`] is worth calling.
 pub(crate) const WRITEBACK_BYTES: u64 = 256 * 1024;
@@ -50,8 +47,9 @@ pub(crate) fn hint(error: &io::Error) -> &'static str {
         _ if is_out_of_space(error) => "; free up space on that disk",
         io::ErrorKind::PermissionDenied => "; change its owner or permissions",
         io::ErrorKind::ReadOnlyFilesystem => "; remount that disk read-write",
+        io::ErrorKind::ResourceBusy => "; close the program that uses it, or exclude it from virus scans",
         _ if is_out_of_descriptors(error) => "; raise the open file limit (ulimit -n)",
-        _ if error.raw_os_error() == Some(EIO) => {
+        _ if error.raw_os_error() == Some(DEVICE_FAILED) => {
             "; the disk is failing: copy the data directory, or a backup of it, to another disk"
         }
         _ => "",
@@ -90,11 +88,13 @@ pub(crate) trait Disk: Send + Sync + 'static {
     fn exists(&self, path: &Path) -> io::Result<bool>;
     /// Creates a directory and any missing parents.
     fn create_dir_all(&self, dir: &Path) -> io::Result<()>;
-    /// Renames a file or directory, replacing any file at `to`.
+    /// Renames a file or directory, replacing any file at `to`, which must not be open. On Windows, fails with
+    /// `ResourceBusy` for a directory that contains an open file.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Removes a file.
+    /// Removes a file. Open handles stay usable.
     fn remove_file(&self, path: &Path) -> io::Result<()>;
-    /// Removes a directory and its contents.
+    /// Removes a directory and its contents. On Windows, may remove only the contents and fail with `ResourceBusy` if a
+    /// file is open.
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()>;
     /// Makes a directory's entries durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
@@ -116,7 +116,7 @@ pub(crate) trait DiskFile: Send + Sync {
     fn len(&self) -> io::Result<u64>;
     /// Truncates the file to `len` bytes, or extends it with zeros.
     fn set_len(&self, len: u64) -> io::Result<()>;
-    /// Makes the file's contents and length durable.
+    /// Makes the file's contents and length durable. On Windows, the file must be open for writing.
     fn sync_data(&self) -> io::Result<()>;
     /// Asks the operating system to start flushing this range, without waiting and with no durability guarantee. The
     /// later sync then has little left to write, so it does not delay the journal's I/O for long.

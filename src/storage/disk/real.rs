@@ -2,14 +2,12 @@
 
 use std::fs::{self, File};
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use rustix::fs::Access;
-
 use super::{DirEntry, Disk, DiskFile, OpenMode, Volume, private, volume};
+use crate::platform;
 use crate::types::TimestampMs;
 
 /// The host's file system.
@@ -30,11 +28,6 @@ impl RealDisk {
     }
 }
 
-/// Checks with `access(2)` that entries can be created and removed in `dir`.
-pub(crate) fn check_writable(dir: &Path) -> io::Result<()> {
-    Ok(rustix::fs::access(dir, Access::WRITE_OK | Access::EXEC_OK)?)
-}
-
 struct RealFile {
     file: File,
     sync_enabled: bool,
@@ -53,14 +46,14 @@ impl Disk for RealDisk {
                 options.write(true).create_new(true);
             }
         }
-        Ok(Arc::new(RealFile { file: options.open(path)?, sync_enabled: self.sync_enabled }))
+        Ok(Arc::new(RealFile { file: platform::fs::open(&options, path)?, sync_enabled: self.sync_enabled }))
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<DirEntry>> {
         let mut entries = Vec::new();
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
-            let metadata = entry.metadata()?;
+            let metadata = platform::fs::entry_metadata(&entry)?;
             let is_dir = metadata.is_dir();
             let name = entry.file_name().to_string_lossy().into_owned();
             entries.push(DirEntry { name, is_dir, len: if is_dir { 0 } else { metadata.len() } });
@@ -78,19 +71,19 @@ impl Disk for RealDisk {
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        fs::rename(from, to)
+        platform::fs::rename(from, to)
     }
 
     fn remove_file(&self, path: &Path) -> io::Result<()> {
-        fs::remove_file(path)
+        platform::fs::remove_file(path)
     }
 
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
-        fs::remove_dir_all(dir)
+        platform::fs::remove_dir_all(dir)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        if self.sync_enabled { File::open(dir)?.sync_all() } else { Ok(()) }
+        if self.sync_enabled { platform::fs::sync_dir(dir) } else { Ok(()) }
     }
 
     fn volume(&self, dir: &Path) -> io::Result<Volume> {
@@ -104,11 +97,11 @@ impl Disk for RealDisk {
 
 impl DiskFile for RealFile {
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
-        self.file.read_exact_at(buffer, position)
+        platform::fs::read_exact_at(&self.file, buffer, position)
     }
 
     fn write_all_at(&self, bytes: &[u8], position: u64) -> io::Result<()> {
-        self.file.write_all_at(bytes, position)
+        platform::fs::write_all_at(&self.file, bytes, position)
     }
 
     fn len(&self) -> io::Result<u64> {
@@ -123,13 +116,9 @@ impl DiskFile for RealFile {
         if self.sync_enabled { self.file.sync_data() } else { Ok(()) }
     }
 
-    /// On `POSIX_FADV_DONTNEED`, Linux starts writing the range's dirty pages and keeps those pages cached. The next
-    /// sync still reports a failed write.
-    #[cfg(target_os = "linux")]
     fn begin_writeback(&self, position: u64, len: u64) {
         if self.sync_enabled {
-            let _ =
-                rustix::fs::fadvise(&self.file, position, std::num::NonZero::new(len), rustix::fs::Advice::DontNeed);
+            platform::system::begin_writeback(&self.file, position, len);
         }
     }
 

@@ -11,6 +11,9 @@
 //! - Killing the process loses no writes, synced or not.
 //! - A read can fail or be short once, and a file can stay unreadable. A test can delay syncs indefinitely.
 //! - A directory can start failing, become full or become read-only at any time.
+//!
+//! A disk can also follow the rules of macOS or Windows. Both ignore the case of names, and `windows` has the other
+//! rules of Windows.
 
 mod dir_faults;
 mod file;
@@ -18,14 +21,14 @@ mod namespace;
 mod pages;
 #[cfg(test)]
 mod tests;
+mod windows;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard, Weak};
 
-use rustix::io::Errno;
-
+use crate::platform::Os;
 use crate::types::Rng;
 use dir_faults::DirFaults;
 use file::SimFile;
@@ -64,9 +67,10 @@ pub(crate) struct SimDisk {
 
 #[derive(Clone)]
 struct State {
+    os: Os,
     namespace: Namespace,
     files: BTreeMap<NodeId, Pages>,
-    open_files: Vec<(NodeId, Weak<SimFile>)>,
+    open_files: Vec<OpenFile>,
     /// The pending one-shot faults, each with the number of matching operations left until it fires.
     faults: Vec<(Fault, u64)>,
     dir_faults: DirFaults,
@@ -84,6 +88,14 @@ struct State {
     modified: BTreeMap<NodeId, TimestampMs>,
 }
 
+#[derive(Clone)]
+struct OpenFile {
+    node: NodeId,
+    /// The directory in which the file was opened.
+    dir: NodeId,
+    file: Weak<SimFile>,
+}
+
 impl Default for SimDisk {
     fn default() -> Self {
         Self::new()
@@ -91,10 +103,25 @@ impl Default for SimDisk {
 }
 
 impl SimDisk {
-    /// An empty disk.
+    /// An empty disk with the rules of Linux.
     pub(crate) fn new() -> Self {
+        Self::of(Os::Linux)
+    }
+
+    /// An empty disk with the rules of the system that a test's seed selects.
+    pub(crate) fn for_seed(seed: u64) -> Self {
+        Self::of(match seed % 3 {
+            0 => Os::Linux,
+            1 => Os::Windows,
+            _ => Os::Mac,
+        })
+    }
+
+    /// An empty disk with the rules of `os`.
+    pub(crate) fn of(os: Os) -> Self {
         Self::from_state(State {
-            namespace: Namespace::new(),
+            os,
+            namespace: Namespace::new(os != Os::Linux),
             files: BTreeMap::new(),
             open_files: Vec::new(),
             faults: Vec::new(),
@@ -137,7 +164,8 @@ impl SimDisk {
     }
 
     fn without_faults(state: &State) -> State {
-        State { faults: Vec::new(), dir_faults: DirFaults::default(), dies_after: None, ..state.clone() }
+        let (faults, open_files) = (Vec::new(), Vec::new());
+        State { faults, open_files, dir_faults: DirFaults::default(), dies_after: None, ..state.clone() }
     }
 
     /// Injects `fault` into the `nth` matching operation from now, where 1 is the next.
@@ -145,8 +173,9 @@ impl SimDisk {
         self.state().faults.push((fault, nth));
     }
 
-    /// Makes every later change under `dir` fail with `error`. With `EMFILE`, opening a file fails instead.
-    pub(crate) fn fail_dir(&self, dir: &Path, error: Errno) {
+    /// Makes every later change under `dir` fail with the error code `error`. With `TOO_MANY_FILES`, opening a file
+    /// fails instead.
+    pub(crate) fn fail_dir(&self, dir: &Path, error: i32) {
         self.state().dir_faults.add(dir, error);
     }
 
@@ -223,12 +252,17 @@ impl SimDisk {
         })
     }
 
-    /// The current contents of all files, by path.
+    /// The current contents of all files, by the [`key_of`] their path.
     pub(crate) fn contents(&self) -> BTreeMap<String, Vec<u8>> {
         let state = self.state();
         let paths = state.namespace.file_paths();
         paths.into_iter().filter_map(|(path, node)| Some((path, state.files.get(&node)?.live().to_vec()))).collect()
     }
+}
+
+/// A path with `/` as its separator on every system.
+pub(crate) fn key_of(path: &Path) -> String {
+    path.to_string_lossy().replace('\\', "/")
 }
 
 impl State {
@@ -238,9 +272,9 @@ impl State {
 
     /// Frees the files that are not open and cannot reappear after a crash.
     fn free_files(&mut self) {
-        self.open_files.retain(|(_, file)| file.strong_count() > 0);
+        self.open_files.retain(|open| open.file.strong_count() > 0);
         let kept: BTreeSet<NodeId> =
-            self.namespace.nodes().chain(self.open_files.iter().map(|(node, _)| *node)).collect();
+            self.namespace.nodes().chain(self.open_files.iter().map(|open| open.node)).collect();
         self.files.retain(|node, _| kept.contains(node));
     }
 
@@ -345,13 +379,15 @@ impl Disk for SimDisk {
             OpenMode::Read | OpenMode::ReadWrite => state.namespace.find_file(path)?,
             OpenMode::CreateNew => {
                 state.check_namespace_change(path)?;
+                state.check_name(path)?;
                 let node = state.namespace.create_file(path)?;
                 state.file(node);
                 node
             }
         };
         let file = Arc::new(SimFile { disk: self.clone(), node, may_write: mode != OpenMode::Read });
-        state.open_files.push((node, Arc::downgrade(&file)));
+        let dir = path.parent().and_then(|dir| state.namespace.find(dir)).unwrap_or_default();
+        state.open_files.push(OpenFile { node, dir, file: Arc::downgrade(&file) });
         Ok(file)
     }
 
@@ -373,12 +409,14 @@ impl Disk for SimDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state();
         state.check_namespace_change(dir)?;
+        state.check_name(dir)?;
         state.namespace.create_dir_all(dir)
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
         let mut state = self.state();
         state.check_namespace_change(to)?;
+        state.check_rename(from, to)?;
         state.namespace.rename(from, to)
     }
 
@@ -392,6 +430,10 @@ impl Disk for SimDisk {
     fn remove_dir_all(&self, dir: &Path) -> io::Result<()> {
         let mut state = self.state();
         state.check_namespace_change(dir)?;
+        if state.is_dir_in_use(dir) {
+            state.namespace.remove_entries(dir)?;
+            return Err(io::ErrorKind::ResourceBusy.into());
+        }
         state.namespace.remove_dir_all(dir)
     }
 

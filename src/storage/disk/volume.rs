@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
+use crate::platform;
+
 /// The size of a file system in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Volume {
@@ -14,47 +16,19 @@ pub(crate) struct Volume {
 
 /// Queries the file system that contains `dir`.
 pub(crate) fn volume(dir: &Path) -> io::Result<Volume> {
-    let stats = rustix::fs::statvfs(dir)?;
-    Ok(Volume {
-        total_bytes: stats.f_blocks.saturating_mul(stats.f_frsize),
-        usable_bytes: stats.f_bavail.saturating_mul(stats.f_frsize),
-    })
-}
-
-/// Whether `dir` is on NFS. There, the error that a write returns may belong to an earlier write, and is reported only
-/// once.
-#[cfg(target_os = "linux")]
-pub(crate) fn is_nfs(dir: &Path) -> bool {
-    rustix::fs::statfs(dir).is_ok_and(|stats| stats.f_type == rustix::fs::NFS_SUPER_MAGIC)
-}
-
-/// NFS is detected only on Linux.
-#[cfg(not(target_os = "linux"))]
-pub(crate) fn is_nfs(_dir: &Path) -> bool {
-    false
+    platform::fs::space(dir).map(|(total_bytes, usable_bytes)| Volume { total_bytes, usable_bytes })
 }
 
 /// Allocates disk space for the holes of `file` and for `bytes` more after its end, without changing its length or
 /// contents. If the file system does not support that, only checks that `bytes` are free in `dir`.
 pub(crate) fn reserve(file: &fs::File, dir: &Path, bytes: u64) -> io::Result<()> {
-    match allocate(file, bytes) {
+    match platform::system::allocate(file, bytes) {
         Err(error) if !super::is_out_of_space(&error) => match volume(dir) {
-            Ok(volume) if volume.usable_bytes < bytes => Err(rustix::io::Errno::NOSPC.into()),
+            Ok(volume) if volume.usable_bytes < bytes => Err(io::Error::from_raw_os_error(platform::fs::DISK_FULL)),
             Ok(_) | Err(_) => Ok(()),
         },
         allocated => allocated,
     }
-}
-
-#[cfg(target_os = "linux")]
-fn allocate(file: &fs::File, bytes: u64) -> io::Result<()> {
-    let len = file.metadata()?.len().saturating_add(bytes);
-    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, len)?)
-}
-
-#[cfg(not(target_os = "linux"))]
-fn allocate(_file: &fs::File, _bytes: u64) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
 }
 
 /// The total size in bytes of all files under `dir`. Files may be created or removed concurrently.
@@ -62,7 +36,7 @@ pub(crate) fn bytes_under(dir: &Path) -> io::Result<u64> {
     let mut bytes = 0u64;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
-        let metadata = match entry.metadata() {
+        let metadata = match platform::fs::entry_metadata(&entry) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             metadata => metadata?,
         };

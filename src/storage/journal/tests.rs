@@ -46,7 +46,10 @@ fn reference_entry(lsn: u32, is_synced: bool) -> Entry {
 }
 
 fn new_disk() -> SimDisk {
-    let disk = SimDisk::new();
+    with_data_dir(SimDisk::new())
+}
+
+fn with_data_dir(disk: SimDisk) -> SimDisk {
     disk.create_dir_all(Path::new("/data")).unwrap();
     disk.sync_dir(Path::new("/")).unwrap();
     disk

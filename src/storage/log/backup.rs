@@ -12,7 +12,7 @@ use super::error::LogError;
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::writer::LogWriter;
 use super::{Logs, Shared, lock};
-use crate::storage::disk::{DiskFile, OpenMode};
+use crate::storage::disk::{Disk, DiskFile, OpenMode};
 use crate::types::{Offset, TopicId, TopicPartition};
 
 /// Identifies the file of a segment.
@@ -62,7 +62,7 @@ impl LogWriter {
     }
 }
 
-/// The deletions that checkpoints have deferred because of a [`DeletionHold`].
+/// The deletions that checkpoints have deferred because of a [`DeletionHold`], or because a file was in use.
 #[derive(Default)]
 pub(super) struct DeferredDeletes(Mutex<Deferred>);
 
@@ -70,15 +70,36 @@ pub(super) struct DeferredDeletes(Mutex<Deferred>);
 struct Deferred {
     holds: usize,
     deletes: Vec<PendingDelete>,
+    /// The deletions that failed because a file was in use, which happens only on Windows.
+    busy: Vec<PendingDelete>,
 }
 
 impl DeferredDeletes {
-    /// Returns `true` if the deletion was deferred.
-    pub(super) fn defer(&self, delete: &PendingDelete) -> bool {
+    /// Performs a deletion, unless it has to wait and a startup would repeat it.
+    pub(super) fn run_or_defer(&self, delete: &PendingDelete, disk: &dyn Disk) -> Result<(), LogError> {
+        let can_wait = delete.is_repeated_by_recovery();
         let mut deferred = lock(&self.0);
-        let is_deferred = deferred.holds > 0 && delete.is_repeated_by_recovery();
-        deferred.deletes.extend(is_deferred.then(|| delete.clone()));
-        is_deferred
+        if can_wait && deferred.holds > 0 {
+            deferred.deletes.push(delete.clone());
+            return Ok(());
+        }
+        drop(deferred);
+        match delete.run(disk) {
+            Err(LogError::Io { source, .. }) if can_wait && source.kind() == io::ErrorKind::ResourceBusy => {
+                lock(&self.0).busy.push(delete.clone());
+                Ok(())
+            }
+            result => result,
+        }
+    }
+
+    /// Repeats the deletions that failed because a file was in use. The next startup deletes what is left after an
+    /// error.
+    pub(super) fn retry_busy(&self, disk: &dyn Disk) {
+        let busy = std::mem::take(&mut lock(&self.0).busy);
+        for error in busy.iter().filter_map(|delete| self.run_or_defer(delete, disk).err()) {
+            tracing::warn!(%error, "a file that was in use could not be removed");
+        }
     }
 }
 
@@ -104,7 +125,7 @@ impl Logs {
         let mut deferred = lock(&self.shared.deferred_deletes.0);
         let deletes = if deferred.holds == 0 { std::mem::take(&mut deferred.deletes) } else { Vec::new() };
         drop(deferred);
-        deletes.iter().try_for_each(|delete| delete.run(&*self.shared.disk))
+        deletes.iter().try_for_each(|delete| self.shared.deferred_deletes.run_or_defer(delete, &*self.shared.disk))
     }
 
     /// Opens a segment file, even if its topic has been deleted since the file was listed.

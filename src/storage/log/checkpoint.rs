@@ -48,13 +48,33 @@ pub(super) enum PendingDelete {
     File(PathBuf),
     /// The directory of a deleted partition. Its name ends in `-delete` unless the rename failed.
     Dir(PathBuf),
+    /// The directory of a deleted partition that was in use and could not be renamed. An empty directory with the
+    /// `-delete` name marks it as deleted.
+    MarkedDir(PathBuf),
 }
 
 impl PendingDelete {
+    /// Renames the directory of a deleted partition, or marks it if it contains an open file and the system is Windows.
+    pub(super) fn retire_dir(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
+        let renamed = with_delete_suffix(dir);
+        match disk.rename(dir, &renamed) {
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
+                disk.create_dir_all(&renamed).map(|()| Self::MarkedDir(dir.to_owned()))
+            }
+            result => result.map(|()| Self::Dir(renamed)),
+        }
+    }
+
     pub(super) fn run(&self, disk: &dyn Disk) -> Result<(), LogError> {
         match self {
             Self::File(path) => ignore_not_found(disk.remove_file(path), path),
             Self::Dir(path) => ignore_not_found(disk.remove_dir_all(path), path),
+            Self::MarkedDir(path) => {
+                ignore_not_found(disk.remove_dir_all(path), path)?;
+                // The directory must not outlive its marker.
+                disk.sync_dir(parent_of(path)).map_err(LogError::io("sync", parent_of(path)))?;
+                Self::Dir(with_delete_suffix(path)).run(disk)
+            }
         }
     }
 
@@ -62,7 +82,7 @@ impl PendingDelete {
     /// that could not be renamed.
     pub(super) fn is_repeated_by_recovery(&self) -> bool {
         match self {
-            Self::File(_) => true,
+            Self::File(_) | Self::MarkedDir(_) => true,
             Self::Dir(path) => path.to_string_lossy().ends_with(DELETE_SUFFIX),
         }
     }
@@ -75,10 +95,9 @@ impl Checkpoint {
         let disk = &*self.disk;
         // Delete first, because the other steps may need the disk space. The journal records that caused these
         // deletions are already durable.
+        self.shared.deferred_deletes.retry_busy(disk);
         for pending in &self.pending_deletes {
-            if !self.shared.deferred_deletes.defer(pending) {
-                pending.run(disk)?;
-            }
+            self.shared.deferred_deletes.run_or_defer(pending, disk)?;
         }
         for file in &self.files {
             file.sync(disk)?;
@@ -110,6 +129,12 @@ impl Checkpoint {
             log.note_checkpointed_start(range.start);
         }
     }
+}
+
+fn with_delete_suffix(dir: &Path) -> PathBuf {
+    let mut name = dir.as_os_str().to_owned();
+    name.push(DELETE_SUFFIX);
+    name.into()
 }
 
 pub(super) fn parent_of(dir: &Path) -> &Path {

@@ -82,13 +82,13 @@ pub(crate) fn check_logs(
         };
         match ((expected.dir_status)(partition), expected.recovered.remove(&partition)) {
             (DirStatus::Live, Some(offsets)) => checker.check_partition(&path, Some(offsets))?,
-            (DirStatus::Unknown, _) => {
+            (DirStatus::Unknown, _) if !disk.exists(&dir.join(entry.name + DELETE_SUFFIX)).unwrap_or(false) => {
                 checker.report_harmless(
                     &path,
                     "the topic is unknown, and the next startup moves its directory to `quarantine`",
                 );
             }
-            (DirStatus::Live | DirStatus::Deleted, _) => {}
+            (DirStatus::Live | DirStatus::Deleted | DirStatus::Unknown, _) => {}
         }
     }
     let Some(ExpectedLogs { recovered, dir_status }) = unchecked else { return Ok(()) };

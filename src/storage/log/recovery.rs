@@ -7,6 +7,7 @@
 //! file lengths, no batch is read.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, RwLock};
 
@@ -65,8 +66,8 @@ pub(super) struct RecoveryPlan {
     partitions: Vec<PartitionPlan>,
     /// Partitions of deleted topics whose directories have not been renamed yet.
     delete: Vec<TopicPartition>,
-    /// Directories of deleted topics that have already been renamed.
-    pending_deletes: Vec<PathBuf>,
+    /// Directories of deleted topics that have already been renamed or marked.
+    pending_deletes: Vec<PendingDelete>,
     /// Names of the directories of unknown topics, which are moved to the quarantine directory.
     quarantine: Vec<String>,
 }
@@ -139,10 +140,12 @@ impl RecoveryPlan {
         let mut plan = Self::default();
         let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
         let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
+        let lowercase_names: BTreeSet<_> = entries.iter().map(|entry| entry.name.to_ascii_lowercase()).collect();
+        let dirs = entries.iter().filter(|entry| entry.is_dir);
+        let deleted_partition = |name: &str| name.strip_suffix(DELETE_SUFFIX).and_then(names::parse_dir_name);
+        let mut deleted: BTreeSet<_> = dirs.filter_map(|entry| deleted_partition(&entry.name)).collect();
         for DirEntry { name, is_dir, .. } in entries {
-            let deleted = name.strip_suffix(DELETE_SUFFIX).and_then(names::parse_dir_name);
-            if is_dir && deleted.is_some() {
-                plan.pending_deletes.push(dir.join(name));
+            if is_dir && deleted_partition(&name).is_some() {
                 continue;
             }
             let Some(partition) = names::parse_dir_name(&name).filter(|_| is_dir) else {
@@ -152,6 +155,9 @@ impl RecoveryPlan {
                 continue;
             };
             match dir_status(partition) {
+                DirStatus::Unknown | DirStatus::Deleted if deleted.remove(&partition) => {
+                    plan.pending_deletes.push(PendingDelete::MarkedDir(dir.join(name)));
+                }
                 DirStatus::Unknown => plan.quarantine.push(name),
                 DirStatus::Deleted => plan.delete.push(partition),
                 DirStatus::Live => {
@@ -161,10 +167,18 @@ impl RecoveryPlan {
                 }
             }
         }
+        let renamed = deleted.into_iter().map(|partition| dir.join(dir_name(partition) + DELETE_SUFFIX));
+        plan.pending_deletes.extend(renamed.map(PendingDelete::Dir));
         // The remaining partitions have no directory, which is only valid if their durable log end offset is 0.
         for offsets in recovered.into_values().filter(|candidate| dir_status(candidate.partition) == DirStatus::Live) {
+            let name = dir_name(offsets.partition);
+            let path = dir.join(&name);
+            if lowercase_names.contains(&name.to_ascii_lowercase()) && disk.list(&path).is_ok() {
+                let reason =
+                    "the name of another partition's directory differs only in case, which this file system ignores";
+                return Err(LogError::Corrupt { path, offset: offsets.log_start, position: 0, reason });
+            }
             if offsets.durable_end.0 > 0 {
-                let path = dir.join(dir_name(offsets.partition));
                 let reason = "the partition directory is missing";
                 return Err(LogError::Corrupt { path, offset: offsets.log_start, position: 0, reason });
             }
@@ -176,15 +190,17 @@ impl RecoveryPlan {
     fn apply(self, options: &LogOptions, manifests: ManifestState) -> Result<(LogWriter, Arc<Logs>), LogError> {
         let (disk, dir) = (&options.disk, &options.dir);
         disk.create_dir_all(dir).map_err(LogError::io("create", dir))?;
-        let mut pending_deletes: Vec<_> = self.pending_deletes.into_iter().map(PendingDelete::Dir).collect();
+        let mut pending_deletes = self.pending_deletes;
         for name in self.quarantine {
             quarantine(&**disk, dir, &name)?;
         }
         for partition in self.delete {
             let from = dir.join(dir_name(partition));
-            let to = dir.join(dir_name(partition) + DELETE_SUFFIX);
-            let is_renamed = rename_directory(&**disk, &from, &to)?;
-            pending_deletes.push(PendingDelete::Dir(if is_renamed { to } else { from }));
+            pending_deletes.push(match PendingDelete::retire_dir(&**disk, &from) {
+                // overlayfs cannot rename a directory that is part of a container image layer.
+                Err(error) if error.kind() == ErrorKind::CrossesDevices => PendingDelete::Dir(from),
+                retired => retired.map_err(LogError::io("rename", &from))?,
+            });
         }
         // Give the writer most of the file handles. Few consumers read old batches, and closing a dirty file is best
         // avoided.
@@ -238,11 +254,11 @@ fn quarantine(disk: &dyn Disk, dir: &Path, name: &str) -> Result<(), LogError> {
 }
 
 /// Renames a directory. Returns `false` if it has to keep its name, because overlayfs cannot rename a directory that is
-/// part of a container image layer.
+/// part of a container image layer, and Windows one that contains an open file.
 fn rename_directory(disk: &dyn Disk, from: &Path, to: &Path) -> Result<bool, LogError> {
     match disk.rename(from, to) {
         Ok(()) => Ok(true),
-        Err(error) if error.kind() == std::io::ErrorKind::CrossesDevices => Ok(false),
+        Err(error) if matches!(error.kind(), ErrorKind::CrossesDevices | ErrorKind::ResourceBusy) => Ok(false),
         Err(error) => Err(LogError::io("rename", from)(error)),
     }
 }

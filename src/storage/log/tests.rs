@@ -9,6 +9,7 @@ mod concurrent;
 mod corruption;
 mod failures;
 mod model;
+mod platforms;
 mod reading;
 mod recovery;
 mod retention;
@@ -26,7 +27,7 @@ use bytes::Bytes;
 
 use super::*;
 use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord};
-use crate::storage::disk::sim::SimDisk;
+use crate::storage::disk::sim::{SimDisk, key_of};
 use crate::storage::disk::{DirEntry, OpenMode, Volume};
 use crate::types::{Lsn, Offset, TimestampMs, TopicId};
 

@@ -13,7 +13,6 @@ use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
 use super::error::LogError;
 use super::flush::Flush;
 use super::manifest::{Manifest, Slot};
-use super::names::{DELETE_SUFFIX, dir_name};
 use super::partition::PartitionLog;
 use super::recovery::{self, DirStatus, RecoveredOffsets};
 use super::segment::{Segment, write_index_file};
@@ -229,19 +228,15 @@ impl LogWriter {
             }
             if entry.has_dir {
                 let from = entry.log.dir();
-                let to = self.shared.dir.join(dir_name(partition) + DELETE_SUFFIX);
                 self.is_root_dirty = true;
                 // The rename only simplifies recovery. Even if it fails, the directory must be deleted before the
                 // checkpoint drops the topic. Otherwise recovery would treat it as an unknown topic's directory and
                 // keep it forever.
-                let dir = match self.shared.disk.rename(from, &to) {
-                    Ok(()) => to,
-                    Err(error) => {
-                        warn!(%error, dir = %from.display(), "cannot rename the directory of a deleted topic");
-                        from.to_owned()
-                    }
-                };
-                self.pending_deletes.push(PendingDelete::Dir(dir));
+                let delete = PendingDelete::retire_dir(&*self.shared.disk, from).unwrap_or_else(|error| {
+                    warn!(%error, dir = %from.display(), "cannot rename the directory of a deleted topic");
+                    PendingDelete::Dir(from.to_owned())
+                });
+                self.pending_deletes.push(delete);
             }
         }
     }

@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 
 use super::migrate::{self, FORMAT, OLDEST_READER};
 use super::{StoreError, replace};
-use crate::storage::disk::{FileLock, check_writable, private};
+use crate::platform;
+use crate::storage::disk::{FileLock, private};
 use crate::types::ClusterId;
 
 pub(super) const FORMAT_FILE: &str = "FORMAT";
@@ -105,7 +106,7 @@ impl DataDir {
     /// first write that creates a file.
     fn check_subdirs_writable(&self) -> Result<(), StoreError> {
         for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
-            match check_writable(&dir) {
+            match platform::permissions::check_writable(&dir) {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => {
                     return Err(write_error("access", &dir)(error));
                 }
@@ -167,9 +168,9 @@ impl DataDir {
     /// Removes the files of a directory that was begun but not finished.
     pub(crate) fn discard(self) {
         for dir in [self.journal_dir(), self.store_dir(), self.logs_dir()] {
-            let _ = fs::remove_dir_all(dir);
+            let _ = platform::fs::remove_dir_all(&dir);
         }
-        let _ = fs::remove_file(self.path.join(LOCK_FILE));
+        let _ = platform::fs::remove_file(&self.path.join(LOCK_FILE));
     }
 
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.
@@ -234,10 +235,11 @@ pub(crate) fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError
             names.retain(|name| !IGNORED_ENTRIES.contains(&name.as_str()) && !name.starts_with(".Trash-"));
             Ok(Some(names))
         }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        Err(error) if error.kind() == io::ErrorKind::NotADirectory => {
+        // The error for a file, or for a path below one, differs between systems.
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory || path.ancestors().any(Path::is_file) => {
             Err(StoreError::NotADirectory { path: path.to_owned() })
         }
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(StoreError::io("list", path)(error)),
     }
 }
@@ -264,7 +266,7 @@ fn create_dirs(path: &Path) -> Result<(), StoreError> {
 }
 
 pub(super) fn sync(dir: &Path) -> Result<(), StoreError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(StoreError::io("sync", dir))
+    platform::fs::sync_dir(dir).map_err(StoreError::io("sync", dir))
 }
 
 fn write_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
@@ -278,11 +280,12 @@ fn write_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> S
 
 fn lock(path: &Path) -> Result<FileLock, StoreError> {
     let lock_path = path.join(LOCK_FILE);
-    let open = private::options().read(true).write(true).create(true).truncate(false).open(&lock_path);
+    let open = platform::fs::open(private::options().read(true).write(true).create(true).truncate(false), &lock_path);
     let mut lock = open.map_err(write_error("open the lock file in", path))?;
     match lock.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
+            // On Windows, the lock keeps the process id from being read.
             let mut pid = String::new();
             let _ = lock.take(20).read_to_string(&mut pid);
             let holder = pid.trim().parse::<u32>().map(|pid| format!(" (pid {pid})"));
@@ -381,7 +384,7 @@ impl Format {
             let mut file = private::create_file(&new_path)?;
             file.write_all(self.text().as_bytes())?;
             file.sync_all()?;
-            fs::rename(&new_path, dir.join(FORMAT_FILE))
+            platform::fs::rename(&new_path, &dir.join(FORMAT_FILE))
         };
         write().map_err(write_error("write", &new_path))?;
         sync(dir)?;

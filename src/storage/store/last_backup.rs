@@ -1,6 +1,6 @@
 //! The file that remembers when the last complete backup began. Only a metric depends on it.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::Path;
 
@@ -23,5 +23,5 @@ pub(crate) fn write(data_dir: &Path, began: TimestampMs) -> io::Result<()> {
     let mut file = private::create_file(&new_path)?;
     writeln!(file, "{}", began.0)?;
     file.sync_data()?;
-    fs::rename(new_path, path)
+    crate::platform::fs::rename(&new_path, &path)
 }

@@ -9,9 +9,12 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use super::StoreError;
+use bytes::Bytes;
+
 use super::format::{DataDir, FORMAT_FILE, LOCK_FILE, sync};
 use super::sled::sync_all;
+use super::{KvStore, StoreBuilder, StoreError};
+use crate::platform;
 use crate::storage::disk::private;
 
 const MARKER: &str = "REPLACING";
@@ -27,10 +30,30 @@ impl DataDir {
     /// Turns the empty directory `to` into a data directory with the cluster id of `from`, and copies the data if
     /// `with_data` is set. Nothing is fsynced. Only compaction may write to `from` during the copy.
     pub(crate) fn copy(from: &Path, to: &Path, with_data: bool) -> Result<(), StoreError> {
-        for name in [LOCK_FILE, FORMAT_FILE] {
-            fs::copy(from.join(name), to.join(name)).map_err(StoreError::io("copy", &from.join(name)))?;
+        // `LOCK` is not copied, because Windows does not allow reading a locked file.
+        private::create_file(&to.join(LOCK_FILE)).map_err(StoreError::io("create", &to.join(LOCK_FILE)))?;
+        let format = from.join(FORMAT_FILE);
+        platform::fs::copy(&format, &to.join(FORMAT_FILE)).map_err(StoreError::io("copy", &format))?;
+        if with_data { copy_data(from, to, &DATA_SUBDIRS) } else { Ok(()) }
+    }
+
+    /// Like [`DataDir::copy`] with data, for a directory whose KV store is open.
+    pub(crate) fn copy_open(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
+        if platform::fs::HAS_MANDATORY_LOCKS {
+            Self::copy_by_entry(from, store, to)
+        } else {
+            Self::copy(from, to, true)
         }
-        if with_data { copy_data(from, to) } else { Ok(()) }
+    }
+
+    /// Copies the KV store's entries instead of its files, which sled has locked.
+    fn copy_by_entry(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
+        Self::copy(from, to, false)?;
+        copy_data(from, to, &["journal", "logs", "dumps"])?;
+        let dir = Self::open_existing(to)?;
+        let mut copy = StoreBuilder::begin(&dir, false)?;
+        let lsn = store.load(&mut |key, value| copy.put(Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)))?;
+        copy.finish(lsn).map(drop)
     }
 
     /// Replaces the data in `path` with a copy of `data`, or removes the data if `data` is `None`. The directory must
@@ -43,7 +66,7 @@ impl DataDir {
         sync(path)?;
         remove_data(path)?;
         if let Some(data) = data {
-            copy_data(data, path)?;
+            copy_data(data, path, &DATA_SUBDIRS)?;
             if should_sync {
                 // Sync only the data subdirectories, because only root can read a volume's `lost+found`.
                 let dirs = DATA_SUBDIRS.map(|name| path.join(name));
@@ -51,7 +74,7 @@ impl DataDir {
                 sync(path)?;
             }
         }
-        fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
+        platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
         sync(path)?;
         drop(dir);
         Ok(())
@@ -63,14 +86,14 @@ pub(super) fn recover(path: &Path) -> Result<(), StoreError> {
     let marker = path.join(MARKER);
     if marker.try_exists().map_err(StoreError::io("check for", &marker))? {
         remove_data(path)?;
-        fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
+        platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
     }
     Ok(())
 }
 
 fn remove_data(path: &Path) -> Result<(), StoreError> {
     for dir in DATA_SUBDIRS.map(|name| path.join(name)) {
-        match fs::remove_dir_all(&dir) {
+        match platform::fs::remove_dir_all(&dir) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 return Err(StoreError::io("remove", &dir)(error));
             }
@@ -80,10 +103,10 @@ fn remove_data(path: &Path) -> Result<(), StoreError> {
     Ok(())
 }
 
-fn copy_data(from: &Path, to: &Path) -> Result<(), StoreError> {
+fn copy_data(from: &Path, to: &Path, subdirs: &[&str]) -> Result<(), StoreError> {
     let mut result = Ok(());
     for _ in 0..COPY_ATTEMPTS_MAX {
-        result = DATA_SUBDIRS.iter().try_for_each(|name| copy_dir(&from.join(name), &to.join(name)));
+        result = subdirs.iter().try_for_each(|name| copy_dir(&from.join(name), &to.join(name)));
         match &result {
             Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => remove_data(to)?,
             _ => break,
@@ -105,7 +128,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
         if path.is_dir() {
             copy_dir(path, &copy)?;
         } else if !SKIPPED_EXTENSIONS.contains(&extension) {
-            fs::copy(path, &copy).map_err(StoreError::io("copy", path))?;
+            platform::fs::copy(path, &copy).map_err(StoreError::io("copy", path))?;
         }
     }
     // Compaction may have moved the end of a segment to a new file. Report it as a missing file, so that the copy is
@@ -125,13 +148,32 @@ fn paths_in(dir: &Path) -> Result<BTreeSet<PathBuf>, StoreError> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::ClusterId;
+    use crate::storage::store::SledStore;
+    use crate::types::{ClusterId, Lsn};
 
     fn names(dir: &Path) -> Vec<String> {
         let names = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name().to_string_lossy().into_owned());
         let mut names: Vec<String> = names.collect();
         names.sort();
         names
+    }
+
+    #[test]
+    fn a_copy_by_entry_has_the_entries_and_the_checkpoint_of_the_open_store() {
+        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let data = DataDir::open(from.path(), || ClusterId::from("ours")).unwrap();
+        let mut store = StoreBuilder::begin(&data, false).unwrap();
+        store.put("key".into(), "value".into()).unwrap();
+        fs::create_dir(data.journal_dir()).unwrap();
+        DataDir::copy_by_entry(from.path(), &mut store.finish(Lsn(7)).unwrap(), to.path()).unwrap();
+
+        assert_eq!(names(to.path()), ["FORMAT", "LOCK", "journal", "state"]);
+        let mut entries = Vec::new();
+        let lsn = SledStore::open(&DataDir::open_existing(to.path()).unwrap()).unwrap().load(&mut |key, value| {
+            entries.push([key, value].concat());
+            Ok(())
+        });
+        assert_eq!((lsn.unwrap(), entries), (Lsn(7), vec![b"keyvalue".to_vec()]));
     }
 
     #[test]

@@ -265,7 +265,8 @@ struct DbFile {
 impl Drop for DbFile {
     fn drop(&mut self) {
         if self.waits_for_unlock {
-            let _ = self.file.lock();
+            // Windows may keep a lock for a while after its handle is closed.
+            let _ = self.file.lock().and_then(|()| self.file.unlock());
         }
     }
 }

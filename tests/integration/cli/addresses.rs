@@ -92,19 +92,26 @@ fn each_kind_of_unsupported_client_is_logged_once() {
 fn ephemeral_servers_run_side_by_side_and_exit_with_their_parent() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     // The shell stands in for a test runner that gets killed.
-    let script = r#"for n in 1 2; do "$0" serve --ephemeral --listen 127.0.0.1:0 & done; wait"#;
-    let mut shell = Command::new("sh");
-    shell.args(["-c", script, env!("CARGO_BIN_EXE_streamkeeper")]).env("TMPDIR", dir.path());
-    let mut shell = shell.stdout(Stdio::piped()).spawn().expect("sh starts");
+    let (mut shell, binary) =
+        (Command::new(if cfg!(windows) { "cmd" } else { "sh" }), env!("CARGO_BIN_EXE_streamkeeper"));
+    let servers = if cfg!(windows) { 1 } else { 2 };
+    if cfg!(windows) {
+        shell.args(["/c", "streamkeeper", "serve", "--ephemeral", "--listen", "127.0.0.1:0"]);
+        shell.current_dir(Path::new(binary).parent().expect("the binary is in a directory"));
+    } else {
+        shell.args(["-c", r#"for n in 1 2; do "$0" serve --ephemeral --listen 127.0.0.1:0 & done; wait"#, binary]);
+    }
+    shell.env(crate::support::TEMP_DIR_VARIABLE, dir.path());
+    let mut shell = shell.stdout(Stdio::piped()).spawn().expect("the shell starts");
     let mut stdout = BufReader::new(shell.stdout.take().expect("stdout is piped"));
     let mut ready = String::new();
-    for _ in 0..2 {
+    for _ in 0..servers {
         stdout.read_line(&mut ready).expect("a server prints a line");
     }
     shell.kill().expect("the shell can be killed");
     shell.wait().expect("the shell exits");
-    assert_eq!(ready.matches("\"ready\":true").count(), 2, "{ready}");
-    // The pipe reaches EOF once both servers have exited.
+    assert_eq!(ready.matches("\"ready\":true").count(), servers, "{ready}");
+    // The pipe reaches EOF once all servers have exited.
     let (eof_sender, eof) = mpsc::channel();
     std::thread::Builder::new()
         .spawn(move || eof_sender.send(stdout.read_to_end(&mut Vec::new()).is_ok()))

@@ -1,5 +1,7 @@
 //! The server's lifecycle: the ready line, signals, shutdown and cleanup.
 
+#![cfg_attr(windows, allow(unused_imports, reason = "most tests need signals or a shell"))]
+
 use std::fs;
 use std::net::TcpStream;
 use std::process::{Command, Stdio};
@@ -8,6 +10,7 @@ use std::time::Duration;
 use crate::support::kafka::{connect, create_topic};
 use crate::support::{Launcher, Process};
 
+#[cfg(unix)]
 #[test]
 fn stdout_has_only_the_ready_line_and_signals_stop_the_server() {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -31,6 +34,7 @@ fn stdout_has_only_the_ready_line_and_signals_stop_the_server() {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn log_has_the_web_ui_url_and_sighup_stops_gracefully() {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -46,6 +50,7 @@ fn log_has_the_web_ui_url_and_sighup_stops_gracefully() {
     assert!(log.contains(&url) && log.contains("received SIGHUP"), "{log}");
 }
 
+#[cfg(unix)]
 #[tokio::test]
 async fn until_stdin_ends_keeps_the_server_running_until_stdin_closes() {
     let parent = tempfile::tempdir().expect("a temporary directory");
@@ -80,6 +85,7 @@ fn ephemeral_server_removes_its_own_and_orphaned_directories() {
     assert_eq!(dirs(), 0);
 }
 
+#[cfg(unix)]
 #[tokio::test]
 async fn connections_cannot_exhaust_the_file_descriptors() {
     let dir = tempfile::tempdir().expect("a temporary directory");

@@ -2,8 +2,10 @@
 //! subcommands.
 
 mod addresses;
+#[cfg(unix)]
 mod backup;
 mod completions;
+#[cfg(target_os = "linux")]
 mod containers;
 mod control;
 mod events;
@@ -15,6 +17,7 @@ mod lifecycle;
 mod logs;
 mod metrics;
 mod offline;
+#[cfg(unix)]
 mod permissions;
 mod pipes;
 mod settings;

@@ -75,7 +75,7 @@ fn addresses_and_data_directory_can_be_set_in_the_file() {
     let text = format!(
         "listeners=PLAINTEXT://127.0.0.1:0\nadvertised.listeners=PLAINTEXT://broker.example:19092\n\
          http.listen=\nlog.dirs={}\n",
-        data.display()
+        data.to_string_lossy().replace('\\', "/")
     );
     fs::write(&file, text).expect("a file can be written");
     let server = Process::spawn(streamkeeper(&["serve", "--config"]).arg(&file));

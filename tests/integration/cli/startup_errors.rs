@@ -101,6 +101,11 @@ fn invalid_data_directory_path_is_named_in_the_error() {
         expect_failure(&mut Launcher::on(&file).command())
             .ends_with("file is not a directory; use an empty or new directory")
     );
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn unwritable_data_directory_is_named_in_the_error() {
     // Not even root can write to this path.
     let error = expect_failure(&mut Launcher::on(Path::new("/sys/streamkeeper")).command());
     assert!(error.starts_with("the data directory /sys/streamkeeper is not writable: "), "{error}");
@@ -111,7 +116,8 @@ fn second_server_on_a_data_directory_is_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::on(dir.path()).start();
     let error = expect_failure(&mut Launcher::on(dir.path()).command());
-    assert!(error.contains(&format!("is in use by another process (pid {})", server.pid())), "{error}");
+    let holder = if cfg!(windows) { String::new() } else { format!(" (pid {})", server.pid()) };
+    assert!(error.contains(&format!("is in use by another process{holder}")), "{error}");
     assert_eq!(server.terminate(), Some(0));
 }
 

@@ -9,12 +9,12 @@ mod corruption;
 
 use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
+use crate::support::Launcher;
+#[cfg(target_os = "linux")]
 use crate::support::tools::require;
-use crate::support::{Launcher, send_signal};
-use rustix::process::{Pid, test_kill_process};
 use serde_json::Value;
 use streamkeeper::torture::{Workload, WorkloadControl, WorkloadRng};
 use streamkeeper::{Config, Server};
@@ -32,9 +32,10 @@ fn new_seed() -> u64 {
     seed
 }
 
-/// A temporary directory with spaces and a colon in its name, to catch quoting bugs.
+/// A temporary directory with spaces and, where allowed, a colon in its name, to catch quoting bugs.
 fn awkward_dir() -> TempDir {
-    tempfile::Builder::new().prefix("an odd: directory ").tempdir().expect("a temporary directory")
+    let prefix = if cfg!(windows) { "an odd directory " } else { "an odd: directory " };
+    tempfile::Builder::new().prefix(prefix).tempdir().expect("a temporary directory")
 }
 
 fn count_files(dir: &Path) -> usize {
@@ -88,19 +89,31 @@ fn backup_under_load_contains_all_acknowledged_data() {
     check_survives("backup", 4);
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn acknowledged_data_survives_power_loss() {
     require(&["cc"]);
     check_survives("power", 10);
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn acknowledged_data_survives_a_full_disk() {
     require(&["cc"]);
     check_survives("disk-full", 6);
 }
 
+#[cfg(not(target_os = "linux"))]
+#[test]
+fn modes_that_inject_disk_faults_say_that_they_require_linux() {
+    for mode in ["power", "disk-full"] {
+        let (code, _, stderr) = torture(awkward_dir().path(), 1, &["--mode", mode]);
+        assert!(code == Some(1) && stderr.contains("requires Linux"), "{stderr}");
+    }
+}
+
 /// With `durability=relaxed`, Streamkeeper stands in for a broker that acknowledges writes before it fsyncs them.
+#[cfg(target_os = "linux")]
 #[test]
 fn torture_detects_a_server_that_acknowledges_before_fsync() {
     require(&["cc"]);
@@ -121,6 +134,7 @@ fn torture_detects_a_server_that_acknowledges_before_fsync() {
     assert!(Path::new(kept_dir).join("data/journal").exists());
 }
 
+#[cfg(unix)]
 #[test]
 fn torture_detects_a_registry_that_loses_schemas() {
     let dir = tempfile::tempdir().expect("a temporary directory");
@@ -147,8 +161,13 @@ fn failure_to_start_is_not_reported_as_a_violation() {
     assert_eq!(count_files(dir.path()), 0, "no files are left behind");
 }
 
+#[cfg(unix)]
 #[test]
 fn interrupted_torture_leaves_no_process_and_no_files() {
+    use std::process::Stdio;
+
+    use rustix::process::{Pid, test_kill_process};
+
     let dir = awkward_dir();
     let pipe_dir = tempfile::tempdir().expect("a temporary directory");
     let pipe = pipe_dir.path().join("pipe");
@@ -158,7 +177,7 @@ fn interrupted_torture_leaves_no_process_and_no_files() {
     let mut command = torture_command(dir.path(), 1, &["--server", &server]);
     let torture = command.stderr(Stdio::piped()).spawn().expect("the binary starts");
     let pid = std::fs::read_to_string(&pipe).expect("the server reports its process id");
-    send_signal(torture.id(), "INT");
+    crate::support::send_signal(torture.id(), "INT");
     let output = torture.wait_with_output().expect("torture exits");
     assert_eq!(String::from_utf8_lossy(&output.stderr), "streamkeeper: stopped\n");
     let pid = Pid::from_raw(pid.trim().parse().expect("a number")).expect("a valid process id");

@@ -20,6 +20,7 @@ async fn the_journal_does_not_inherit_unsafe_defaults_from_the_cluster() {
     assert_eq!(unclean.and_then(|config| config.value.as_deref()), Some("false"));
 }
 
+#[cfg(unix)]
 #[test]
 fn journal_is_created_even_if_a_policy_rejects_the_unclean_election_setting() {
     let dir = tempfile::tempdir().expect("a temporary directory");

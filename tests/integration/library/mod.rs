@@ -10,6 +10,7 @@ mod draft;
 mod explain;
 mod faults;
 mod fixture;
+#[cfg(unix)]
 mod fixture_groups;
 mod records;
 mod server;

@@ -21,9 +21,7 @@ mod transfer;
 mod usage;
 
 use std::io::{Seek, Write};
-use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Command;
 
 use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
 use streamkeeper::protocol::message;
@@ -47,8 +45,7 @@ fn call_with_input(line: &str, input: &[u8]) -> String {
     let mut stdin = tempfile::tempfile().expect("a temporary file");
     stdin.write_all(input).and_then(|()| stdin.rewind()).expect("the input is written");
     let (name, rest) = line.split_once(' ').unwrap_or((line, ""));
-    let output =
-        Command::new(env!("CARGO_BIN_EXE_streamkeeper")).arg0(name).args(rest.split_whitespace()).stdin(stdin).output();
+    let output = crate::support::command_named(name).args(rest.split_whitespace()).stdin(stdin).output();
     let output = output.expect("the binary starts");
     let prefix_lines = |bytes: &[u8], prefix: &str| -> String {
         let text = String::from_utf8(bytes.to_vec()).expect("the output is UTF-8");

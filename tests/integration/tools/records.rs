@@ -1,19 +1,18 @@
 //! Tests of producing from stdin and consuming to stdout, with both the native commands and Kafka's console tools.
 
-use std::io::{BufRead, BufReader, Write};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
+use std::io::Write;
+use std::process::{Child, Stdio};
 use std::sync::mpsc;
 
 use super::Broker;
 use crate::support::kafka::{TxnProducer, commit_offsets, connect};
-use crate::support::{Launcher, Process, send_signal};
+use crate::support::{Launcher, Process, command_named};
 
 /// Spawns a command line against `server`, with piped stdin, stdout and stderr.
 pub(super) fn spawn(server: &Process, line: &str) -> Child {
     let (name, rest) = line.split_once(' ').expect("a command has arguments");
-    let mut command = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
-    command.arg0(name).args(rest.split(' ')).args(["--bootstrap-server", server.bootstrap()]);
+    let mut command = command_named(name);
+    command.args(rest.split(' ')).args(["--bootstrap-server", server.bootstrap()]);
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command.spawn().expect("the binary starts")
 }
@@ -149,8 +148,11 @@ async fn unwritten_and_missing_records_are_reported() {
     assert_eq!(too_few, (1, "Error: no records received for 100ms; read 0 of 2 records\n".to_owned()));
 }
 
+#[cfg(unix)]
 #[tokio::test]
 async fn group_resumes_after_the_last_printed_record() {
+    use std::io::{BufRead, BufReader};
+
     let Broker { server, _dir } = Broker::start().await;
     let line = |number: i32| format!("{number}\n");
     let numbers: String = (0..1000).map(line).collect();
@@ -160,7 +162,7 @@ async fn group_resumes_after_the_last_printed_record() {
     let mut consumer = spawn(&server, "streamkeeper consume numbers --group g --follow");
     let mut lines = BufReader::new(consumer.stdout.take().expect("stdout is piped")).lines();
     assert_eq!(lines.by_ref().take(998).last().expect("there are 998 lines").expect("the line is UTF-8"), "999");
-    send_signal(consumer.id(), "INT");
+    crate::support::send_signal(consumer.id(), "INT");
     assert_eq!(consumer.wait().expect("the consumer exits").code(), Some(130));
     assert_eq!(pipe(&server, "streamkeeper produce numbers", "1000\n"), printed(""));
     assert_eq!(pipe(&server, "streamkeeper consume numbers --group g", ""), printed("1000\n"));

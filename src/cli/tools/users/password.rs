@@ -3,10 +3,9 @@
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 
-use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
-
 use crate::cli::tools::ToolError;
 use crate::config::unicode_text;
+use crate::platform::terminal::InputMode;
 use crate::types::printable::printable;
 
 /// The maximum size of the input.
@@ -40,30 +39,19 @@ fn read_line(input: impl Read) -> io::Result<String> {
 
 /// Asks for the password and its confirmation, with echo turned off.
 fn prompt_twice(user: &str) -> io::Result<String> {
-    let original = tcgetattr(io::stdin())?;
-    let interrupt = original.special_codes[SpecialCodeIndex::VINTR];
-    // Ctrl-C ends the line instead of the process, so that echo is always restored.
-    let mut modes = original.clone();
-    modes.local_modes -= LocalModes::ECHO | LocalModes::ISIG;
-    modes.local_modes |= LocalModes::ICANON;
-    modes.special_codes[SpecialCodeIndex::VEOL] = interrupt;
-    tcsetattr(io::stdin(), OptionalActions::Flush, &modes)?;
-    let password = prompt(&format!("Password for {}: ", printable(user)), interrupt).and_then(|first| {
-        let is_confirmed = prompt("Repeat the password: ", interrupt)? == first;
-        if is_confirmed { Ok(first) } else { Err(io::Error::other("the two entries differ")) }
-    });
-    tcsetattr(io::stdin(), OptionalActions::Now, &original)?;
-    password
+    let mode = InputMode::hidden_lines()?;
+    let first = prompt(&format!("Password for {}: ", printable(user)), &mode)?;
+    let is_confirmed = prompt("Repeat the password: ", &mode)? == first;
+    if is_confirmed { Ok(first) } else { Err(io::Error::other("the two entries differ")) }
 }
 
-fn prompt(text: &str, interrupt: u8) -> io::Result<String> {
+fn prompt(text: &str, mode: &InputMode) -> io::Result<String> {
     write!(io::stderr(), "{text}")?;
-    // In canonical mode, one read returns one line.
     let mut line = vec![0; usize::from(INPUT_BYTES_MAX)];
     let count = io::stdin().read(&mut line)?;
     line.truncate(count);
     writeln!(io::stderr())?;
-    if line.last() == Some(&interrupt) {
+    if mode.is_interrupted(&line) {
         return Err(io::Error::other("interrupted"));
     }
     read_line(line.as_slice())

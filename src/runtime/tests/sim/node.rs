@@ -102,8 +102,8 @@ pub(super) enum SessionEvent {
 }
 
 impl Storage {
-    pub(super) fn empty() -> Self {
-        let disk = SimDisk::new();
+    pub(super) fn empty(seed: u64) -> Self {
+        let disk = SimDisk::for_seed(seed);
         disk.create_dir_all(&data_dir()).unwrap();
         disk.sync_dir(&PathBuf::from("/")).unwrap();
         Self { disk, store: MemStore::default() }
@@ -192,7 +192,7 @@ pub(crate) fn load(
 /// checkpoints.
 pub(crate) fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Handle {
     config.checkpoint_interval_ms = i64::MAX;
-    let (config, Storage { disk, store }) = (Arc::new(config), Storage::empty());
+    let (config, Storage { disk, store }) = (Arc::new(config), Storage::empty(seed));
     let node = load(&disk, Box::new(store), &config, clock, seed).unwrap().start(0);
     let Node { mut batcher, mut committer, image, logs, clock, .. } = node;
     let (inbox, mut queued) = mpsc::channel(500);

@@ -196,7 +196,7 @@ fn recovered_logs_match_a_durable_prefix() {
         let mut model = Model {
             seed,
             rng: Rng::from_seed(seed),
-            storage: Storage::empty(),
+            storage: Storage::empty(seed),
             history: BTreeMap::new(),
             batches: BTreeMap::new(),
             durable: Lsn(0),

@@ -89,7 +89,7 @@ impl World {
             profile,
             config: Arc::new(config),
             node: None,
-            storage: Storage::empty(),
+            storage: Storage::empty(seed),
             may_fail: false,
             is_power_loss_pending: false,
             connections: vec![Connection::default(); members.len() + others.len()],

@@ -3,14 +3,14 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use rustix::io::Errno;
+use crate::platform::fs::TOO_MANY_FILES;
 
-/// The faulty directories, each with the error that it returns.
+/// The faulty directories, each with the error code that it returns.
 #[derive(Clone, Default)]
-pub(super) struct DirFaults(Vec<(PathBuf, Errno)>);
+pub(super) struct DirFaults(Vec<(PathBuf, i32)>);
 
 impl DirFaults {
-    pub(super) fn add(&mut self, dir: &Path, error: Errno) {
+    pub(super) fn add(&mut self, dir: &Path, error: i32) {
         self.0.push((dir.to_owned(), error));
     }
 
@@ -18,18 +18,18 @@ impl DirFaults {
         self.0.is_empty()
     }
 
-    /// Fails if `path` cannot be opened. Only `EMFILE` affects opening.
+    /// Fails if `path` cannot be opened. Only `TOO_MANY_FILES` affects opening.
     pub(super) fn check_open(&self, path: &Path) -> io::Result<()> {
-        self.check(path, |error| error == Errno::MFILE)
+        self.check(path, |error| error == TOO_MANY_FILES)
     }
 
     /// Fails if `path` cannot be modified.
     pub(super) fn check_change(&self, path: &Path) -> io::Result<()> {
-        self.check(path, |error| error != Errno::MFILE)
+        self.check(path, |error| error != TOO_MANY_FILES)
     }
 
-    fn check(&self, path: &Path, applies: impl Fn(Errno) -> bool) -> io::Result<()> {
+    fn check(&self, path: &Path, applies: impl Fn(i32) -> bool) -> io::Result<()> {
         let fault = self.0.iter().find(|(dir, error)| path.starts_with(dir) && applies(*error));
-        fault.map_or(Ok(()), |(_, error)| Err(io::Error::from(*error)))
+        fault.map_or(Ok(()), |(_, error)| Err(io::Error::from_raw_os_error(*error)))
     }
 }

@@ -5,6 +5,7 @@ use std::sync::PoisonError;
 
 use super::namespace::NodeId;
 use super::{Fault, SimDisk};
+use crate::platform::Os;
 use crate::storage::disk::DiskFile;
 use crate::types::TimestampMs;
 
@@ -17,6 +18,11 @@ pub(super) struct SimFile {
 impl SimFile {
     fn check_writable(&self) -> io::Result<()> {
         if self.may_write { Ok(()) } else { Err(io::Error::from(io::ErrorKind::PermissionDenied)) }
+    }
+
+    /// Windows needs write access to sync a file or to set its time.
+    fn check_writable_on_windows(&self) -> io::Result<()> {
+        if self.disk.state().os == Os::Windows { self.check_writable() } else { Ok(()) }
     }
 }
 
@@ -65,6 +71,7 @@ impl DiskFile for SimFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
+        self.check_writable_on_windows()?;
         let _sync_gate = self.disk.sync_gate.read().unwrap_or_else(PoisonError::into_inner);
         let mut state = self.disk.state();
         if let Err(error) = state.check_dir_fault(self.node) {
@@ -86,6 +93,7 @@ impl DiskFile for SimFile {
     }
 
     fn set_modified(&self, time: TimestampMs) -> io::Result<()> {
+        self.check_writable_on_windows()?;
         self.disk.state().modified.insert(self.node, time);
         Ok(())
     }

@@ -24,6 +24,7 @@ pub(super) struct Namespace {
     /// The changes not yet synced, in order.
     unsynced: Vec<Change>,
     next_node: NodeId,
+    ignores_case: bool,
 }
 
 /// Removes a directory entry, adds one, or does both atomically (a rename).
@@ -67,13 +68,20 @@ fn components(path: &Path) -> impl Iterator<Item = String> {
 }
 
 impl Namespace {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(ignores_case: bool) -> Self {
         let root = BTreeMap::from([(ROOT, Entries::new())]);
-        Self { live: root.clone(), durable: root, unsynced: Vec::new(), next_node: ROOT + 1 }
+        Self { live: root.clone(), durable: root, unsynced: Vec::new(), next_node: ROOT + 1, ignores_case }
+    }
+
+    /// The name of the entry of `dir` that `name` refers to, or `name` itself if there is none.
+    fn stored_name(&self, dir: NodeId, name: String) -> String {
+        let entries = self.live.get(&dir).filter(|entries| self.ignores_case && !entries.contains_key(&name));
+        let stored = entries.and_then(|entries| entries.keys().find(|stored| stored.eq_ignore_ascii_case(&name)));
+        stored.cloned().unwrap_or(name)
     }
 
     pub(super) fn find(&self, path: &Path) -> Option<NodeId> {
-        components(path).try_fold(ROOT, |node, name| self.live.get(&node)?.get(&name).copied())
+        components(path).try_fold(ROOT, |node, name| self.live.get(&node)?.get(&self.stored_name(node, name)).copied())
     }
 
     pub(super) fn find_file(&self, path: &Path) -> io::Result<NodeId> {
@@ -89,7 +97,8 @@ impl Namespace {
     fn link_at(&self, path: &Path) -> io::Result<Link> {
         let name = components(path).last().ok_or_else(|| not_found(path))?;
         let parent = path.parent().ok_or_else(|| not_found(path))?;
-        Ok((self.find_dir(parent)?, name))
+        let dir = self.find_dir(parent)?;
+        Ok((dir, self.stored_name(dir, name)))
     }
 
     pub(super) fn entries(&self, dir: &Path) -> io::Result<Vec<(String, NodeId)>> {
@@ -117,6 +126,7 @@ impl Namespace {
     pub(super) fn create_dir_all(&mut self, dir: &Path) -> io::Result<()> {
         let mut parent = ROOT;
         for name in components(dir) {
+            let name = self.stored_name(parent, name);
             let existing = self.live.get(&parent).and_then(|entries| entries.get(&name)).copied();
             parent = if let Some(node) = existing {
                 node
@@ -153,7 +163,11 @@ impl Namespace {
     }
 
     pub(super) fn remove_dir_all(&mut self, dir: &Path) -> io::Result<()> {
-        self.find_dir(dir)?;
+        self.remove_entries(dir)?;
+        self.remove(dir)
+    }
+
+    pub(super) fn remove_entries(&mut self, dir: &Path) -> io::Result<()> {
         for (name, node) in self.entries(dir)? {
             let path = dir.join(name);
             if self.live.contains_key(&node) {
@@ -162,7 +176,7 @@ impl Namespace {
                 self.remove(&path)?;
             }
         }
-        self.remove(dir)
+        Ok(())
     }
 
     pub(super) fn sync_dir(&mut self, dir: &Path) -> io::Result<()> {
@@ -192,7 +206,7 @@ impl Namespace {
                 change.clone().apply(&mut durable);
             }
         }
-        Self { live: durable.clone(), durable, unsynced: Vec::new(), next_node: self.next_node }
+        Self { live: durable.clone(), durable, unsynced: Vec::new(), ..*self }
     }
 
     /// Whether the node is reachable from the root.
@@ -223,7 +237,7 @@ impl Namespace {
                 if self.live.contains_key(node) {
                     todo.push((path, *node));
                 } else {
-                    paths.push((path.to_string_lossy().into_owned(), *node));
+                    paths.push((super::key_of(&path), *node));
                 }
             }
         }

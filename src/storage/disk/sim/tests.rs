@@ -144,3 +144,24 @@ fn short_writes_bit_flips_and_directory_removal() {
     assert!(read(&disk.power_loss(0, 0), "/data/journal/1").is_none());
     assert_eq!(disk.list(Path::new("/data")).unwrap(), []);
 }
+
+#[test]
+fn only_windows_restricts_open_files_and_names_and_only_linux_distinguishes_case() {
+    for os in [Os::Linux, Os::Mac, Os::Windows] {
+        let (disk, path) = (SimDisk::of(os), Path::new);
+        disk.create_dir_all(path("/dir/inner")).unwrap();
+        drop(write(&disk, "/other", OpenMode::CreateNew, b"other"));
+        drop(write(&disk, "/dir/inner/file", OpenMode::CreateNew, b"file"));
+        assert_eq!(disk.exists(path("/DIR/Inner/FILE")).unwrap(), os != Os::Linux);
+        let reader = disk.open(path("/dir/inner/file"), OpenMode::Read).unwrap();
+        let results = [
+            reader.sync_data(),
+            disk.create_dir_all(path("/10:30")),
+            disk.create_dir_all(path("/nul.log")),
+            disk.rename(path("/other"), path("/dir/inner/file")),
+            disk.rename(path("/dir"), path("/moved")).and_then(|()| disk.rename(path("/moved"), path("/dir"))),
+            disk.remove_dir_all(path("/dir")),
+        ];
+        assert!(results.iter().all(|result| result.is_err() == (os == Os::Windows)), "{os:?}: {results:?}");
+    }
+}

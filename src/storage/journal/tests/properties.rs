@@ -39,7 +39,7 @@ impl World {
         let mut rng = Rng::from_seed(seed);
         let file_bytes = 4096 * (1 + rng.below(24));
         let frame_bytes = 4096 * (1 + usize::try_from(rng.below(6)).unwrap());
-        let disk = new_disk();
+        let disk = with_data_dir(SimDisk::for_seed(seed));
         let written = Vec::new();
         let mut world = Self {
             rng,

@@ -79,7 +79,10 @@ fn valid_frames_after_a_torn_frame_are_discarded_permanently() {
         Some(TornTail { file: file_path(1), offset: 2 * 4096, lsn: Lsn(3), frames: 2, problem: "a frame is missing" })
     );
     let disk = disk.power_loss(0, 0);
-    assert!(disk.contents()[&file_path(1).display().to_string()][3 * 4096..].iter().all(|byte| *byte == 0), "cleared");
+    assert!(
+        disk.contents()[&crate::storage::disk::sim::key_of(&file_path(1))][3 * 4096..].iter().all(|byte| *byte == 0),
+        "cleared"
+    );
     // New entries reuse the discarded LSNs, and the discarded frames must not reappear after them.
     let new_entry = Entry { lsn: Lsn(3), items: vec![] };
     journal.write_and_sync(std::slice::from_ref(&new_entry)).unwrap();
@@ -242,7 +245,7 @@ fn unreadable_sync_marker_is_an_error() {
     write(&mut journal, 1..=2);
     disk.set_readable(&Path::new(DIR).join(sync_marker::NAME), false).unwrap();
     let error = open(&options(&disk, FILE_BYTES), 0).err().unwrap();
-    assert!(error.to_string().contains("/data/journal/synced"), "{error}");
+    assert!(error.to_string().replace('\\', "/").contains("/data/journal/synced"), "{error}");
 }
 
 /// After a failed fsync, the operating system may mark dirty pages as clean. The next process reads them from the page
@@ -312,7 +315,7 @@ fn check_classifies_unreadable_frames() {
     let mut findings = Vec::new();
     let result = Journal::check(&options(&disk, FILE_BYTES), Lsn(2), &mut |finding| findings.push(finding.to_string()));
     assert!(matches!(result, Err(JournalError::Corrupt { lsn: Lsn(3), .. })), "{result:?}");
-    let path = "/data/journal/00000000000000000001.journal";
+    let path = file_path(1).display().to_string();
     for (finding, prefix) in findings.iter().zip([
         format!("harmless: {path}, byte 4096: entries 2 to 2 cannot be read, but the KV store already has them"),
         format!("corruption: {path}, byte 8192: entries 3 to 3 were durable and cannot be read"),

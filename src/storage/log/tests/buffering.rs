@@ -35,7 +35,7 @@ fn error_of_a_background_write_fails_the_next_checkpoint() {
     fixture.disk.fail(Fault::Write, 1);
     writes.try_recv().unwrap().run();
     let error = fixture.writer.sync(Lsn(1)).unwrap_err();
-    assert!(error.to_string().starts_with("cannot write /logs/"), "{error}");
+    assert!(error.to_string().starts_with("cannot write /logs"), "{error}");
 }
 
 #[test]

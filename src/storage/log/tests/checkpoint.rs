@@ -207,7 +207,7 @@ fn full_disk_fails_the_write_and_all_batches_stay_readable() {
     fixture.append_to_buffer(partition(0), &batch(1, &[1], 100));
     fixture.publish(partition(0));
     let error = fixture.writer.write_buffers().unwrap_err();
-    assert!(error.to_string().starts_with("cannot write /logs/"), "{error}");
+    assert!(error.to_string().starts_with("cannot write /logs"), "{error}");
     assert_eq!(fixture.read_all(partition(0), 0), [0, 1]);
     fixture.disk.set_capacity(u64::MAX);
     fixture.sync();

@@ -496,7 +496,7 @@ fn corruption_is_detected_and_never_rewritten() {
     // A compacted segment has no gaps between its batches, so a corrupt base offset is detected there too.
     let compacted = fixture.files(partition(0)).into_iter().find(|name| name.ends_with(".1.log")).unwrap();
     let path = Path::new(ROOT).join(names::dir_name(partition(0))).join(compacted);
-    let base_of_second = BatchHeader::parse(&fixture.disk.contents()[path.to_str().unwrap()]).unwrap().total_len() + 7;
+    let base_of_second = BatchHeader::parse(&fixture.disk.contents()[&key_of(&path)]).unwrap().total_len() + 7;
     fixture.disk.flip_bit(&path, u64::try_from(base_of_second).unwrap(), 3).unwrap();
     let read = fixture.log(partition(0)).read(Offset(2), at_least_one(10_000), Offset(i64::MAX));
     assert!(matches!(read, Err(ReadError::Log(LogError::Corrupt { .. }))), "{read:?}");

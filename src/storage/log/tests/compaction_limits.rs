@@ -97,7 +97,7 @@ fn a_segment_with_nothing_to_remove_is_only_renamed() {
     fixture.put_segment(0..100, 10);
     fixture.roll_and_sync();
     let (records, content) =
-        (fixture.all_records(), fixture.disk.contents()[log_path(partition(0), 0).to_str().unwrap()].clone());
+        (fixture.all_records(), fixture.disk.contents()[&key_of(&log_path(partition(0), 0))].clone());
     let (summary, _, written) = fixture.compact_measured(&COMPACTION);
     assert_eq!((summary.segments, fixture.segment_ranges()), (1, vec![(0, 100, 1), (100, 101, 0)]));
     let files = fixture.disk.contents();

@@ -182,8 +182,7 @@ struct World {
 }
 
 impl World {
-    fn new(tail_bytes_max: usize) -> Self {
-        let disk = SimDisk::new();
+    fn new(tail_bytes_max: usize, disk: SimDisk) -> Self {
         let (writer, logs) = Self::open(&disk, tail_bytes_max, 0, recovered(partition(0), 0, 0));
         let (batches, durable_count, log_start, durable_end, lsn, now) = (Vec::new(), 0, 0, 0, 0, 0);
         let (segment_bytes, consumed) = (300, Default::default());
@@ -413,9 +412,10 @@ proptest! {
     #[test]
     fn compacted_topic_restores_the_same_table_after_any_operations(
         ops in ops(),
+        system in 0..3u64,
         tail_bytes_max in prop::sample::select(vec![0, 900]),
     ) {
-        let mut world = World::new(tail_bytes_max);
+        let mut world = World::new(tail_bytes_max, SimDisk::for_seed(system));
         for op in ops {
             let changes_nothing = matches!(op, Op::Append { .. } | Op::EndTxn { .. } | Op::DieAfter { .. });
             if world.step(op).is_err() {

@@ -53,11 +53,11 @@ fn trailing_bytes_of_a_closed_segment_are_truncated() {
     for lsn in [Lsn(0), Lsn(1)] {
         let disk = log_of(10).disk.process_kill();
         let path = log_path(partition(0), 0);
-        let good = disk.contents().remove(path.to_str().unwrap());
+        let good = disk.contents().remove(&key_of(&path));
         disk.corrupt(&path, |bytes| bytes.extend([7; 100])).unwrap();
         let after = Fixture::open_all(disk, lsn, &[recovered(partition(0), 10, 0)]).unwrap();
         assert_eq!(after.read_all(partition(0), 0), (0..10).collect::<Vec<_>>());
-        assert_eq!(after.disk.contents().remove(path.to_str().unwrap()), good);
+        assert_eq!(after.disk.contents().remove(&key_of(&path)), good);
     }
 }
 

@@ -135,8 +135,7 @@ struct World {
 }
 
 impl World {
-    fn new(tail_bytes_max: usize) -> Self {
-        let disk = SimDisk::new();
+    fn new(tail_bytes_max: usize, disk: SimDisk) -> Self {
         let slots = [topic(1), topic(2)];
         let durable = Model { topics: slots.into(), partitions: BTreeMap::new() };
         let options = Self::options(&disk, tail_bytes_max);
@@ -378,9 +377,10 @@ proptest! {
     #[test]
     fn no_published_batch_is_ever_lost_changed_or_seen_twice(
         ops in ops(),
+        system in 0..3u64,
         tail_bytes_max in prop::sample::select(vec![0, 900, 1_000_000]),
     ) {
-        let mut world = World::new(tail_bytes_max);
+        let mut world = World::new(tail_bytes_max, SimDisk::for_seed(system));
         for op in ops {
             let is_commit = matches!(op, Op::GroupCommit);
             if world.step(op).is_err() {

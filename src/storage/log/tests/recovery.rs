@@ -99,12 +99,12 @@ fn corrupt_index_is_rebuilt_by_a_scan() {
     }
     fixture.sync();
     let closed = index_path(partition(0), 0);
-    let good = fixture.disk.contents().remove(closed.to_str().unwrap()).unwrap();
+    let good = fixture.disk.contents().remove(&key_of(&closed)).unwrap();
     for position in 0..good.len() {
         fixture.disk.corrupt(&closed, |bytes| bytes[position] ^= 0x40).unwrap();
         fixture.reopen(&[recovered(partition(0), 60, 0)]).unwrap();
         assert_eq!(fixture.read(partition(0), 31, 1), [31], "byte {position}");
-        let rebuilt = fixture.disk.contents().remove(closed.to_str().unwrap()).unwrap();
+        let rebuilt = fixture.disk.contents().remove(&key_of(&closed)).unwrap();
         assert!(index::decode(&rebuilt).is_some(), "byte {position}");
         fixture.disk.corrupt(&closed, |bytes| *bytes = good.clone()).unwrap();
     }
@@ -120,7 +120,7 @@ fn index_of_another_segment_is_ignored() {
     }
     fixture.publish(partition(0));
     fixture.sync();
-    let other = fixture.disk.contents().remove(index_path(partition(0), 3).to_str().unwrap()).unwrap();
+    let other = fixture.disk.contents().remove(&key_of(&index_path(partition(0), 3))).unwrap();
     fixture.disk.corrupt(&index_path(partition(0), 0), |bytes| *bytes = other).unwrap();
     fixture.reopen(&[recovered(partition(0), 7, 0)]).unwrap();
     for offset in 0..7 {

@@ -93,7 +93,7 @@ fn only_unreadable_batches_are_discarded_and_corrupt_files_are_quarantined() {
         assert_eq!(quarantined.iter().map(|entry| Path::new(&entry.name)).collect::<Vec<_>>(), changed);
         for name in changed {
             let copy = quarantine_dir.as_ref().unwrap().join(name);
-            assert_eq!(after[copy.to_str().unwrap()], before[dir.join(name).to_str().unwrap()]);
+            assert_eq!(after[&key_of(&copy)], before[&key_of(&dir.join(name))]);
         }
         assert_eq!(run_salvage(&disk, &BTreeMap::new()).unwrap(), (Vec::new(), None), "the log is intact now");
         check_salvaged_log(disk, fixture.lsn, &lost);

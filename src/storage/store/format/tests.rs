@@ -1,7 +1,5 @@
 //! Tests for creating, validating and locking a data directory.
 
-use std::os::unix::fs::symlink;
-
 use super::*;
 
 fn open(path: &Path) -> Result<DataDir, StoreError> {
@@ -102,7 +100,8 @@ fn unusable_path_is_rejected_with_the_reason() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("file");
     fs::write(&file, "").unwrap();
-    for (path, reason) in [(file, "is not a directory"), (dir.path().join("long".repeat(100)), "File name too long")] {
+    let too_long = if cfg!(windows) { "(os error" } else { "File name too long" };
+    for (path, reason) in [(file, "is not a directory"), (dir.path().join("long".repeat(100)), too_long)] {
         for error in [open(&path).unwrap_err(), DataDir::begin(&path, ClusterId::from("c")).unwrap_err()] {
             assert!(error.to_string().contains(reason), "{error}");
         }
@@ -110,13 +109,15 @@ fn unusable_path_is_rejected_with_the_reason() {
 }
 
 /// Replaces a file with a symlink to itself, so that it exists but no user can open it.
+#[cfg(unix)]
 fn make_unreadable(path: &Path) {
     fs::remove_file(path).unwrap();
-    symlink(path, path).unwrap();
+    std::os::unix::fs::symlink(path, path).unwrap();
 }
 
 /// If the file were treated as missing, the directory would get a new cluster id, and clients would see a different
 /// cluster.
+#[cfg(unix)]
 #[test]
 fn unreadable_format_file_is_not_treated_as_missing() {
     let dir = tempfile::tempdir().unwrap();
@@ -126,6 +127,7 @@ fn unreadable_format_file_is_not_treated_as_missing() {
     assert!(error.starts_with("cannot open ") && error.contains("FORMAT"), "{error}");
 }
 
+#[cfg(unix)]
 #[test]
 fn read_only_lock_fails_while_the_broker_holds_the_lock() {
     let dir = tempfile::tempdir().unwrap();
@@ -186,6 +188,7 @@ fn corrupt_format_file_is_rejected() {
     open(dir.path()).unwrap();
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn unwritable_directory_is_reported() {
     // Not even root can create a directory in `/proc`.

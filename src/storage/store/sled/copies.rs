@@ -9,12 +9,13 @@
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, File};
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Write};
 use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 
 use super::StoreError;
+use crate::platform;
 use crate::storage::disk::{Volume, bytes_under, private, volume};
 
 /// An empty marker file `N.whole` marks directory `N` as the active copy.
@@ -137,7 +138,7 @@ impl WorkingCopy {
         if is_unsynced {
             private::create_file(&path).map(drop).map_err(StoreError::io("create", &path))
         } else {
-            fs::remove_file(&path).map_err(StoreError::io("remove", &path))
+            platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))
         }
     }
 
@@ -179,7 +180,7 @@ impl Drop for WorkingCopy {
     fn drop(&mut self) {
         if !self.is_active {
             // If this fails, the next startup removes the directory.
-            let _ = fs::remove_dir_all(self.path());
+            let _ = platform::fs::remove_dir_all(&self.path());
         }
     }
 }
@@ -215,9 +216,12 @@ impl Listing {
         for number in self.dirs.iter().filter(|number| **number != active) {
             let path = parent.join(number.to_string());
             let new_path = parent.join(format!("{number}{REPLACED_SUFFIX}"));
-            match fs::rename(&path, &new_path) {
-                // overlayfs cannot rename a directory of an image layer. The caller removes the original.
-                Err(error) if error.kind() == std::io::ErrorKind::CrossesDevices => copy_dir(&path, &new_path)?,
+            match platform::fs::rename(&path, &new_path) {
+                // overlayfs cannot rename a directory of an image layer, and Windows one that a virus scanner is
+                // reading. The caller removes the original.
+                Err(error) if matches!(error.kind(), ErrorKind::CrossesDevices | ErrorKind::ResourceBusy) => {
+                    copy_dir(&path, &new_path)?
+                }
                 renamed => renamed.map_err(StoreError::io("rename", &path))?,
             }
         }
@@ -229,11 +233,11 @@ impl Listing {
     fn remove_all_but(&self, parent: &Path, active: Option<u64>) -> Result<(), StoreError> {
         for number in self.dirs.iter().filter(|number| Some(**number) != active) {
             let path = parent.join(number.to_string());
-            fs::remove_dir_all(&path).map_err(StoreError::io("remove", &path))?;
+            platform::fs::remove_dir_all(&path).map_err(StoreError::io("remove", &path))?;
         }
         for number in self.markers.iter().filter(|number| Some(**number) != active) {
             let path = parent.join(format!("{number}{ACTIVE_SUFFIX}"));
-            fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
+            platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
         }
         Ok(())
     }
@@ -260,7 +264,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
         if path.is_dir() {
             copy_dir(&path, &copied)?;
         } else if path.extension() != Some(OsStr::new(PARTIAL_SNAPSHOT)) {
-            fs::copy(&path, &copied).map_err(StoreError::io("copy", &path))?;
+            platform::fs::copy(&path, &copied).map_err(StoreError::io("copy", &path))?;
         }
     }
     Ok(())
@@ -273,14 +277,14 @@ pub(in crate::storage::store) fn sync_all(dir: &Path) -> Result<(), StoreError> 
         if path.is_dir() {
             sync_all(&path)?;
         } else {
-            File::open(&path).and_then(|file| file.sync_all()).map_err(StoreError::io("sync", &path))?;
+            platform::fs::sync_file(&path).map_err(StoreError::io("sync", &path))?;
         }
     }
     sync_dir(dir)
 }
 
 fn sync_dir(dir: &Path) -> Result<(), StoreError> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(StoreError::io("sync", dir))
+    platform::fs::sync_dir(dir).map_err(StoreError::io("sync", dir))
 }
 
 #[cfg(test)]
@@ -368,7 +372,7 @@ mod tests {
         fs::remove_dir_all(parent.join("1")).unwrap();
         fs::create_dir(parent.join("7")).unwrap();
         let error = WorkingCopy::begin(&parent).unwrap_err().to_string();
-        assert!(error.contains("state/1 is missing. Nothing has been changed."), "{error}");
+        assert!(error.replace('\\', "/").contains("state/1 is missing. Nothing has been changed."), "{error}");
         assert_eq!(content(&parent), ["1.whole", "7"]);
     }
 

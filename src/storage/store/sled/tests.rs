@@ -197,6 +197,7 @@ fn entries_lost_by_sled_are_detected_at_startup() {
 }
 
 /// Startup copies the store. Running out of space halfway would leave the disk fuller than before.
+#[cfg(target_os = "linux")]
 #[test]
 fn startup_fails_early_without_disk_space_for_the_copy() {
     let (_dir, data) = data_dir();
@@ -222,6 +223,7 @@ fn startup_fails_early_without_disk_space_for_the_copy() {
     assert_eq!(load(&mut SledStore::open(&data).unwrap()).unwrap().0, Lsn(1));
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn failed_fsync_poisons_the_store() {
     let (_dir, data) = data_dir();
@@ -410,6 +412,7 @@ fn corruption_never_yields_a_partial_checkpoint() {
     );
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn checkpoint_is_rewritten_at_startup_after_a_failed_fsync() {
     for fsync_fails in [false, true] {

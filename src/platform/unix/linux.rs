@@ -1,0 +1,127 @@
+//! What Linux offers beyond POSIX: `/proc`, cgroups, systemd and more control over files.
+
+use std::fs::{self, File};
+use std::io;
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use rustls::pki_types::CertificateDer;
+
+pub(crate) use super::linux_memory::memory_limit;
+use crate::platform::Usage;
+
+/// The limit on open files that applies whatever `ulimit -n` is.
+pub(super) const OPEN_FILES_MAX: u64 = u64::MAX;
+/// `/proc` reports times in hundredths of a second, regardless of the kernel's internal tick rate.
+const TICK_MS: u64 = 10;
+/// The bit of SIGHUP in the signal masks of `/proc/self/status`.
+const SIGHUP_BIT: u64 = 1;
+
+/// Whether `dir` is on NFS. There, the error that a write returns may belong to an earlier write, and is reported only
+/// once.
+pub(crate) fn is_nfs(dir: &Path) -> bool {
+    rustix::fs::statfs(dir).is_ok_and(|stats| stats.f_type == rustix::fs::NFS_SUPER_MAGIC)
+}
+
+/// Allocates disk space for the holes of `file` and for `bytes` more after its end, without changing its length.
+pub(crate) fn allocate(file: &File, bytes: u64) -> io::Result<()> {
+    let len = file.metadata()?.len().saturating_add(bytes);
+    Ok(rustix::fs::fallocate(file, rustix::fs::FallocateFlags::KEEP_SIZE, 0, len)?)
+}
+
+/// Starts writing a range to the disk. On `POSIX_FADV_DONTNEED`, Linux starts writing the range's dirty pages and keeps
+/// those pages cached. The next sync still reports a failed write.
+pub(crate) fn begin_writeback(file: &File, position: u64, len: u64) {
+    let _ = rustix::fs::fadvise(file, position, std::num::NonZero::new(len), rustix::fs::Advice::DontNeed);
+}
+
+/// Raises the limit on open files as far as possible. Call this only in a standalone process, not in an embedded
+/// broker.
+pub(crate) fn raise_open_file_limit() {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    // On failure the limit stays unchanged, and fewer connections are accepted.
+    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+}
+
+/// If the allocator is glibc's, re-executes this binary with an environment variable that tunes it, and returns only
+/// on failure. The process id does not change.
+pub(crate) fn restart_with_glibc_variable(name: &str, value: &str) -> Option<io::Error> {
+    let mut arguments = std::env::args_os();
+    let (binary, invoked_as) = (std::env::current_exe().ok()?, arguments.next()?);
+    cfg!(target_env = "gnu").then(|| Command::new(binary).arg0(invoked_as).args(arguments).env(name, value).exec())
+}
+
+/// Has the kernel kill this process when its parent exits, even if this process is stopped.
+pub(crate) fn exit_with_parent() {
+    let _ = rustix::process::set_parent_process_death_signal(Some(Signal::KILL));
+}
+
+/// Whether a thread of the process is runnable or waiting for the disk. `false` if that is unknown.
+pub(crate) fn is_busy(pid: u32) -> bool {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+    // The state follows the thread's name, which is in parentheses and may itself contain parentheses.
+    stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with(['R', 'D'])))
+}
+
+pub(super) fn is_hangup_ignored() -> Option<bool> {
+    let mask = word_after("/proc/self/status", "SigIgn:")?;
+    Some(u64::from_str_radix(&mask, 16).ok()? & SIGHUP_BIT != 0)
+}
+
+/// Reports to systemd that the server is ready. Does nothing outside systemd.
+pub(crate) fn notify_ready() -> Option<io::Error> {
+    sd_notify::notify(&[sd_notify::NotifyState::Ready]).err()
+}
+
+/// The CAs that the system trusts.
+pub(crate) fn trusted_certificates() -> Vec<CertificateDer<'static>> {
+    rustls_native_certs::load_native_certs().certs
+}
+
+pub(crate) fn usage() -> Usage {
+    let status = |name| number_after("/proc/self/status", name);
+    let bytes = |name| status(name).map(|kilobytes| kilobytes.saturating_mul(1024));
+    let stat = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+    // The second field is the process name in parentheses, which may contain spaces.
+    let (_, fields) = stat.rsplit_once(')').unwrap_or_default();
+    let time = |index| {
+        let ticks: u64 = fields.split_ascii_whitespace().nth(index)?.parse().ok()?;
+        Some(Duration::from_millis(ticks.saturating_mul(TICK_MS)))
+    };
+    let boot_time = number_after("/proc/stat", "btime ").map(Duration::from_secs);
+    Usage {
+        cpu_time: time(11).zip(time(12)).map(|(user, system)| user.saturating_add(system)),
+        resident_bytes: bytes("VmRSS:"),
+        virtual_bytes: bytes("VmSize:"),
+        // Exclude the descriptor of the directory listing itself.
+        open_files: fs::read_dir("/proc/self/fd").ok().map(|entries| (entries.count() as u64).saturating_sub(1)),
+        open_files_max: number_after("/proc/self/limits", "Max open files"),
+        threads: status("Threads:"),
+        start_time: boot_time.zip(time(19)).map(|(boot, start)| boot.saturating_add(start)),
+    }
+}
+
+/// The first word in the rest of the line of a file that begins with `name`.
+fn word_after(path: &str, name: &str) -> Option<String> {
+    let text = fs::read_to_string(path).ok()?;
+    text.lines().find_map(|line| line.strip_prefix(name))?.split_ascii_whitespace().next().map(str::to_owned)
+}
+
+fn number_after(path: &str, name: &str) -> Option<u64> {
+    word_after(path, name)?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_running_process_is_busy() {
+        assert!(is_busy(std::process::id()));
+        assert!(!is_busy(u32::MAX));
+    }
+}

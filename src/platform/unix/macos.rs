@@ -1,0 +1,60 @@
+//! The macOS counterparts of `linux.rs`. None of them uses a framework, so the binary links without Apple's SDK.
+
+use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use rustix::time::{ClockId, clock_gettime};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
+
+use crate::platform::Usage;
+pub(crate) use crate::platform::not_linux::*;
+
+/// `OPEN_MAX`. The hard limit reads as unlimited, but the kernel has its own, which is at least this.
+pub(super) const OPEN_FILES_MAX: u64 = 10_240;
+/// The public CAs that come with macOS.
+const CERTIFICATES_FILE: &str = "/etc/ssl/cert.pem";
+
+/// The default is 256. Some versions of macOS reject a limit above [`OPEN_FILES_MAX`].
+pub(crate) fn raise_open_file_limit() {
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = maximum.unwrap_or(u64::MAX).min(OPEN_FILES_MAX);
+    if current.is_some_and(|current| current < wanted) {
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum });
+    }
+}
+
+/// macOS does not enforce memory limits, and every Mac has more memory than the default budget needs.
+pub(crate) fn memory_limit() -> Option<usize> {
+    None
+}
+
+/// A child inherits an ignored signal, so a shell that sends itself SIGHUP survives only under `nohup`.
+pub(super) fn is_hangup_ignored() -> Option<bool> {
+    static IS_IGNORED: OnceLock<Option<bool>> = OnceLock::new();
+    *IS_IGNORED.get_or_init(|| {
+        let output = Command::new("/bin/sh").args(["-c", "kill -HUP $$"]).stdin(Stdio::null()).output();
+        output.ok().map(|output| output.status.success())
+    })
+}
+
+/// Reads `SSL_CERT_FILE` or the system's bundle. The keychain is not read, because that needs a framework.
+pub(crate) fn trusted_certificates() -> Vec<CertificateDer<'static>> {
+    let path = std::env::var_os("SSL_CERT_FILE").unwrap_or_else(|| CERTIFICATES_FILE.into());
+    CertificateDer::pem_file_iter(path).into_iter().flatten().map_while(Result::ok).collect()
+}
+
+pub(crate) fn usage() -> Usage {
+    let memory = memory_stats::memory_stats();
+    Usage {
+        cpu_time: Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).ok(),
+        resident_bytes: memory.map(|memory| memory.physical_mem as u64),
+        virtual_bytes: memory.map(|memory| memory.virtual_mem as u64),
+        // Exclude the descriptor of the directory listing itself.
+        open_files: std::fs::read_dir("/dev/fd").ok().map(|entries| (entries.count() as u64).saturating_sub(1)),
+        open_files_max: Some(super::process::open_file_limit()),
+        ..Usage::default()
+    }
+}

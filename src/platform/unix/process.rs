@@ -1,0 +1,105 @@
+//! This process, its parent and its children.
+
+use std::io;
+use std::os::fd::AsFd;
+use std::os::unix::process::{ExitStatusExt, parent_id};
+use std::process::{ExitCode, ExitStatus};
+
+use rustix::process::{
+    Pid, Resource, Signal, WaitId, WaitIdOptions, getrlimit, kill_process, kill_process_group, test_kill_process_group,
+    waitid,
+};
+use tokio::io::AsyncRead;
+use tokio::net::unix::pipe;
+use tokio::process::{Child, ChildStdout, Command};
+
+/// Runs a program's main function with 8 MiB of stack.
+pub(crate) fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    main()
+}
+
+pub(crate) fn host_name() -> String {
+    rustix::system::uname().nodename().to_string_lossy().into_owned()
+}
+
+/// The number of files and sockets that this process may have open.
+pub(crate) fn open_file_limit() -> u64 {
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX).min(super::system::OPEN_FILES_MAX)
+}
+
+/// Standard input, which must be a pipe. Shut the runtime down without waiting, because a read may be in progress.
+pub(crate) fn stdin_pipe() -> io::Result<impl AsyncRead + Unpin> {
+    pipe::Receiver::from_owned_fd(io::stdin().as_fd().try_clone_to_owned()?)
+}
+
+/// Converts a child's output to a file with blocking reads.
+pub(crate) fn into_blocking(stdout: ChildStdout) -> io::Result<std::fs::File> {
+    Ok(stdout.into_owned_fd()?.into())
+}
+
+/// The signal that ended a process.
+pub(crate) fn exit_signal(status: ExitStatus) -> Option<i32> {
+    status.signal()
+}
+
+fn pid(id: u32) -> Option<Pid> {
+    Pid::from_raw(id.try_into().ok()?)
+}
+
+/// The process that started this one.
+pub(crate) struct Parent(u32);
+
+impl Parent {
+    pub(crate) fn find() -> Self {
+        Self(parent_id())
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.0
+    }
+
+    pub(crate) fn has_exited(&self) -> bool {
+        parent_id() != self.0
+    }
+
+    /// Kills the parent, unless it has exited and its id may have been reused. PID 1 of a container cannot be killed
+    /// from inside, so it is only resumed.
+    pub(crate) fn kill(&self) -> io::Result<()> {
+        let Some(parent) = pid(self.0).filter(|_| !self.has_exited()) else { return Ok(()) };
+        Ok(kill_process(parent, if self.0 == 1 { Signal::CONT } else { Signal::KILL })?)
+    }
+}
+
+/// A child process and its descendants. Ctrl-C in the terminal does not reach them.
+pub(crate) struct ProcessGroup(Pid);
+
+impl ProcessGroup {
+    pub(crate) fn spawn(command: &mut Command) -> io::Result<(Child, Self)> {
+        let child = command.process_group(0).spawn()?;
+        let group = child.id().and_then(pid).ok_or(io::ErrorKind::NotFound)?;
+        Ok((child, Self(group)))
+    }
+
+    pub(crate) fn id(&self) -> i32 {
+        self.0.as_raw_pid()
+    }
+
+    pub(crate) fn kill(&self) {
+        // This fails only if every process in the group has exited.
+        let _ = kill_process_group(self.0, Signal::KILL);
+    }
+
+    /// Sends SIGTERM.
+    pub(crate) fn terminate(&self) {
+        let _ = kill_process_group(self.0, Signal::TERM);
+    }
+
+    pub(crate) fn is_running(&self) -> bool {
+        test_kill_process_group(self.0).is_ok()
+    }
+
+    /// Blocks until the child has exited. The child must not have been waited for.
+    pub(crate) fn wait_for_child(&self) {
+        let _ = waitid(WaitId::Pid(self.0), WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
+    }
+}

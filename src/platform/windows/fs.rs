@@ -1,0 +1,233 @@
+//! Files and directories on Windows.
+//!
+//! The standard library opens files so that other handles may write, rename and delete them. These differences remain:
+//!
+//! - Virus scanners and indexers briefly open files without allowing that, so calls are retried.
+//! - A directory cannot be renamed while a file in it is open.
+//! - Except on NTFS since Windows 10 version 1903, a deleted file keeps its name until its last handle is closed. Until
+//!   then the name cannot be opened or reused, and the directory cannot be removed.
+//!
+//! A call that fails because a file stays in use returns `ErrorKind::ResourceBusy`.
+
+use std::fs::{self, DirEntry, File, Metadata, OpenOptions};
+use std::io::{self, BufReader, ErrorKind};
+use std::os::windows::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::windows::io::AsHandle;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+pub(crate) const HAS_MANDATORY_LOCKS: bool = true;
+
+/// `ERROR_IO_DEVICE`.
+pub(crate) const DEVICE_FAILED: i32 = 1117;
+/// `ERROR_DISK_FULL`.
+pub(crate) const DISK_FULL: i32 = 112;
+/// `ERROR_WRITE_PROTECT`.
+#[cfg(test)]
+pub(crate) const READ_ONLY: i32 = 19;
+/// `ERROR_TOO_MANY_OPEN_FILES`.
+pub(crate) const TOO_MANY_FILES: i32 = 4;
+
+const ERROR_INVALID_FUNCTION: i32 = 1;
+const ERROR_ACCESS_DENIED: i32 = 5;
+const ERROR_SHARING_VIOLATION: i32 = 32;
+const ERROR_NOT_SUPPORTED: i32 = 50;
+const ERROR_INVALID_PARAMETER: i32 = 87;
+const ERROR_USER_MAPPED_FILE: i32 = 1224;
+
+const FILE_ADD_FILE: u32 = 0x2;
+const FILE_ADD_SUBDIRECTORY: u32 = 0x4;
+const DELETE: u32 = 0x1_0000;
+const FILE_SHARE_READ_WRITE: u32 = 0x3;
+const FILE_FLAG_OPEN_REPARSE_POINT: u32 = 0x0020_0000;
+/// Needed to open a directory.
+const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;
+
+/// The errors that mean that another program has the file open.
+const IN_USE: &[i32] = &[ERROR_SHARING_VIOLATION, ERROR_USER_MAPPED_FILE];
+/// Renaming and deleting report some of these cases as a missing permission.
+const IN_USE_OR_DENIED: &[i32] = &[ERROR_SHARING_VIOLATION, ERROR_USER_MAPPED_FILE, ERROR_ACCESS_DENIED];
+/// The pauses between attempts double from 1 ms, so they add up to two seconds.
+const RETRIES: u32 = 11;
+const COPY_BUFFER_BYTES: usize = 1 << 20;
+
+fn has_code(error: &io::Error, codes: &[i32]) -> bool {
+    error.raw_os_error().is_some_and(|code| codes.contains(&code))
+}
+
+fn busy(error: io::Error) -> io::Error {
+    io::Error::new(ErrorKind::ResourceBusy, error)
+}
+
+/// Repeats a call while it fails with one of `codes`.
+#[allow(clippy::disallowed_methods, reason = "Windows cannot wait for another program to close a file")]
+fn retry<T>(codes: &[i32], mut call: impl FnMut() -> io::Result<T>) -> io::Result<T> {
+    for attempt in 0..RETRIES {
+        match call() {
+            Err(error) if has_code(&error, codes) => std::thread::sleep(Duration::from_millis(1 << attempt)),
+            result => return result,
+        }
+    }
+    call().map_err(|error| if has_code(&error, IN_USE) { busy(error) } else { error })
+}
+
+pub(crate) fn is_out_of_descriptors(error: &io::Error) -> bool {
+    has_code(error, &[TOO_MANY_FILES])
+}
+
+pub(crate) fn open(options: &OpenOptions, path: &Path) -> io::Result<File> {
+    retry(IN_USE, || options.open(path))
+}
+
+pub(crate) fn read_exact_at(file: &File, mut buffer: &mut [u8], mut position: u64) -> io::Result<()> {
+    while !buffer.is_empty() {
+        let count = file.seek_read(buffer, position)?;
+        buffer = buffer.get_mut(count..).filter(|_| count > 0).ok_or(ErrorKind::UnexpectedEof)?;
+        position += count as u64;
+    }
+    Ok(())
+}
+
+pub(crate) fn write_all_at(file: &File, mut bytes: &[u8], mut position: u64) -> io::Result<()> {
+    while !bytes.is_empty() {
+        let count = file.seek_write(bytes, position)?;
+        bytes = bytes.get(count..).filter(|_| count > 0).ok_or(ErrorKind::WriteZero)?;
+        position += count as u64;
+    }
+    Ok(())
+}
+
+/// `FlushFileBuffers` needs write access.
+pub(crate) fn sync_file(path: &Path) -> io::Result<()> {
+    open(File::options().write(true), path)?.sync_all()
+}
+
+/// Flushing a directory makes its entries durable ([MS-FSA], "Server Requests Flushing Cached Data"). That needs the
+/// permission to add either files or subdirectories. A user may have only the second, as in the root of a drive.
+///
+/// [MS-FSA]: https://learn.microsoft.com/en-us/openspecs/windows_protocols/ms-fsa/
+pub(crate) fn sync_dir(dir: &Path) -> io::Result<()> {
+    let handle = match open_dir(dir, FILE_ADD_FILE) {
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => open_dir(dir, FILE_ADD_SUBDIRECTORY),
+        opened => opened,
+    };
+    match handle?.sync_all() {
+        // Some network and virtual file systems cannot flush a directory.
+        Err(error) if has_code(&error, &[ERROR_INVALID_FUNCTION, ERROR_NOT_SUPPORTED, ERROR_INVALID_PARAMETER]) => {
+            Ok(())
+        }
+        synced => synced,
+    }
+}
+
+fn open_dir(dir: &Path, access: u32) -> io::Result<File> {
+    open(File::options().access_mode(access).custom_flags(FILE_FLAG_BACKUP_SEMANTICS), dir)
+}
+
+pub(super) fn check_can_add_entries(dir: &Path) -> io::Result<()> {
+    open_dir(dir, FILE_ADD_FILE | FILE_ADD_SUBDIRECTORY).map(drop)
+}
+
+/// Renaming a directory is not retried, because the open file is usually one of this process's own.
+pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
+    if from.is_dir() {
+        fs::rename(from, to).map_err(|error| if has_code(&error, IN_USE_OR_DENIED) { busy(error) } else { error })
+    } else {
+        retry(IN_USE_OR_DENIED, || fs::rename(from, to))
+    }
+}
+
+/// Renames the file first if it is open, so that its name is free at once on every file system. The recovery of a
+/// partition log removes a file that a crash leaves under the new name.
+pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
+    static COUNT: AtomicU64 = AtomicU64::new(0);
+    let exclusive = File::options().access_mode(DELETE).share_mode(0).open(path).map(drop);
+    if !exclusive.is_err_and(|error| has_code(&error, IN_USE)) {
+        return retry(IN_USE_OR_DENIED, || fs::remove_file(path));
+    }
+    let aside = path.with_file_name(format!("deleted.{}.unfinished", COUNT.fetch_add(1, Ordering::Relaxed)));
+    rename(path, &aside)?;
+    retry(IN_USE_OR_DENIED, || fs::remove_file(&aside))
+}
+
+/// If this fails only because this process has files open, they are gone and only the directory remains.
+pub(crate) fn remove_dir_all(dir: &Path) -> io::Result<()> {
+    let entries: Vec<_> = fs::read_dir(dir)?.flatten().collect();
+    for entry in entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file())) {
+        // A file that is already deleted but still open cannot be opened. The call below reports other errors.
+        if File::options().access_mode(0).open(entry.path()).is_ok() {
+            let _ = remove_file(&entry.path());
+        }
+    }
+    match retry(IN_USE, || fs::remove_dir_all(dir)) {
+        Err(error) if error.kind() == ErrorKind::DirectoryNotEmpty => Err(busy(error)),
+        removed => removed,
+    }
+}
+
+/// Unlike `CopyFile`, this lets others write and delete the source meanwhile, and does not copy a read-only attribute.
+pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<u64> {
+    let mut source = BufReader::with_capacity(COPY_BUFFER_BYTES, open(File::options().read(true), from)?);
+    io::copy(&mut source, &mut open(File::options().write(true).create(true).truncate(true), to)?)
+}
+
+/// Returns a path without the `\\?\` prefix where possible, because many programs do not understand it.
+pub(crate) fn canonicalize(path: &Path) -> io::Result<PathBuf> {
+    let verbatim = fs::canonicalize(path)?;
+    let plain = verbatim.to_str().and_then(|text| text.strip_prefix(r"\\?\")).map(PathBuf::from);
+    Ok(plain.filter(|plain| plain.is_absolute()).unwrap_or(verbatim))
+}
+
+/// NTFS updates the length in a directory entry only when the file is closed, so it can be out of date after a crash.
+pub(crate) fn entry_metadata(entry: &DirEntry) -> io::Result<Metadata> {
+    match fs::symlink_metadata(entry.path()) {
+        // The file is deleted but still open.
+        Err(error) if error.kind() == ErrorKind::PermissionDenied => entry.metadata(),
+        metadata => metadata,
+    }
+}
+
+pub(crate) fn change_stamp(metadata: &Metadata) -> [u64; 4] {
+    [metadata.creation_time(), metadata.len(), metadata.last_write_time(), metadata.file_attributes().into()]
+}
+
+pub(crate) fn space(dir: &Path) -> io::Result<(u64, u64)> {
+    // The path of a network share must end with a separator.
+    let dir = std::path::absolute(dir)?.join("");
+    let (mut usable, mut total) = (0, 0);
+    winsafe::GetDiskFreeSpaceEx(Some(&dir.to_string_lossy()), Some(&mut usable), Some(&mut total), None)
+        .map_err(super::os_error)?;
+    Ok((total, usable))
+}
+
+pub(crate) fn stdout_file() -> io::Result<File> {
+    io::stdout().as_handle().try_clone_to_owned().map(File::from)
+}
+
+/// In a URL, a slash precedes the drive letter.
+pub(crate) fn path_from_url(path: &str) -> PathBuf {
+    path.strip_prefix('/').filter(|rest| rest.get(1..2) == Some(":")).unwrap_or(path).into()
+}
+
+/// A directory cannot be locked. The claim is a handle that keeps others from opening it for deletion.
+#[derive(Debug)]
+pub(crate) struct DirClaim {
+    _handle: Option<File>,
+}
+
+impl DirClaim {
+    pub(crate) fn new(dir: &Path) -> io::Result<Self> {
+        let mut options = File::options();
+        options.read(true).share_mode(FILE_SHARE_READ_WRITE).custom_flags(FILE_FLAG_BACKUP_SEMANTICS);
+        Ok(Self { _handle: Some(open(&options, dir)?) })
+    }
+
+    /// The result holds no handle, which would keep the caller from deleting the directory.
+    pub(crate) fn take_over(path: &Path) -> Option<Self> {
+        let flags = FILE_FLAG_BACKUP_SEMANTICS | FILE_FLAG_OPEN_REPARSE_POINT;
+        let handle = File::options().access_mode(DELETE).custom_flags(flags).open(path).ok()?;
+        drop(handle);
+        fs::symlink_metadata(path).ok()?.is_dir().then_some(Self { _handle: None })
+    }
+}

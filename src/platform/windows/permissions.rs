@@ -1,0 +1,29 @@
+//! File permissions on Windows, where new files inherit the access control list of their directory. A user's profile,
+//! which includes the temporary directory, is private by default.
+
+use std::fs::{DirBuilder, File, OpenOptions};
+use std::io;
+use std::path::Path;
+
+pub(crate) fn private_dir() -> DirBuilder {
+    DirBuilder::new()
+}
+
+pub(crate) fn private_temp_dir<'a>() -> tempfile::Builder<'a, 'a> {
+    tempfile::Builder::new()
+}
+
+pub(crate) fn private_file() -> OpenOptions {
+    File::options()
+}
+
+pub(crate) fn restrict(_path: &Path) {}
+
+pub(crate) fn check_writable(dir: &Path) -> io::Result<()> {
+    super::fs::check_can_add_entries(dir)
+}
+
+/// The files that an administrator creates are as accessible as any others in their directory.
+pub(crate) fn owner_other_than_root(_path: &Path) -> Option<u32> {
+    None
+}

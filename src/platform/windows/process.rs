@@ -1,0 +1,139 @@
+//! This process, its parent and its children on Windows.
+
+use std::io;
+use std::process::{ExitCode, ExitStatus};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use tokio::io::AsyncRead;
+use tokio::process::{Child, ChildStdout, Command};
+use winapi_util::sysinfo::{ComputerNameKind, get_computer_name};
+use winsafe::guard::CloseHandleGuard;
+use winsafe::{HPROCESS, HPROCESSLIST, PROCESSENTRY32, co};
+
+use super::os_error;
+
+const MAIN_STACK_BYTES: usize = 8 << 20;
+const CREATE_NEW_PROCESS_GROUP: u32 = 0x200;
+/// The exit code that a Unix shell reports for SIGKILL.
+const KILLED_CODE: u32 = 137;
+
+/// The main thread has only 1 MiB, so this uses another thread.
+pub(crate) fn run_main(main: fn() -> ExitCode) -> ExitCode {
+    match std::thread::Builder::new().name("main".to_owned()).stack_size(MAIN_STACK_BYTES).spawn(main) {
+        Ok(thread) => thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)),
+        Err(_) => main(),
+    }
+}
+
+pub(crate) fn host_name() -> String {
+    let name = get_computer_name(ComputerNameKind::DnsHostname);
+    name.map_or_else(|_| "localhost".to_owned(), |name| name.to_string_lossy().into_owned())
+}
+
+/// The number of handles that Windows allows a process.
+pub(crate) fn open_file_limit() -> u64 {
+    1 << 24
+}
+
+#[allow(clippy::unnecessary_wraps, reason = "this can fail on Unix")]
+pub(crate) fn stdin_pipe() -> io::Result<impl AsyncRead + Unpin> {
+    Ok(tokio::io::stdin())
+}
+
+pub(crate) fn into_blocking(stdout: ChildStdout) -> io::Result<std::fs::File> {
+    Ok(stdout.into_owned_handle()?.into())
+}
+
+pub(crate) fn exit_signal(_status: ExitStatus) -> Option<i32> {
+    None
+}
+
+/// Reads a field of this process's entry in the system's process list.
+pub(super) fn own_entry(field: fn(&PROCESSENTRY32) -> u32) -> Option<u32> {
+    let mut list = HPROCESSLIST::CreateToolhelp32Snapshot(co::TH32CS::SNAPPROCESS, None).ok()?;
+    list.iter_processes().map_while(Result::ok).find(|entry| entry.th32ProcessID == std::process::id()).map(field)
+}
+
+/// An open process. Its id is not reused while the handle exists.
+struct Handle(Mutex<CloseHandleGuard<HPROCESS>>);
+
+impl Handle {
+    fn open(id: u32, access: co::PROCESS) -> Result<Self, co::ERROR> {
+        HPROCESS::OpenProcess(access | co::PROCESS::SYNCHRONIZE, false, id).map(Mutex::new).map(Self)
+    }
+
+    fn get(&self) -> MutexGuard<'_, CloseHandleGuard<HPROCESS>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn has_exited(&self) -> bool {
+        self.get().WaitForSingleObject(Some(0)) == Ok(co::WAIT::OBJECT_0)
+    }
+}
+
+/// As on Unix, a parent that had exited before [`Parent::find`] counts as running.
+pub(crate) struct Parent {
+    id: u32,
+    handle: Option<Handle>,
+}
+
+impl Parent {
+    pub(crate) fn find() -> Self {
+        let id = own_entry(|entry| entry.th32ParentProcessID).unwrap_or(0);
+        let created = |process: &HPROCESS| process.GetProcessTimes().ok().map(|(created, ..)| u64::from(created));
+        // A process that is younger than this one has reused the parent's id.
+        let is_older = |handle: &Handle| created(&handle.get()) <= created(&HPROCESS::GetCurrentProcess());
+        Self { id, handle: Handle::open(id, co::PROCESS::QUERY_LIMITED_INFORMATION).ok().filter(is_older) }
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.id
+    }
+
+    pub(crate) fn has_exited(&self) -> bool {
+        self.handle.as_ref().is_some_and(Handle::has_exited)
+    }
+
+    pub(crate) fn kill(&self) -> io::Result<()> {
+        if self.handle.as_ref().is_none_or(Handle::has_exited) {
+            return Ok(());
+        }
+        let parent = Handle::open(self.id, co::PROCESS::TERMINATE).map_err(os_error)?;
+        parent.get().TerminateProcess(KILLED_CODE).map_err(os_error)
+    }
+}
+
+/// Only the child itself can be killed, not its descendants.
+pub(crate) struct ProcessGroup {
+    id: u32,
+    child: Handle,
+}
+
+impl ProcessGroup {
+    pub(crate) fn spawn(command: &mut Command) -> io::Result<(Child, Self)> {
+        let child = command.creation_flags(CREATE_NEW_PROCESS_GROUP).spawn()?;
+        let id = child.id().ok_or(io::ErrorKind::NotFound)?;
+        Ok((child, Self { id, child: Handle::open(id, co::PROCESS::TERMINATE).map_err(os_error)? }))
+    }
+
+    pub(crate) fn id(&self) -> i32 {
+        self.id.cast_signed()
+    }
+
+    pub(crate) fn kill(&self) {
+        // This fails only if the process has exited.
+        let _ = self.child.get().TerminateProcess(KILLED_CODE);
+    }
+
+    /// Does nothing, because there is no SIGTERM. Close the child's stdin instead.
+    #[allow(clippy::unused_self, reason = "Unix uses it")]
+    pub(crate) fn terminate(&self) {}
+
+    pub(crate) fn is_running(&self) -> bool {
+        !self.child.has_exited()
+    }
+
+    pub(crate) fn wait_for_child(&self) {
+        let _ = self.child.get().WaitForSingleObject(None);
+    }
+}

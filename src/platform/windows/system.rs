@@ -1,0 +1,41 @@
+//! The Windows counterparts of `unix/linux.rs`.
+
+use std::time::Duration;
+
+use rustls::pki_types::CertificateDer;
+use winsafe::{FILETIME, HPROCESS};
+
+use super::process::{open_file_limit, own_entry};
+use crate::platform::Usage;
+pub(crate) use crate::platform::not_linux::*;
+
+/// The time from 1601, where Windows starts counting, to the Unix epoch.
+const UNIX_EPOCH: Duration = Duration::from_hours(3_234_576);
+
+pub(crate) fn raise_open_file_limit() {}
+
+/// The physical memory. The limit of a job object or a container is not detected.
+pub(crate) fn memory_limit() -> Option<usize> {
+    winsafe::GlobalMemoryStatusEx().ok()?.ullTotalPhys.try_into().ok()
+}
+
+pub(crate) fn trusted_certificates() -> Vec<CertificateDer<'static>> {
+    rustls_native_certs::load_native_certs().certs
+}
+
+/// The open files are all handles, and the virtual memory is the committed memory.
+pub(crate) fn usage() -> Usage {
+    let process = HPROCESS::GetCurrentProcess();
+    let (times, memory) = (process.GetProcessTimes().ok(), process.GetProcessMemoryInfo().ok());
+    // The unit is 100 ns.
+    let duration = |time: FILETIME| Duration::from_micros(u64::from(time) / 10);
+    Usage {
+        cpu_time: times.map(|(_, _, kernel, user)| duration(kernel).saturating_add(duration(user))),
+        resident_bytes: memory.as_ref().map(|memory| memory.WorkingSetSize as u64),
+        virtual_bytes: memory.as_ref().map(|memory| memory.PagefileUsage as u64),
+        open_files: process.GetProcessHandleCount().ok().map(u64::from),
+        open_files_max: Some(open_file_limit()),
+        threads: own_entry(|entry| entry.cntThreads).map(u64::from),
+        start_time: times.and_then(|(created, ..)| duration(created).checked_sub(UNIX_EPOCH)),
+    }
+}
