@@ -220,7 +220,7 @@ impl Listing {
                 // overlayfs cannot rename a directory of an image layer, and Windows one that a virus scanner is
                 // reading. The caller removes the original.
                 Err(error) if matches!(error.kind(), ErrorKind::CrossesDevices | ErrorKind::ResourceBusy) => {
-                    copy_dir(&path, &new_path)?
+                    copy_dir(&path, &new_path)?;
                 }
                 renamed => renamed.map_err(StoreError::io("rename", &path))?,
             }
