@@ -134,19 +134,77 @@ export interface Field {
   is_hex: boolean;
   is_cut: boolean;
   bytes: number;
+  format: string;
+  schema?: number;
+  window?: {
+    layout: 'session' | 'store' | 'time' | 'timestamped';
+    start_ms: number;
+    end_ms: number | null;
+    sequence: number | null;
+  };
+  problem?: string;
+  base64?: string;
 }
 
-export interface Records {
-  records: {
-    offset: number;
-    timestamp_ms: number;
-    key: Field | null;
-    value: Field | null;
-    headers: [Field, Field | null][];
-    header_count: number;
-    withheld: string | null;
-  }[];
-  older: number | null;
+export interface RecordRow {
+  partition: number;
+  offset: number;
+  timestamp_ms: number;
+  key: Field | null;
+  value: Field | null;
+  headers: [Field, Field | null][];
+  header_count: number;
+  withheld: 'aborted' | 'unstable' | null;
+}
+
+export interface Page {
+  records: RecordRow[];
+  start: string;
+  next: string;
+  stable: string;
+  preceding: number;
+  scanned: number;
+  remaining: number;
+  has_skipped_bytes: boolean;
+}
+
+export type SchemaType = 'AVRO' | 'PROTOBUF' | 'JSON';
+
+export interface SubjectRow {
+  name: string;
+  type: SchemaType;
+  version: number;
+  id: number;
+  is_deleted: boolean;
+  compatibility: string;
+}
+
+export interface Subject {
+  summary: SubjectRow;
+  has_own_compatibility: boolean;
+  mode: string;
+  topic: string | null;
+  versions: { version: number; id: number; is_deleted: boolean }[];
+}
+
+export interface SubjectVersion {
+  subject: string;
+  version: number;
+}
+
+export interface Schema {
+  id: number;
+  guid: string;
+  type: SchemaType;
+  text: string;
+  references: (SubjectVersion & { name: string })[];
+  used_by: SubjectVersion[];
+  referenced_by: SubjectVersion[];
+}
+
+export interface Features {
+  has_registry: boolean;
+  has_actions: boolean;
 }
 
 export interface Durations {
@@ -182,6 +240,10 @@ export interface Responses {
   group: Group;
   topics: { topics: Listing<TopicRow> };
   topic: Topic;
-  records: Records;
+  record: RecordRow;
+  subjects: { subjects: Listing<SubjectRow> };
+  subject: Subject;
+  schema: Schema;
+  features: Features;
   server: Server;
 }

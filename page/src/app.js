@@ -3,18 +3,34 @@
 import { render } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
 import { html } from './html.js';
-import { polling } from './live.js';
+import { polling, useLive } from './live.js';
+import { RecordView } from './records/detail.js';
 import { route } from './route.js';
 import './style.css';
 import { Group } from './views/group.js';
 import { Groups } from './views/groups.js';
+import { Schema, Subject, Subjects } from './views/schemas.js';
 import { Server } from './views/server.js';
 import { Topic, Topics } from './views/topics.js';
 
-const VIEWS = new Map(Object.entries({ groups: Groups, group: Group, topics: Topics, topic: Topic, server: Server }));
+const VIEWS = new Map(
+  Object.entries({
+    groups: Groups,
+    group: Group,
+    topics: Topics,
+    topic: Topic,
+    record: RecordView,
+    subjects: Subjects,
+    subject: Subject,
+    schema: Schema,
+    server: Server,
+  }),
+);
+/** The tab of each view that does not have its own. @type {Record<string, string | undefined>} */
+const PARENTS = { group: 'groups', topic: 'topics', record: 'topics', subject: 'subjects', schema: 'subjects' };
 
-/** @param {ReturnType<typeof route>} props */
-function View({ view, parameters }) {
+/** @param {{ view: string } & import('./components.js').ViewProps} props */
+function View({ view, parameters, features }) {
   useEffect(() => {
     document.title = `${parameters.id ?? parameters.name ?? view} · Streamkeeper`;
     scrollTo(0, 0);
@@ -22,7 +38,7 @@ function View({ view, parameters }) {
   }, []);
   const [error] = useErrorBoundary((error) => console.error(error));
   if (error) return html`<p class="notice bad" role="alert">Failed to render this view: ${String(error)}</p>`;
-  return html`<${VIEWS.get(view) ?? Groups} parameters=${parameters} />`;
+  return html`<${VIEWS.get(view) ?? Groups} parameters=${parameters} features=${features} />`;
 }
 
 /** Shows whether the data is live. Clicking pauses or resumes polling. */
@@ -59,9 +75,10 @@ function toggleTheme() {
 function App() {
   const [{ view, parameters }, setRoute] = useState(route);
   useLayoutEffect(() => addEventListener('hashchange', () => setRoute(route())), []);
-  const tabs = ['Groups', 'Topics', 'Server'].map((title) => {
+  const features = useLive('features', {}, { isOnce: true, isRetried: true }).data;
+  const tabs = ['Groups', 'Topics', ...(features?.has_registry ? ['Subjects'] : []), 'Server'].map((title) => {
     const name = title.toLowerCase();
-    return html`<a href="#/${name}" aria-current=${name.startsWith(view) ? 'page' : null}>${title}</a>`;
+    return html`<a href="#/${name}" aria-current=${name === (PARENTS[view] ?? view) ? 'page' : null}>${title}</a>`;
   });
   return html`
     <header class="top">
@@ -73,14 +90,19 @@ function App() {
       <button class="theme" aria-label="Toggle theme" title="Toggle theme" onClick=${toggleTheme} />
     </header>
     <main tabindex="-1">
-      <${View} key=${`${view}/${parameters.id ?? parameters.name}`} view=${view} parameters=${parameters} />
+      <${View}
+        key=${`${view}/${parameters.id ?? parameters.name}`}
+        view=${view}
+        parameters=${parameters}
+        features=${features}
+      />
     </main>
   `;
 }
 
 addEventListener('keydown', (event) => {
-  const search = document.querySelector('input');
-  if (event.key !== '/' || !search || event.target instanceof HTMLInputElement) return;
+  const search = /** @type {HTMLInputElement | null} */ (document.querySelector('input[type=search]'));
+  if (event.key !== '/' || !search || /** @type {Element} */ (event.target).closest('input, dialog')) return;
   event.preventDefault();
   search.select();
 });

@@ -1,11 +1,12 @@
 // UI components shared by the views.
 
+import { Fragment } from 'preact';
 import { html } from './html.js';
 import { number, short } from './format.js';
 import { change, link, route } from './route.js';
-/** @import { Listing } from './api' */
+/** @import { Features, Listing } from './api' */
 
-/** @typedef {{ parameters: Record<string, string | undefined> }} ViewProps */
+/** @typedef {{ parameters: Record<string, string | undefined>, features?: Features }} ViewProps */
 /**
  * A table column. `kind` holds the CSS classes of its cells, such as `number`, or `wide` to hide it on narrow screens.
  * @template Row
@@ -80,13 +81,26 @@ export function search(label, name = 'q', skip = 'skip') {
   />`;
 }
 
+/** @type {(label: string, control: unknown) => unknown} */
+export const labelled = (label, control) => html`<label><span>${label}</span>${control}</label>`;
+
+/** @type {(choices: [string, string][], value: string, onChange: (value: string) => void, label?: string) => unknown} */
+export const select = (choices, value, onChange, label) =>
+  html`<select
+    aria-label=${label}
+    onChange=${(/** @type {{ target: HTMLSelectElement }} */ { target }) => onChange(target.value)}
+  >
+    ${choices.map(([choice, text]) => html`<option value=${choice} selected=${choice === value}>${text}</option>`)}
+  </select>`;
+
 /**
+ * `detail` returns what to show below a row. `onClick` handles clicks on a row, except on its links and buttons.
  * @template Row
  * @param {Row[]} rows
  * @param {Column<Row>[]} columns
- * @param {{ label: string, empty: unknown, sort?: string, key?: (row: Row) => unknown }} options
+ * @param {{ label: string, empty: unknown, sort?: string, key?: (row: Row) => unknown, detail?: (row: Row) => unknown, onClick?: (row: Row) => void }} options
  */
-export function table(rows, columns, { label, empty, sort, key }) {
+export function table(rows, columns, { label, empty, sort, key, detail, onClick }) {
   if (!rows.length) return html`<p class="placeholder">${empty}</p>`;
   const headers = columns.map(({ title, kind, sort: by }) => {
     const order = by && by === sort ? (by === 'name' ? 'ascending' : 'descending') : null;
@@ -95,6 +109,23 @@ export function table(rows, columns, { label, empty, sort, key }) {
   });
   /** @param {Row} row */
   const cells = (row) => columns.map(({ kind, cell }) => html`<td class=${kind}>${cell(row)}</td>`);
+  /** @param {Row} row */
+  const tableRows = (row) => {
+    /** @param {{ target: Element }} event */
+    const click = ({ target }) => !target.closest('a, button') && getSelection()?.type !== 'Range' && onClick?.(row);
+    const below = detail?.(row);
+    return html`<${Fragment} key=${key?.(row)}>
+      <tr onClick=${onClick && click}>
+        ${cells(row)}
+      </tr>
+      ${
+        below &&
+        html`<tr class="detail">
+          <td colspan=${columns.length}>${below}</td>
+        </tr>`
+      }
+    <//>`;
+  };
   return html`<div class="scroll" tabindex="0">
     <table aria-label=${label}>
       <thead>
@@ -103,12 +134,7 @@ export function table(rows, columns, { label, empty, sort, key }) {
         </tr>
       </thead>
       <tbody>
-        ${rows.map(
-          (row) =>
-            html`<tr key=${key?.(row)}>
-              ${cells(row)}
-            </tr>`,
-        )}
+        ${rows.map(tableRows)}
       </tbody>
     </table>
   </div>`;

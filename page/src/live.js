@@ -13,11 +13,11 @@ const TIMEOUT_MS = 10000;
 /** Polling state, shared with the status button in the header. */
 export const polling = { isPaused: false, onResult: /** @type {(isFresh: boolean) => void} */ (() => {}) };
 
-/** @type {(path: string) => Promise<any>} */
-async function fetchJson(path) {
+/** @type {(path: string, options?: RequestInit) => Promise<any>} */
+export async function fetchJson(path, options) {
   // Do not resolve against the document URL: fetch rejects URLs that contain credentials.
   const url = new URL(path, location.origin + location.pathname);
-  const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => {
+  const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS), ...options }).catch(() => {
     throw new Error('the server is not responding');
   });
   if (response.ok) return response.json();
@@ -25,41 +25,52 @@ async function fetchJson(path) {
 }
 
 /**
+ * Calls `refresh` now, and then after each interval until it returns true. Returns a function that stops polling.
+ * @type {(refresh: () => Promise<boolean | void>) => () => void}
+ */
+export function poll(refresh) {
+  let isActive = true;
+  let timer = 0;
+  const schedule = () => {
+    timer = window.setTimeout(() => (document.hidden || polling.isPaused ? schedule() : run()), INTERVAL_MS);
+  };
+  const run = async () => {
+    if (!(await refresh()) && isActive) schedule();
+  };
+  run();
+  return () => {
+    isActive = false;
+    clearTimeout(timer);
+  };
+}
+
+/**
  * Returns the latest response, and a notice to display while loading or after a failed request.
  * @template {keyof Responses} View
  * @param {View} view
  * @param {Parameters} parameters
- * @param {{ isOnce?: boolean }} options
+ * @param {{ isOnce?: boolean, isRetried?: boolean }} options `isRetried` repeats a single request until it succeeds.
  */
-export function useLive(view, parameters = {}, { isOnce = false } = {}) {
+export function useLive(view, parameters = {}, { isOnce = false, isRetried = false } = {}) {
   const path = `api/${view}${query(parameters)}`;
   const [{ data, at, error }, setState] = useState(
     /** @type {{ data?: Responses[View], at?: number, error?: string }} */ ({}),
   );
   useLayoutEffect(() => {
     let isActive = true;
-    let timer = 0;
-    const scheduleRefresh = () => {
-      timer = window.setTimeout(
-        () => (document.hidden || polling.isPaused ? scheduleRefresh() : refresh()),
-        INTERVAL_MS,
-      );
-    };
-    const refresh = async () => {
+    const stop = poll(async () => {
       const result = await fetchJson(path).then(
         (data) => ({ data, at: Date.now(), error: undefined }),
         (error) => ({ error: String(error.message) }),
       );
-      if (!isActive) return;
+      if (!isActive) return true;
       setState((previous) => ({ ...previous, ...result }));
-      if (isOnce) return;
-      polling.onResult(!result.error);
-      scheduleRefresh();
-    };
-    refresh();
+      if (!isOnce) polling.onResult(!result.error);
+      return isOnce && !(isRetried && result.error);
+    });
     return () => {
       isActive = false;
-      clearTimeout(timer);
+      stop();
     };
   }, [path]);
   const lastUpdate = at && ` Last updated at ${time(at).slice(11, 19)}.`;

@@ -14,8 +14,26 @@ export const BINARY = process.env.STREAMKEEPER_BINARY ?? 'streamkeeper';
 const TIMEOUT_MS = Number(process.env.PATIENCE_MS ?? 120000);
 const VIEWPORTS = { narrow: { width: 390, height: 844 }, wide: { width: 1360, height: 900 } };
 
-/** @param {Record<string, string | number>} settings */
-export async function start(settings) {
+/** Posts JSON, asserts success, and returns the response. @type {(url: string, body: unknown) => Promise<any>} */
+async function post(url, body) {
+  const response = await fetch(url, {
+    method: 'POST',
+    headers: { 'Content-Type': 'application/json' },
+    body: JSON.stringify(body),
+  });
+  const text = await response.text();
+  assert.ok(response.ok, text);
+  return JSON.parse(text);
+}
+
+/** @param {Buffer | string} [data] */
+const base64 = (data) => (data == null ? null : Buffer.from(data).toString('base64'));
+
+/**
+ * @param {Record<string, string | number>} settings
+ * @param {string[]} options Further arguments of `streamkeeper serve`.
+ */
+export async function start(settings, options = []) {
   // Members created through `Wire` send no periodic heartbeats, so long session timeouts keep them in their groups.
   const sessions = ['streams', 'consumer', 'share'].flatMap((type) => [`group.${type}.max`, `group.${type}`]);
   const all = {
@@ -25,15 +43,15 @@ export async function start(settings) {
   const overrides = Object.entries(all).flatMap((pair) => ['--override', pair.join('=')]);
   const executablePath = process.env.CHROMIUM ?? execFileSync('which', ['chromium'], { encoding: 'utf8' }).trim();
   const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] });
-  const server = spawn(BINARY, ['serve', '--ephemeral', '--dev', '--listen', '127.0.0.1:0', ...overrides], {
+  const server = spawn(BINARY, ['serve', '--ephemeral', '--dev', '--listen', '127.0.0.1:0', ...overrides, ...options], {
     env: { ...process.env, STREAMKEEPER_LOG: 'error' },
     stdio: ['pipe', 'pipe', 'inherit'],
   });
   const [line] = await once(createInterface(server.stdout), 'line', { signal: AbortSignal.timeout(TIMEOUT_MS) });
-  const { bootstrap, http } = /** @type {Record<string, string>} */ (JSON.parse(line));
+  const { bootstrap, http, schema_registry } = /** @type {Record<string, string>} */ (JSON.parse(line));
   const url = `http://${http}/`;
   const wire = new Wire(bootstrap);
-  const page = await (await browser.newContext({ viewport: VIEWPORTS.wide })).newPage();
+  const page = await (await browser.newContext({ viewport: VIEWPORTS.wide, timezoneId: 'UTC' })).newPage();
   page.setDefaultTimeout(TIMEOUT_MS);
   /** Console errors and warnings, uncaught exceptions, and requests to other origins. @type {string[]} */
   const browserErrors = [];
@@ -56,6 +74,19 @@ export async function start(settings) {
         input: lines.join('\n'),
         stdio: 'pipe',
       }),
+    /** Requires `--test-control`. @type {(topic: string, records: import('./orders.js').NewRecord[]) => Promise<void>} */
+    append: (topic, records) =>
+      post(`${url}test/v1/topics/${topic}/records?encoding=base64`, {
+        records: records.map(({ key, value, headers = {}, ...rest }) => ({
+          ...rest,
+          key: base64(key),
+          value: base64(value),
+          headers: Object.entries(headers).map(([key, value]) => ({ key, value: base64(value) })),
+        })),
+      }),
+    /** Registers an Avro schema and returns its id. @type {(subject: string, schema: unknown) => Promise<number>} */
+    register: async (subject, schema) =>
+      (await post(`http://${schema_registry}/subjects/${subject}/versions`, { schema: JSON.stringify(schema) })).id,
     async stop() {
       wire.socket.destroy();
       await browser.close();

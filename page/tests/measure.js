@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { createServer, get } from 'node:http';
 import { setTimeout } from 'node:timers/promises';
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads';
+import { quantiles, timed } from './timing.js';
 
 const GROUPS = 1000;
 const TOPICS = 100;
@@ -20,22 +21,6 @@ async function read(url) {
   const [response] = await once(get(url), 'response');
   assert.equal(response.statusCode, 200);
   await once(response.resume(), 'end');
-}
-
-/** @type {(values: number[], percentiles: number[]) => string} */
-const quantiles = (values, percentiles) =>
-  percentiles
-    .map(
-      (percentile) =>
-        `p${percentile} ${values.toSorted((a, b) => a - b)[Math.ceil((values.length * percentile) / 100) - 1].toFixed(2)} ms`,
-    )
-    .join(', ');
-
-/** @type {(work: () => Promise<unknown>) => Promise<number>} */
-async function timed(work) {
-  const start = performance.now();
-  await work();
-  return performance.now() - start;
 }
 
 /** @typedef {Awaited<ReturnType<typeof import('./harness.js').start>>} Harness */

@@ -100,6 +100,7 @@ test('shows tasks moving to a second instance and their restore progress', async
   await page.getByTitle("Highlight this instance's tasks").last().click();
   await expectText(page, '.task.dimmed', /^0_\d A\n0_\d A$/);
   await page.locator('.topic.repartition').click();
+  await page.getByRole('link', { name: 'Partitions, clients and configs' }).click();
   await expectText(page, rows('Consumers'), /^shop Stable/);
   await expectText(page, rows('Producers'), /^shop-1-.*producer 127.0.0.1/);
   assert.deepEqual(browserErrors, []);

@@ -24,3 +24,18 @@ pub(super) fn parse_number<T: FromStr>(name: &str, text: &str) -> Result<T, Http
     text.parse()
         .map_err(|_| HttpError::bad_request(format!("invalid {name} {text:?}: expected a non-negative integer")))
 }
+
+/// Fails if the parameter `name` is missing.
+pub(super) fn required(name: &str, value: Option<String>) -> Result<String, HttpError> {
+    value.ok_or_else(|| HttpError::bad_request(format!("missing parameter '{name}'")))
+}
+
+/// Parses a parameter that names one of `choices`. The first choice is the default.
+pub(super) fn parse_choice<T: Copy>(name: &str, text: Option<&str>, choices: &[(&str, T)]) -> Result<T, HttpError> {
+    let choice = choices.iter().find(|(choice, _)| text.is_none_or(|text| text == *choice));
+    choice.map(|(_, value)| *value).ok_or_else(|| {
+        let names: Vec<_> = choices.iter().map(|(choice, _)| *choice).collect();
+        let text = text.unwrap_or_default();
+        HttpError::bad_request(format!("invalid {name} {text:?}: expected one of {}", names.join(", ")))
+    })
+}

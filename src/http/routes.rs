@@ -7,8 +7,9 @@
 //! - `/groups/GROUP/wait` and `/topics/TOPIC/wait`: [`waits`] for tests and scripts
 //! - `/backup/v1`: online [`backup`]s
 //! - `/test/v1`: test [`control`]
+//! - `/api/actions`: the web UI's [`actions`](control::actions), which also require test control
 //!
-//! Only the last two accept methods other than GET and HEAD.
+//! Only the last three accept methods other than GET and HEAD.
 
 use hyper::body::Incoming;
 use hyper::{Method, Request, StatusCode};
@@ -17,7 +18,7 @@ use percent_encoding::percent_decode_str;
 use super::explain::{ExplainError, explain};
 use super::responses::{HttpError, HttpResponse, json, text, with_content_type};
 use super::waits;
-use super::{GATEWAY_ON_STANDBY, HttpContext, backup, control};
+use super::{GATEWAY_ON_STANDBY, HttpContext, backup, control, ui};
 use crate::metrics::StateNames;
 use crate::runtime::Status;
 use crate::server::ServerState;
@@ -29,6 +30,9 @@ const NOT_FOUND_BODY: &str = "not found; the routes are / (web UI), /metrics, /h
 pub(super) async fn dispatch(request: Request<Incoming>, context: &HttpContext) -> HttpResponse {
     if control::is_control_path(request.uri().path()) {
         return control::handle(request, context).await;
+    }
+    if control::actions::is_action_path(request.uri().path()) {
+        return ui::closing(control::actions::handle(request, context).await.unwrap_or_else(HttpError::into_response));
     }
     if backup::is_backup_path(request.uri().path()) {
         let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
@@ -60,7 +64,7 @@ pub(super) async fn dispatch(request: Request<Incoming>, context: &HttpContext) 
         "/healthz" => liveness_probe(&state),
         "/readyz" => readiness_probe(&state),
         _ => {
-            let ui_response = context.ui.handle(request.uri(), request.headers(), &state).await;
+            let ui_response = ui::handle(context, request.uri(), request.headers(), &state).await;
             ui_response.unwrap_or_else(|| text(StatusCode::NOT_FOUND, NOT_FOUND_BODY))
         }
     }

@@ -5,6 +5,7 @@ import { html } from '../html.js';
 import { ago, count, duration, number, ranges, time } from '../format.js';
 import { useLive } from '../live.js';
 import { card, paged, pager, search, spark, state, table, tile, topicLink, trend } from '../components.js';
+import { ResetOffsetsButton } from '../actions/offsets.js';
 import { Plot } from '../plots.js';
 import { Topology } from '../streams/graph.js';
 import { Tracker, shortTopicName } from '../streams/model.js';
@@ -16,7 +17,7 @@ import { instanceName, instances, tasks } from '../streams/tables.js';
 const WAITS_MAX = 8;
 
 /** @param {ViewProps} props */
-export function Group({ parameters }) {
+export function Group({ parameters, features }) {
   const { id = '', q, skip, sort = 'lag' } = parameters;
   const { data, notice } = useLive('group', { id, q, skip, sort });
   const tracker = useMemo(() => new Tracker(), []);
@@ -24,6 +25,7 @@ export function Group({ parameters }) {
   const title = html`<div class="title">
     <h1>${id}</h1>
     ${data && [state(data.summary.state), html`<span class="muted">${data.summary.type} group</span>`]}
+    ${features?.has_actions && data && hasOffsets(data) && html`<div class="end"><${ResetOffsetsButton} group=${data} /></div>`}
   </div>`;
   if (!data) return [title, notice];
   return html`
@@ -39,6 +41,9 @@ export function Group({ parameters }) {
     </div>
   `;
 }
+
+/** @param {api.Group} group */
+const hasOffsets = (group) => group.summary.type !== 'share' && Object.keys(group.lag_by_topic).length > 0;
 
 /** Renders the same explanation as `streamkeeper explain`. @type {(group: api.Group, tracker: Tracker) => unknown} */
 function explanationNotice({ summary, explanation: { why, warnings = [], waits, refused_join } }, tracker) {

@@ -5,8 +5,9 @@ import { ago, bytes, number, short } from '../format.js';
 import { useLive } from '../live.js';
 import { card, groupLink, pager, search, spark, state, table, tile, topicLink } from '../components.js';
 import { Plot } from '../plots.js';
-import { change } from '../route.js';
-import { Records } from './records.js';
+import { change, link } from '../route.js';
+import { CreateTopicButton } from '../actions/topic.js';
+import { RecordBrowser } from '../records/browser.js';
 /** @import * as api from '../api' */
 /** @import { ViewProps } from '../components.js' */
 
@@ -14,7 +15,7 @@ import { Records } from './records.js';
 const MAIN_CONFIGS = ['cleanup.policy', 'retention.ms', 'retention.bytes'];
 
 /** @param {ViewProps} props */
-export function Topics({ parameters: { q, skip, sort = 'name' } }) {
+export function Topics({ parameters: { q, skip, sort = 'name' }, features }) {
   const { data, notice } = useLive('topics', { q, skip, sort });
   if (!data) return notice;
   const empty = q
@@ -38,20 +39,32 @@ export function Topics({ parameters: { q, skip, sort = 'name' } }) {
     ],
     { label: 'Topics', empty, sort, key: (row) => row.name },
   );
-  return html`<div class="title"><h1>Topics</h1></div>
+  return html`<div class="title">
+      <h1>Topics</h1>
+      ${features?.has_actions && html`<div class="end"><${CreateTopicButton} /></div>`}
+    </div>
     ${notice}
     ${card(`${number(data.topics.total)} ${q ? 'found' : 'total'}`, [rows, pager(data.topics)], search('Search topics'))}`;
 }
 
 /** @param {ViewProps} props */
-export function Topic({ parameters: { name = '', skip, partition, before, configs } }) {
+export function Topic({ parameters, features }) {
+  const { name = '', skip, tab, configs } = parameters;
   const { data, notice } = useLive('topic', { name, skip });
+  const hasRecords = !!data && !data.no_records;
+  const isBrowsing = hasRecords && tab !== 'details';
   const title = html`<div class="title">
     <h1>${name}</h1>
     <span class="muted">topic ${data?.id}</span>
   </div>`;
   if (!data) return [title, notice];
   const { summary } = data;
+  const tabs = html`<nav class="tabs" aria-label="Topic">
+    <a href=${link('topic', { ...parameters, tab: null })} aria-current=${isBrowsing ? 'page' : null}>Records</a>
+    <a href=${link('topic', { ...parameters, tab: 'details' })} aria-current=${isBrowsing ? null : 'page'}
+      >Partitions, clients and configs</a
+    >
+  </nav>`;
   return html`
     ${title} ${notice}
     <div class="tiles">
@@ -59,19 +72,31 @@ export function Topic({ parameters: { name = '', skip, partition, before, config
       ${tile('Offsets', number(summary.offsets), 'between log start and log end')}
       ${tile('Groups', number(summary.groups), 'with committed offsets')}
     </div>
-    ${partition && html`<${Records} key=${partition} topic=${name} partition=${partition} before=${before} />`}
-    <div class="columns">
-      <div>${partitions(data)} ${consumers(data)} ${producers(data)}</div>
-      <div><${Plot} label="Records per second" values=${summary.trail} /> ${settings(data, configs === 'all')}</div>
-    </div>
+    ${hasRecords && tabs}
+    ${
+      isBrowsing
+        ? html`<${RecordBrowser}
+            key=${data.id}
+            topic=${name}
+            parameters=${parameters}
+            features=${features}
+            partitionCount=${summary.partitions}
+          />`
+        : html`<div class="columns">
+            <div>${partitions(data)} ${consumers(data)} ${producers(data)}</div>
+            <div>
+              <${Plot} label="Records per second" values=${summary.trail} /> ${settings(data, configs === 'all')}
+            </div>
+          </div>`
+    }
   `;
 }
 
 /** @param {api.Topic} topic */
-function partitions({ partitions, no_records }) {
+function partitions({ summary: { name }, partitions, no_records }) {
   /** @param {{ partition: number }} row */
   const show = ({ partition }) =>
-    html`<button disabled=${!!no_records} onClick=${() => change({ partition, before: null })}>Show newest</button>`;
+    no_records ? '–' : html`<a class="name" href=${link('topic', { name, partition })}>Show newest</a>`;
   const rows = table(
     partitions.rows,
     [

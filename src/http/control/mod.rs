@@ -3,6 +3,7 @@
 //! These routes exist only if test control is enabled. Operations that advance the clock or replace the runtime are
 //! sent as a [`CommandRequest`] to the task that owns the runtime, which executes them one at a time.
 
+pub(super) mod actions;
 mod body;
 mod chaos;
 mod commands;
@@ -90,10 +91,7 @@ pub(super) async fn handle(request: Request<Incoming>, context: &HttpContext) ->
 }
 
 async fn try_handle(request: Request<Incoming>, context: &HttpContext) -> Result<HttpResponse, HttpError> {
-    let Some(control) = &context.control else {
-        let message = "test control is disabled; start the server with --test-control or test.control.enable=true";
-        return Err(HttpError::new(StatusCode::NOT_FOUND, message));
-    };
+    let control = enabled(context)?;
     origin::check(request.headers(), context.requires_auth())?;
     let (head, body) = request.into_parts();
     let (method, path) = (&head.method, head.uri.path());
@@ -162,6 +160,11 @@ async fn dispatch(
         }
         _ => return Ok(None),
     }))
+}
+
+fn enabled(context: &HttpContext) -> Result<&Control, HttpError> {
+    let message = "test control is disabled; start the server with --test-control or test.control.enable=true";
+    context.control.as_ref().ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, message))
 }
 
 fn ok(body: &impl Serialize) -> HttpResponse {

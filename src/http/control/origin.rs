@@ -7,7 +7,7 @@
 use std::net::IpAddr;
 
 use hyper::StatusCode;
-use hyper::header::{HOST, HeaderMap, ORIGIN};
+use hyper::header::{CONTENT_TYPE, HOST, HeaderMap, ORIGIN};
 
 use super::super::hosts::normalize_host;
 use super::super::responses::HttpError;
@@ -18,6 +18,29 @@ pub(super) fn check(headers: &HeaderMap, requires_auth: bool) -> Result<(), Http
     if headers.contains_key(ORIGIN) {
         return Err(HttpError::new(StatusCode::FORBIDDEN, "test control does not accept requests from web pages"));
     }
+    check_host(headers, requires_auth)
+}
+
+/// Like [`check`], but also accepts requests from this server's own web UI.
+pub(super) fn check_same_origin(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError> {
+    let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
+    // Browsers send `Sec-Fetch-Site` only to HTTPS and loopback addresses. Unlike `Host`, it survives a reverse proxy.
+    let is_same_origin = match (text("sec-fetch-site"), text(ORIGIN.as_str())) {
+        (Some(site), _) => site == "same-origin",
+        (None, Some(origin)) => origin.split_once("://").is_some_and(|(_, host)| Some(host) == text(HOST.as_str())),
+        (None, None) => true,
+    };
+    if !is_same_origin {
+        return Err(HttpError::new(StatusCode::FORBIDDEN, "actions do not accept requests from other sites"));
+    }
+    // Another site can send this type only after a CORS preflight request, which this server never approves.
+    if text(CONTENT_TYPE.as_str()).and_then(|value| value.split(';').next()) != Some("application/json") {
+        return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "the Content-Type must be application/json"));
+    }
+    check_host(headers, requires_auth)
+}
+
+fn check_host(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError> {
     let host = headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     if requires_auth || is_loopback(host) {
         return Ok(());

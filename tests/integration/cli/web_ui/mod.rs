@@ -1,5 +1,10 @@
 //! Access control and the JSON API of the web UI. The browser tests are in `page/check`.
 
+mod actions;
+mod decoding;
+mod harness;
+mod paging;
+
 use std::io::{Read, Write};
 use std::net::TcpStream;
 

@@ -1,0 +1,119 @@
+//! Reads one page of records: resolves where it starts, merges the partitions, and reads the records that were found.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::Serialize;
+
+use super::cursor::{Cursor, Position};
+use super::decode::{Decoder, Formats};
+use super::merge::{Direction, Merge, PartitionScan};
+use super::reader::{Reader, unreadable};
+use super::rows::{self, Detail, RecordRow};
+use super::search::{Matcher, Search};
+use crate::http::responses::HttpError;
+use crate::storage::log::PartitionLog;
+use crate::types::{Offset, TimestampMs};
+
+/// Where a page starts. An offset or a time is included in both directions.
+pub(super) enum Start {
+    /// The newest or the oldest record, depending on the direction.
+    Edge,
+    Offset(i64),
+    Time(i64),
+    Cursor(Cursor),
+}
+
+pub(super) struct PageRequest {
+    /// A partition that has never been written to may have no log.
+    pub(super) logs: Vec<Option<Arc<PartitionLog>>>,
+    pub(super) direction: Direction,
+    pub(super) start: Start,
+    /// Records before this cursor are left out.
+    pub(super) since: Cursor,
+    pub(super) limit: usize,
+    pub(super) search: Search,
+    pub(super) formats: Formats,
+}
+
+#[derive(Default, Serialize)]
+pub(super) struct Page {
+    /// In the direction of the request. A page that is not full is not the last one unless `remaining` is 0.
+    pub(super) records: Vec<RecordRow>,
+    /// Where the page starts, for reading in the opposite direction.
+    start: Cursor,
+    /// Where the next page starts.
+    pub(super) next: Cursor,
+    /// The last stable offsets. Passed as `since`, they select the records that are new or may have changed state.
+    stable: Cursor,
+    /// The number of offsets in the opposite direction, those that the page covers, and those after it.
+    preceding: i64,
+    scanned: i64,
+    pub(super) remaining: i64,
+    /// Whether a record was too large to be searched in full.
+    has_skipped_bytes: bool,
+}
+
+impl PageRequest {
+    /// Blocks on disk I/O.
+    pub(super) fn read(&self) -> Result<Page, HttpError> {
+        let mut page = Page::default();
+        let scans = (0..).zip(&self.logs).map(|(index, log)| self.start_scan(index, log.as_ref(), &mut page));
+        let mut scans = scans.collect::<Result<Vec<_>, _>>()?;
+        let remaining =
+            |scans: &[PartitionScan]| scans.iter().map(PartitionScan::remaining).fold(0, i64::saturating_add);
+        let total = remaining(&scans);
+
+        let matcher = Matcher::new(&self.search, Decoder::new(&self.formats));
+        let mut merge = Merge { reader: Reader::default(), matcher };
+        let found = merge.run(&mut scans, self.limit)?;
+        page.next = Cursor(scans.iter().map(PartitionScan::position).collect());
+        page.remaining = remaining(&scans);
+        page.scanned = total - page.remaining;
+        page.has_skipped_bytes = merge.matcher.has_skipped_bytes;
+
+        let mut offsets = BTreeMap::<usize, Vec<i64>>::new();
+        for &(index, offset) in &found {
+            offsets.entry(index).or_default().push(offset);
+        }
+        let mut rows = BTreeMap::new();
+        for (index, mut offsets) in offsets {
+            let Some(Some(log)) = self.logs.get(index) else { continue };
+            offsets.sort_unstable();
+            rows.insert(index, rows::read(log, &offsets, &mut merge.reader, &mut merge.matcher.decoder, Detail::LIST)?);
+        }
+        page.records = found.iter().filter_map(|(index, offset)| rows.get_mut(index)?.remove(offset)).collect();
+        Ok(page)
+    }
+
+    /// Starts the scan of one partition, and adds its starting point to `page`.
+    fn start_scan(
+        &self,
+        index: usize,
+        log: Option<&Arc<PartitionLog>>,
+        page: &mut Page,
+    ) -> Result<PartitionScan, HttpError> {
+        let bounds = log.map(|log| log.bounds());
+        let (log_start, stable, end) = bounds
+            .map_or((0, 0, 0), |bounds| (bounds.log_start.0, bounds.last_stable_offset.0, bounds.high_watermark.0));
+        // A cursor beyond the end belongs to an earlier topic with the same name.
+        let since = Some(self.since.get(index).offset).filter(|since| *since <= end);
+        let first = since.unwrap_or(0).max(log_start).min(end);
+        let is_older = self.direction == Direction::Older;
+        let mut start = match (&self.start, log) {
+            (Start::Cursor(cursor), _) => cursor.get(index),
+            (Start::Offset(offset), _) => Position::at(offset.saturating_add(is_older.into())),
+            (Start::Time(time), Some(log)) => {
+                let found = log.offset_for_timestamp(TimestampMs(time.saturating_add(is_older.into())), Offset(end));
+                Position::at(found.map_err(|error| unreadable(log, error))?.map_or(end, |found| found.offset.0))
+            }
+            (Start::Edge | Start::Time(_), _) => Position::at(if is_older { end } else { first }),
+        };
+        start.offset = start.offset.clamp(first, end);
+        page.start.0.push(Position::at(start.offset));
+        page.stable.0.push(Position::at(stable));
+        page.preceding =
+            page.preceding.saturating_add(if is_older { end - start.offset } else { start.offset - first });
+        Ok(PartitionScan::new(log.cloned(), self.direction, start, if is_older { first } else { end }))
+    }
+}

@@ -1,0 +1,169 @@
+//! Streams the records of a log through one reusable buffer of bounded size, and counts the work that this takes.
+
+use std::ops::{ControlFlow, Range};
+
+use hyper::StatusCode;
+
+use crate::http::responses::HttpError;
+use crate::protocol::batch::{BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
+use crate::storage::log::{PartitionLog, ReadBatches, ReadLimit};
+use crate::types::Offset;
+
+/// Maximum number of bytes kept of a key, a value or a header.
+pub(super) const FIELD_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Maximum number of bytes kept of a record. It leaves space for headers after the largest key and value.
+const RECORD_BYTES_MAX: usize = 5 * 1024 * 1024;
+/// Maximum number of headers kept of a record.
+pub(super) const HEADERS_MAX: usize = 1000;
+/// How much of a log is read at a time, unless a single batch is larger.
+pub(super) const READ_BYTES: usize = 64 * 1024;
+/// The work of one read, in addition to that of its batches.
+const READ_WORK: usize = 8 * 1024;
+/// The reader yields its CPU after this many records, so that a thread with a Kafka request need not wait for the end of
+/// a time slice.
+const RECORDS_PER_YIELD: usize = 256;
+
+/// A key, value, header name or header value, possibly truncated.
+#[derive(Clone, Copy)]
+pub(super) struct RawField<'a> {
+    pub(super) bytes: &'a [u8],
+    /// The full length of the field.
+    pub(super) len: usize,
+}
+
+impl<'a> RawField<'a> {
+    pub(super) fn whole(bytes: &'a [u8]) -> Self {
+        Self { bytes, len: bytes.len() }
+    }
+
+    pub(super) fn is_truncated(self) -> bool {
+        self.bytes.len() < self.len
+    }
+}
+
+/// The non-null fields of one record.
+#[derive(Default)]
+pub(super) struct Content {
+    bytes: Vec<u8>,
+    /// Each field's kind, position in `bytes` and full length.
+    fields: Vec<(FieldKind, Range<usize>, usize)>,
+    headers_seen: usize,
+    /// Whether any part of the record was left out.
+    pub(super) is_truncated: bool,
+}
+
+impl Content {
+    fn clear(&mut self) {
+        self.bytes.clear();
+        self.fields.clear();
+        (self.headers_seen, self.is_truncated) = (0, false);
+    }
+
+    fn add(&mut self, chunk: Chunk<'_>) {
+        self.headers_seen += usize::from(chunk.is_first && chunk.kind == FieldKind::HeaderKey);
+        if self.headers_seen > HEADERS_MAX {
+            self.is_truncated = true;
+            return;
+        }
+        if chunk.is_first {
+            self.fields.push((chunk.kind, self.bytes.len()..self.bytes.len(), chunk.field_len));
+        }
+        let Some((_, range, _)) = self.fields.last_mut() else { return };
+        let capacity = (FIELD_BYTES_MAX - range.len()).min(RECORD_BYTES_MAX - self.bytes.len());
+        self.is_truncated |= chunk.bytes.len() > capacity;
+        self.bytes.extend_from_slice(chunk.bytes.get(..capacity).unwrap_or(chunk.bytes));
+        range.end = self.bytes.len();
+    }
+
+    fn all(&self) -> impl Iterator<Item = (FieldKind, RawField<'_>)> {
+        self.fields.iter().map(|(kind, range, len)| {
+            (*kind, RawField { bytes: self.bytes.get(range.clone()).unwrap_or_default(), len: *len })
+        })
+    }
+
+    /// The key or the value, unless it is null.
+    pub(super) fn field(&self, wanted: FieldKind) -> Option<RawField<'_>> {
+        self.all().find_map(|(kind, field)| (kind == wanted).then_some(field))
+    }
+
+    pub(super) fn headers(&self) -> impl Iterator<Item = (RawField<'_>, Option<RawField<'_>>)> {
+        let mut fields = self.all().peekable();
+        std::iter::from_fn(move || {
+            let (_, name) = fields.find(|(kind, _)| *kind == FieldKind::HeaderKey)?;
+            Some((name, fields.next_if(|(kind, _)| *kind == FieldKind::HeaderValue).map(|(_, value)| value)))
+        })
+    }
+}
+
+/// A record that the reader is visiting.
+pub(super) struct Visited<'a> {
+    pub(super) batch: &'a BatchHeader,
+    pub(super) info: RecordInfo,
+    pub(super) content: &'a Content,
+}
+
+#[derive(Default)]
+pub(super) struct Reader {
+    content: Content,
+    record_count: usize,
+    /// The work done so far, in bytes decompressed or their equivalent.
+    pub(super) work: usize,
+}
+
+impl Reader {
+    /// Reads at least the batch that contains `offset`, which must be below the high watermark. There is always one,
+    /// because compaction covers removed ranges with empty batches.
+    pub(super) fn read(&mut self, log: &PartitionLog, offset: i64, max_bytes: usize) -> Result<ReadBatches, HttpError> {
+        self.work += READ_WORK;
+        let limit = ReadLimit { max_bytes, at_least_one: true, allow_partial: false };
+        let batches = log.read(Offset(offset), limit, Offset(i64::MAX)).map_err(|error| unreadable(log, error))?;
+        if batches.next_offset.0 <= offset {
+            return Err(unreadable(log, format!("no batch contains offset {offset}")));
+        }
+        Ok(batches)
+    }
+
+    /// Calls `visit` for each record of `batches` within `offsets`, except transaction markers. If `visit` breaks,
+    /// returns the offset of the last record visited.
+    pub(super) fn visit(
+        &mut self,
+        log: &PartitionLog,
+        mut batches: &[u8],
+        offsets: Range<i64>,
+        mut visit: impl FnMut(Visited<'_>) -> ControlFlow<()>,
+    ) -> Result<Option<i64>, HttpError> {
+        let mut stopped_at = None;
+        while let Ok(header) = BatchHeader::parse(batches) {
+            let Some((batch, rest)) = batches.split_at_checked(header.total_len()) else { break };
+            if header.base_offset.0 >= offsets.end || stopped_at.is_some() {
+                break;
+            }
+            batches = rest;
+            self.work += BatchHeader::LEN;
+            if header.attributes.is_control() || header.last_offset().0 < offsets.start {
+                continue;
+            }
+            let mut stream = RecordStream::new(&header, batch, log.memory()).map_err(|error| unreadable(log, error))?;
+            while stopped_at.is_none() {
+                self.content.clear();
+                let info = stream.next(|chunk| self.content.add(chunk)).map_err(|error| unreadable(log, error))?;
+                let Some(info) = info.filter(|info| info.offset.0 < offsets.end) else { break };
+                self.record_count += 1;
+                if self.record_count.is_multiple_of(RECORDS_PER_YIELD) {
+                    std::thread::yield_now();
+                }
+                let record = Visited { batch: &header, info, content: &self.content };
+                if info.offset.0 >= offsets.start && visit(record).is_break() {
+                    stopped_at = Some(info.offset.0);
+                }
+            }
+            self.work += stream.bytes_read();
+        }
+        Ok(stopped_at)
+    }
+}
+
+pub(super) fn unreadable(log: &PartitionLog, error: impl std::fmt::Display) -> HttpError {
+    let partition = log.partition().partition;
+    HttpError::new(StatusCode::INTERNAL_SERVER_ERROR, format!("cannot read the log of partition {partition}: {error}"))
+}
