@@ -8,7 +8,9 @@ import { query } from './route.js';
 /** @import { Parameters } from './route.js' */
 
 const INTERVAL_MS = 1000;
-const TIMEOUT_MS = 10000;
+const POLL_TIMEOUT_MS = 10000;
+/** The timeout of a request that is not repeated. A read of records may wait a minute for other users' searches. */
+const TIMEOUT_MS = 70000;
 
 /** Polling state, shared with the status button in the header. */
 export const polling = { isPaused: false, onResult: /** @type {(isFresh: boolean) => void} */ (() => {}) };
@@ -17,7 +19,8 @@ export const polling = { isPaused: false, onResult: /** @type {(isFresh: boolean
 export async function fetchJson(path, options) {
   // Do not resolve against the document URL: fetch rejects URLs that contain credentials.
   const url = new URL(path, location.origin + location.pathname);
-  const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS), ...options }).catch(() => {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(options?.signal ? [options.signal] : [])]);
+  const response = await fetch(url, { ...options, signal }).catch(() => {
     throw new Error('the server is not responding');
   });
   if (response.ok) return response.json();
@@ -59,7 +62,7 @@ export function useLive(view, parameters = {}, { isOnce = false, isRetried = fal
   useLayoutEffect(() => {
     let isActive = true;
     const stop = poll(async () => {
-      const result = await fetchJson(path).then(
+      const result = await fetchJson(path, isOnce ? {} : { signal: AbortSignal.timeout(POLL_TIMEOUT_MS) }).then(
         (data) => ({ data, at: Date.now(), error: undefined }),
         (error) => ({ error: String(error.message) }),
       );

@@ -86,9 +86,9 @@ test('a search shows its progress, and can be stopped and continued', async () =
   });
   await page.getByRole('searchbox').fill('orderId:188*');
   await expectText(page, '.progress', /^Searching… 1 match in [\d,]+ of 2,000 offsets. Stop$/);
-  await checkAppearance(page, 'searching');
   await click('Stop');
   await expectText(page, '.progress', /^Stopped. 1 match/);
+  await checkAppearance(page, 'stopped');
   await page.unrouteAll({ behavior: 'ignoreErrors' });
   await click('Continue');
   await expectText(page, '.progress', /^Search complete. 11 matches in 2,000 offsets.$/);
@@ -169,6 +169,7 @@ test('a record is resent with its exact bytes or with changes, and produced by a
   await click('Close');
 
   await page.goto(`${url}#/record?name=counts&partition=0&offset=2`);
+  await expectText(page, '[aria-label=Value]', /"status": "PLACED"/);
   await click('Resend');
   const editor = page.getByRole('textbox', { name: 'Value', exact: true });
   await editor.fill((await editor.inputValue()).replace('PLACED', 'PAID'));

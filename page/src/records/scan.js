@@ -8,7 +8,6 @@ import { query } from '../route.js';
 const PAGE_RECORDS = 50;
 /** When the live tail has more records than this, it starts over with the newest page. */
 const TAIL_RECORDS_MAX = 200;
-const TIMEOUT_MS = 70000;
 
 /** @param {api.RecordRow} record */
 export const recordId = (record) => `${record.partition}/${record.offset}`;
@@ -93,7 +92,7 @@ export class Scan {
         this.onChange();
         const position = page ? { cursor: page.next, limit: PAGE_RECORDS - page.records.length } : start;
         const path = `api/browse${query({ ...this.selection, ...bound, ...position })}`;
-        const next = await fetchJson(path, { signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]) });
+        const next = await fetchJson(path, { signal });
         signal.throwIfAborted();
         this.error = undefined;
         onPage((page = extend(page, next)));
