@@ -19,8 +19,8 @@ pub(super) const HEADERS_MAX: usize = 1000;
 pub(super) const READ_BYTES: usize = 64 * 1024;
 /// The work of one read, in addition to that of its batches.
 const READ_WORK: usize = 8 * 1024;
-/// The reader yields its CPU after this many records, so that a thread with a Kafka request need not wait for the end of
-/// a time slice.
+/// The reader yields its CPU after this many records, so that a thread with a Kafka request need not wait for the end
+/// of a time slice.
 const RECORDS_PER_YIELD: usize = 256;
 
 /// A key, value, header name or header value, possibly truncated.
