@@ -186,7 +186,10 @@ impl Host {
         let Some(active) = self.active.lock().await.take() else { return Ok(()) };
         drop(active.listeners);
         active.connections.shut_down(Shutdown::Graceful).await;
-        let (_, outcome) = active.instance.shut_down(Shutdown::Graceful).await;
+        let (dir, outcome) = active.instance.shut_down(Shutdown::Graceful).await;
+        // This closes the segments that readers have opened. Windows may not delete a directory that has open files.
+        self.state.send_replace(ServerState::Loading);
+        drop(dir);
         // Wait for the old runtimes, so that their temporary directories are deleted.
         active.stopping.join_all().await;
         outcome.inspect(|()| tracing::info!("server stopped"))

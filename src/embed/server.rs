@@ -60,6 +60,23 @@ struct ListenerSpec {
     advertised: Option<String>,
 }
 
+/// The listener of the web UI or of the schema registry.
+struct HttpListener {
+    socket: TcpListener,
+    address: SocketAddr,
+    auth: HttpAuth,
+}
+
+impl HttpListener {
+    /// Binds `address`, if there is one. `name` identifies the listener in errors.
+    async fn bind(address: Option<&str>, config: &Config, name: &str) -> Result<Option<Self>, StartError> {
+        let Some(address) = address else { return Ok(None) };
+        let socket = listen(address).await?;
+        let auth = HttpAuth::new(config).map_err(|source| StartError::Security { of: name.to_owned(), source })?;
+        Ok(Some(Self { address: local_address(&socket), socket, auth }))
+    }
+}
+
 impl ServerBuilder {
     /// Stores all data in `dir`, which is created if it does not exist.
     #[must_use]
@@ -244,25 +261,19 @@ impl ServerBuilder {
         let dir = DataLocation::new(builder.data_dir.as_deref())?;
         builder.assignors.check(&builder.config).map_err(StartError::Assignor)?;
         let (listeners, addresses) = builder.bind_listeners().await?;
-        let http_listener = match &builder.http {
-            Some(address) => Some(listen(address).await?),
-            None => None,
-        };
-        let http_address = http_listener.as_ref().map(local_address);
+        let mut http = HttpListener::bind(builder.http.as_deref(), &builder.config, "HTTP listener").await?;
         let schema_registry = builder.bind_schema_registry().await?;
-        let schema_registry_url = schema_registry.as_ref().map(|(listener, auth)| auth.url(local_address(listener)));
-        let schema_registry_address = schema_registry.as_ref().map(|(listener, _)| local_address(listener));
+        let http_address = http.as_ref().map(|http| http.address);
+        let schema_registry_url = schema_registry.as_ref().map(|it| (it.address, it.auth.url(it.address)));
         let bootstrap = addresses.first().cloned().unwrap_or_default();
-        let auth = http_address.map_or_else(|| Ok(HttpAuth::default()), |_| HttpAuth::new(&builder.config));
-        let mut http_auth = auth.map_err(|source| StartError::Security { of: "HTTP listener".to_owned(), source })?;
         let commands = control::channel(
             builder.has_test_control || builder.config.test_control_enable,
             http_address,
-            http_auth.requires_auth(),
+            http.as_ref().is_some_and(|http| http.auth.requires_auth()),
         )?;
-        let backup_access = http_address.and_then(|address| {
-            http_auth.warn_if_open(address, "metrics and groups");
-            http_auth.grant_local_access(address)
+        let backup_access = http.as_mut().and_then(|HttpListener { address, auth, .. }| {
+            auth.warn_if_open(*address, "metrics and groups");
+            auth.grant_local_access(*address)
         });
 
         let (state_tx, state_rx) = watch::channel(ServerState::Loading);
@@ -275,25 +286,19 @@ impl ServerBuilder {
             Control { bootstrap, commands: sender, faults, connections, replacement: Arc::clone(&replacement) }
         });
         let schemas = Arc::<ParsedSchemas>::default();
-        let schema_registry = schema_registry.map(|(listener, auth)| {
+        let schema_registry = schema_registry.map(|HttpListener { socket, auth, .. }| {
             let (state, replacement) = (state_rx.clone(), Arc::clone(&replacement));
             let api = RegistryApi::new(state, replacement, auth, stop.clone(), Arc::clone(&schemas));
-            tokio::spawn(http::serve(listener, Arc::new(api)))
+            tokio::spawn(http::serve(socket, Arc::new(api)))
         });
-        let http = http_listener.map(|listener| {
+        let http = http.map(|HttpListener { socket, address, auth }| {
             let own_addresses = addresses.iter().chain(&builder.http);
-            let access = UiAccess::new(
-                &builder.config,
-                local_address(&listener),
-                http_auth.requires_auth(),
-                &listeners,
-                own_addresses,
-            );
+            let access = UiAccess::new(&builder.config, address, auth.requires_auth(), &listeners, own_addresses);
             let web_ui = WebUi::new(access, Arc::clone(&registry));
             let http_context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
-            let http_context = Arc::new(http_context.with_auth(http_auth).with_schemas(schemas));
+            let http_context = Arc::new(http_context.with_auth(auth).with_schemas(schemas));
             tokio::spawn(async move {
-                tokio::join!(http::serve(listener, Arc::clone(&http_context)), http_context.run_sampler());
+                tokio::join!(http::serve(socket, Arc::clone(&http_context)), http_context.run_sampler());
             })
         });
         let options = HostOptions {
@@ -309,25 +314,22 @@ impl ServerBuilder {
             replacement,
             backup_access,
         };
-        let host = Arc::new(Host::start(options, dir, listeners.into(), state_tx, stop.clone()).await?);
+        let host = Arc::new(Box::pin(Host::start(options, dir, listeners.into(), state_tx, stop.clone())).await?);
         tokio::spawn(control::run_crashes(Arc::downgrade(&host), faults, stop));
         if let Some(commands) = receiver {
             tokio::spawn(control::run(Arc::downgrade(&host), commands));
         }
         let http_tasks = http.into_iter().chain(schema_registry).collect();
-        Ok(Server { host, addresses, http_address, schema_registry_address, schema_registry_url, http_tasks })
+        Ok(Server { host, addresses, http_address, schema_registry: schema_registry_url, http_tasks })
     }
 
     /// Binds the schema registry's listener, if it is enabled, and records in the configuration whether it is.
-    async fn bind_schema_registry(&mut self) -> Result<Option<(TcpListener, HttpAuth)>, StartError> {
+    async fn bind_schema_registry(&mut self) -> Result<Option<HttpListener>, StartError> {
         let address = self.schema_registry.take().or(self.config.schema_registry_listen.take());
         self.config.schema_registry_listen = address.filter(|address| !address.is_empty());
-        let Some(address) = &self.config.schema_registry_listen else { return Ok(None) };
-        let listener = listen(address).await?;
-        let auth = HttpAuth::new(&self.config);
-        let auth = auth.map_err(|source| StartError::Security { of: "schema registry".to_owned(), source })?;
-        auth.warn_if_open(local_address(&listener), "the schema registry, for reading and writing");
-        Ok(Some((listener, auth)))
+        let address = self.config.schema_registry_listen.as_deref();
+        let listener = HttpListener::bind(address, &self.config, "schema registry").await?;
+        Ok(listener.inspect(|it| it.auth.warn_if_open(it.address, "the schema registry, for reading and writing")))
     }
 
     /// Binds the Kafka listeners and returns them with their advertised addresses. Also writes the bound ports back to
@@ -400,8 +402,8 @@ pub struct Server {
     /// The advertised address of each Kafka listener.
     addresses: Vec<String>,
     http_address: Option<SocketAddr>,
-    schema_registry_address: Option<SocketAddr>,
-    schema_registry_url: Option<String>,
+    /// The address and URL of the schema registry.
+    schema_registry: Option<(SocketAddr, String)>,
     http_tasks: Vec<JoinHandle<()>>,
 }
 
@@ -452,13 +454,13 @@ impl Server {
     /// Returns the address of the schema registry's listener, if it is enabled.
     #[must_use]
     pub fn schema_registry_address(&self) -> Option<SocketAddr> {
-        self.schema_registry_address
+        self.schema_registry.as_ref().map(|(address, _)| *address)
     }
 
     /// Returns the value of `schema.registry.url` for serializers on this host, if the schema registry is enabled.
     #[must_use]
     pub fn schema_registry_url(&self) -> Option<&str> {
-        self.schema_registry_url.as_deref()
+        self.schema_registry.as_ref().map(|(_, url)| url.as_str())
     }
 
     /// Returns the path of the data directory. The path of a temporary directory may change after [`Server::reset`].

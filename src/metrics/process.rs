@@ -65,10 +65,9 @@ fn set(gauge: &IntGauge, value: Option<u64>) {
     }
 }
 
+#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
-    #![cfg(target_os = "linux")]
-
     use super::*;
 
     #[test]

@@ -23,6 +23,7 @@ pub(crate) fn host_name() -> String {
 }
 
 /// The number of files and sockets that this process may have open.
+#[cfg_attr(target_os = "linux", allow(clippy::unnecessary_min_or_max, reason = "only macOS has a maximum"))]
 pub(crate) fn open_file_limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX).min(super::system::OPEN_FILES_MAX)
 }

@@ -46,8 +46,11 @@ impl Registry {
             version,
             id: value.id,
         });
-        let references = reference.into_iter().collect();
-        let schema = Arc::new(SchemaValue { schema_type: SchemaType::Avro, text: text.to_owned(), references });
+        let schema = Arc::new(SchemaValue {
+            schema_type: SchemaType::Avro,
+            text: text.to_owned(),
+            references: reference.into_iter().collect(),
+        });
         let (subject, checked_at) = (subject.into(), self.image.lsn);
         Change::Register(Registration { subject, schema, id: None, version: None, deleted: false, checked_at })
     }

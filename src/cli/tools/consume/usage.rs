@@ -314,7 +314,7 @@ fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>
         Some("DefaultMessageFormatter") => {}
         Some("NoOpMessageFormatter") => return Ok((RecordFormat::NoOp, None)),
         _ if registry::language_of_class(class, "", "MessageFormatter").is_some() => {
-            text.value_type = Deserializer::Schema
+            text.value_type = Deserializer::Schema;
         }
         _ => {
             return Err(usage_error(&format!(

@@ -232,6 +232,7 @@ fn unknown_kind_error_suggests_a_newer_version() {
 
 /// Pins the encoding of every kind of key, which must never change.
 #[test]
+#[allow(clippy::too_many_lines, reason = "two lines for each kind of key")]
 fn golden_keys() {
     let (group, topic) = (GroupId::from("g\0x"), TopicName::from("t"));
     let topic_id = TopicId::from_bytes([0xaa; 16]);
