@@ -65,15 +65,13 @@ fn set(gauge: &IntGauge, value: Option<u64>) {
     }
 }
 
-#[cfg(target_os = "linux")]
 #[cfg(test)]
 mod tests {
-    use super::*;
-
+    #[cfg(target_os = "linux")]
     #[test]
     fn reads_process_metrics() {
-        let registry = Registry::new();
-        let metrics = ProcessMetrics::register(&registry).unwrap();
+        let registry = super::Registry::new();
+        let metrics = super::ProcessMetrics::register(&registry).unwrap();
         assert!(metrics.resident_bytes.get() > 100_000);
         assert!(metrics.threads.get() >= 1);
         assert!(metrics.virtual_bytes.get() > metrics.resident_bytes.get());

@@ -70,7 +70,7 @@ pub(super) struct DeferredDeletes(Mutex<Deferred>);
 struct Deferred {
     holds: usize,
     deletes: Vec<PendingDelete>,
-    /// The deletions that failed because a file was in use, which happens only on Windows.
+    /// The deletions that failed because a file was in use, as happens on Windows.
     busy: Vec<PendingDelete>,
 }
 

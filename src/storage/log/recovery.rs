@@ -140,8 +140,8 @@ impl RecoveryPlan {
         let mut plan = Self::default();
         let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
         let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
-        let lowercase_names: BTreeSet<_> = entries.iter().map(|entry| entry.name.to_ascii_lowercase()).collect();
         let dirs = entries.iter().filter(|entry| entry.is_dir);
+        let lowercase_names: BTreeSet<_> = dirs.clone().map(|entry| entry.name.to_ascii_lowercase()).collect();
         let deleted_partition = |name: &str| name.strip_suffix(DELETE_SUFFIX).and_then(names::parse_dir_name);
         let mut deleted: BTreeSet<_> = dirs.filter_map(|entry| deleted_partition(&entry.name)).collect();
         for DirEntry { name, is_dir, .. } in entries {

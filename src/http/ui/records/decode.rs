@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use super::reader::{Content, RawField};
-use super::windows::{Layout, Window};
+use super::windowed::{Layout, Window};
 use crate::http::registry::ParsedSchemas;
 use crate::protocol::batch::FieldKind;
 use crate::schema::wire::{self, KEY_HEADER, SchemaKey, VALUE_HEADER};

@@ -14,7 +14,7 @@ mod page;
 mod reader;
 mod rows;
 mod search;
-mod windows;
+mod windowed;
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ use page::{PageRequest, Start};
 use reader::Reader;
 use rows::Detail;
 use search::{Scope, Search};
-use windows::Layout;
+use windowed::Layout;
 
 /// The default and maximum number of records in a response of `/api/browse`.
 const PAGE_RECORDS_MAX: usize = 50;

@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::decode::{Decoded, Decoder, hex};
 use super::reader::{self, RawField, Reader, Visited};
-use super::windows::Window;
+use super::windowed::Window;
 use crate::http::responses::HttpError;
 use crate::protocol::batch::{BatchHeader, FieldKind};
 use crate::storage::log::PartitionLog;

@@ -63,10 +63,18 @@ fn pattern(word: &str) -> String {
             ':' => pattern.push_str(COLON),
             '"' => pattern.push_str("\"?"),
             '*' => pattern.push_str(r#"(?-u:[^"])*"#),
+            _ if !char.is_ascii() => pattern.push_str(&literal_or_escaped(char)),
             _ => pattern.push_str(&regex::escape(char.encode_utf8(&mut [0; 4]))),
         }
     }
     pattern + if word.ends_with(is_digit) { "(?:$|(?-u:[^0-9]))" } else { "" }
+}
+
+/// Matches a non-ASCII character or its JSON escape, which serializers such as Python's write by default.
+fn literal_or_escaped(char: char) -> String {
+    let mut units = [0; 2];
+    let escapes: Vec<_> = char.encode_utf16(&mut units).iter().map(|unit| format!(r"\\u{unit:04x}")).collect();
+    format!("(?:{char}|{})", escapes.concat())
 }
 
 /// Runs a search over the records of one request.

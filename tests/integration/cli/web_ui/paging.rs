@@ -115,6 +115,14 @@ async fn huge_record_is_truncated_and_a_search_reports_that() {
 }
 
 #[test]
+fn search_finds_characters_that_json_has_escaped() {
+    let broker = Broker::start(1);
+    let values = [r#"["M\u00fcller \uD83D\uDE00"]"#, "Müller 😀", "Muller"];
+    broker.append(values.map(|value| json!({ "value": base64(value) })));
+    assert_eq!(broker.search("müller 😀", "in=value"), [0, 1]);
+}
+
+#[test]
 fn invalid_parameters_are_rejected_with_a_reason() {
     let broker = Broker::start(2);
     for (parameters, status, error) in [
