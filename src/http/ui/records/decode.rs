@@ -146,10 +146,12 @@ pub(super) fn hex(bytes: &[u8]) -> String {
     })
 }
 
+type IdAndSchema = (Option<i32>, Arc<Schema>);
+
 /// Decodes the fields of one request.
 pub(super) struct Decoder<'a> {
     formats: &'a Formats,
-    schemas: BTreeMap<SchemaKey, Result<(Option<i32>, Arc<Schema>), SchemaError>>,
+    schemas: BTreeMap<SchemaKey, Result<IdAndSchema, SchemaError>>,
     /// The work done so far, in the unit of [`Reader::work`](super::reader::Reader::work).
     pub(super) work: usize,
 }

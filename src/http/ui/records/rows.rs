@@ -113,8 +113,8 @@ impl RecordRow {
     fn of(log: &PartitionLog, record: &Visited<'_>, decoder: &mut Decoder<'_>, detail: Detail) -> Self {
         let Visited { batch, info, content } = *record;
         let [key, value] = [FieldKind::Key, FieldKind::Value].map(|kind| {
-            let (raw, decoded) = content.field(kind).zip(decoder.key_or_value(content, kind))?;
-            Some(Field::of(raw, decoded, detail.field_bytes_max, detail))
+            let (raw, shown) = content.field(kind).zip(decoder.key_or_value(content, kind))?;
+            Some(Field::of(raw, shown, detail.field_bytes_max, detail))
         });
         let header_field = |raw, decoded| Field::of(raw, decoded, detail.header_bytes_max, detail);
         let headers = content.headers().take(detail.headers_max).map(|(name, value)| {

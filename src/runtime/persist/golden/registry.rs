@@ -23,10 +23,10 @@ fn golden_values_of_the_registry() {
         line(&Key::SubjectVersion("s".into(), 2), 1, &SubjectVersionValue { id: 7, deleted: true }),
         line(&Key::SubjectConfig("s".into()), 1, &config),
     ];
-    expect_test::expect![[r#"
+    expect_test::expect![[r"
         SchemaIds v1 e597000101000000000000000102000000040700000097ea132f
         Schema v1 e598000101000000000000000102000000300200000002000000000000007b7d010000000000000001000000000000006e010000000000000073020000000300000073192e56
         SubjectVersion v1 e5990001010000000000000001020000000507000000018c7acc67
         SubjectConfig v1 e59a0001010000000000000001020000000c010600000001010103000000adc79e4f
-    "#]].assert_eq(&lines.concat());
+    "]].assert_eq(&lines.concat());
 }

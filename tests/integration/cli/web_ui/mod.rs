@@ -1,5 +1,7 @@
 //! Access control and the JSON API of the web UI. The browser tests are in `page/check`.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 mod actions;
 mod decoding;
 mod harness;
