@@ -1,7 +1,7 @@
 //! Avro, Protobuf and JSON Schema: parsing, printing, compatibility checks, and conversion of records to and from JSON.
 //!
-//! [`Schema`] is the entry point, and each schema language implements [`Language`]. Nothing here does I/O, so a schema
-//! can refer only to the dependencies that its caller passes in. [`wire`] has the framing of serialized records.
+//! [`Schema`] is the entry point, and each schema language implements `Language`. Nothing here does I/O, so a schema
+//! can refer only to the dependencies that its caller passes in. `wire` has the framing of serialized records.
 //!
 //! The module is public only for the fuzz targets.
 
@@ -100,7 +100,7 @@ trait Language: Sized + Send + Sync {
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>, SchemaError>;
 }
 
-/// A parsed schema together with its dependencies. See [`Language`] for the methods.
+/// A parsed schema together with its dependencies. See `Language` for the methods.
 #[derive(Debug)]
 pub struct Schema(Parsed);
 
