@@ -6,8 +6,10 @@ use streamkeeper::types::ErrorCode;
 use super::Case;
 use crate::differential::history::Protocol::{Classic, Consumer};
 use crate::differential::history::{CHANGING_TOPIC, FIXED_TOPICS};
-use crate::differential::observation::{COMPLETING_REBALANCE, Group, Observation, PREPARING_REBALANCE, STABLE};
-use crate::differential::request::{LEAVE_STATIC_EPOCH, Partition, Request};
+use crate::differential::observation::{
+    COMPLETING_REBALANCE, Group, Observation, PREPARING_REBALANCE, Response, STABLE,
+};
+use crate::differential::request::{JOIN_EPOCH, LEAVE_STATIC_EPOCH, Partition, Request};
 
 pub fn fenced_owner_is_rejected(case: &Case<'_>) -> bool {
     let Request::Join(join) = case.request else { return false };
@@ -48,6 +50,17 @@ pub fn kafka_fails_to_upgrade(case: &Case<'_>) -> bool {
         && kafka.error == ErrorCode::UnknownServerError
 }
 
+/// The step should end a join phase, during which a consumer has failed to join.
+pub fn join_phase_follows_rejected_upgrade(case: &Case<'_>) -> bool {
+    let is_upgrade = |request: &Request| match request {
+        Request::Heartbeat(heartbeat) => heartbeat.protocol == Consumer && heartbeat.sender.epoch == JOIN_EPOCH,
+        _ => false,
+    };
+    let earlier = case.earlier.iter().rev();
+    let mut join_phase = earlier.take_while(|(_, observation)| observation.group.is_classic_in(PREPARING_REBALANCE));
+    case.ours.group.is_classic_in(COMPLETING_REBALANCE) && join_phase.any(|(request, _)| is_upgrade(request))
+}
+
 fn is_fully_assigned(group: &Group) -> bool {
     let members = || group.members.values();
     let is_subscribed = |topic: &str| members().any(|member| member.topics.contains(topic));
@@ -79,6 +92,15 @@ pub fn generation_stays_valid(case: &Case<'_>) -> bool {
     }
     kafka.error == ErrorCode::IllegalGeneration
         && origin.members.get(&sender.name).is_some_and(|member| member.epoch == sender.epoch)
+}
+
+pub fn sync_crosses_downgrade(case: &Case<'_>) -> bool {
+    let is_told_to_rejoin = |(kafka, ours): (&Response, &Response)| {
+        kafka.error == ErrorCode::InconsistentGroupProtocol && ours.error == ErrorCode::RebalanceInProgress
+    };
+    matches!(case.request, Request::Syncs(_))
+        && downgraded_from(case).is_some()
+        && case.kafka.responses.iter().zip(&case.ours.responses).any(is_told_to_rejoin)
 }
 
 /// A classic group keeps the assignments from its downgrade until a leader sends new ones.

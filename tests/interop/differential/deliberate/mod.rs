@@ -6,7 +6,7 @@ mod members;
 mod migration;
 mod ties;
 
-use self::Detection::{Diverges, Masked, NotGenerated};
+use self::Detection::{Diverges, KafkaStalls, Masked, NotGenerated};
 pub use self::case::Case;
 use super::observation::Observation;
 
@@ -16,6 +16,8 @@ enum Detection {
     Masked(fn(&Case<'_>, &mut Observation)),
     /// The states of the brokers diverge, so the history ends.
     Diverges(fn(&Case<'_>) -> bool),
+    /// Kafka does not respond, so the history ends.
+    KafkaStalls(fn(&Case<'_>) -> bool),
     /// No history reaches the difference, because it needs something that histories lack, such as timers.
     NotGenerated,
 }
@@ -33,6 +35,8 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("If a consumer group needs a new assignment", Masked(migration::mask_request_to_rejoin)),
     ("When a classic group is upgraded", Diverges(migration::unsettled_group_is_upgraded)),
     ("A classic group can be upgraded while", Diverges(migration::kafka_fails_to_upgrade)),
+    ("A rejected upgrade leaves", KafkaStalls(migration::join_phase_follows_rejected_upgrade)),
+    ("A SyncGroup request that crosses", Diverges(migration::sync_crosses_downgrade)),
     ("When a consumer group is downgraded", Diverges(migration::generation_stays_valid)),
     ("After a downgrade, each member has", Masked(migration::mask_downgraded_assignments)),
     ("A downgrade starts a rebalance", Diverges(migration::downgrade_rebalances)),
@@ -71,8 +75,13 @@ pub enum Verdict {
 /// Compares the observations of a step. Also returns the deliberate differences between them.
 pub fn judge(case: &Case<'_>) -> (Verdict, Vec<&'static str>) {
     let mut found = Vec::new();
-    if case.kafka.failure.is_some() || case.ours.failure.is_some() {
+    if case.ours.failure.is_some() {
         return (Verdict::Unexpected, found);
+    }
+    if case.kafka.failure.is_some() {
+        let stall =
+            DIFFERENCES.iter().find(|(_, detection)| matches!(detection, KafkaStalls(applies) if applies(case)));
+        return stall.map_or((Verdict::Unexpected, found), |(statement, _)| (Verdict::End, vec![statement]));
     }
     let mut ours = case.ours.clone();
     for (statement, detection) in DIFFERENCES {
