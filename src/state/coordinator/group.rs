@@ -9,7 +9,7 @@ use super::offsets::{GroupOffsets, PendingOffsets};
 use super::share::{ShareGroup, ShareGroupState};
 use super::streams::{StreamsGroup, StreamsGroupState};
 use crate::config::Config;
-use crate::types::{ErrorCode, Lsn};
+use crate::types::{ErrorCode, Lsn, MemberId};
 
 /// The hard state stored under one group id.
 #[derive(Debug, Default)]
@@ -143,6 +143,16 @@ impl GroupKind {
             Self::Consumer(group) => group.is_empty(),
             Self::Share(group) => group.is_empty(),
             Self::Streams(group) => group.is_empty(),
+        }
+    }
+
+    /// The ids of the members. Those of a classic group are left out, because they are soft state.
+    pub(super) fn member_ids(&self) -> Box<dyn Iterator<Item = &MemberId> + '_> {
+        match self {
+            Self::Simple | Self::Classic(_) => Box::new(std::iter::empty()),
+            Self::Consumer(group) => Box::new(group.member_ids()),
+            Self::Share(group) => Box::new(group.member_ids()),
+            Self::Streams(group) => Box::new(group.member_ids()),
         }
     }
 }

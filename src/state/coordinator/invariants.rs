@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use super::members::invariants::{Violation, require};
 use super::members::timers;
-use super::{Coordinator, Group, GroupKind, Record, Soft};
-use crate::types::{GroupId, IS_CHECKED_BUILD, MemberId};
+use super::{Coordinator, GroupKind, Record, Soft};
+use crate::types::{GroupId, IS_CHECKED_BUILD};
 
 /// Larger groups are not recounted, because a recount after each change takes quadratic time.
 const RECOUNTED_MEMBERS_MAX: usize = 32;
@@ -49,7 +49,7 @@ impl Coordinator {
         for group_id in groups.0 {
             assert_eq!(self.check_group(&group_id), Ok(()), "group {group_id:?} has become inconsistent");
             let Some(group) = self.groups.get(&group_id) else { continue };
-            for member_id in member_ids(group).take(RECOUNTED_MEMBERS_MAX) {
+            for member_id in group.kind.member_ids().take(RECOUNTED_MEMBERS_MAX) {
                 let session = timers::session(&group_id, member_id);
                 assert!(soft.timers.deadline(&session).is_some(), "{session:?} is not armed");
             }
@@ -61,7 +61,7 @@ impl Coordinator {
         require(!group.holds_no_state(), "a group without records is removed")?;
         require(group.lsn <= self.last_lsn, "no group is newer than the coordinator")?;
         group.offsets.check(group_id, &self.offset_index)?;
-        if member_ids(group).nth(RECOUNTED_MEMBERS_MAX).is_some() {
+        if group.kind.member_ids().nth(RECOUNTED_MEMBERS_MAX).is_some() {
             return Ok(());
         }
         match &group.kind {
@@ -71,16 +71,6 @@ impl Coordinator {
             GroupKind::Share(group) => group.check(),
             GroupKind::Streams(group) => group.check(),
         }
-    }
-}
-
-/// The group's members. Those of a classic group are left out, because they are soft state.
-fn member_ids(group: &Group) -> Box<dyn Iterator<Item = &MemberId> + '_> {
-    match &group.kind {
-        GroupKind::Simple | GroupKind::Classic(_) => Box::new(std::iter::empty()),
-        GroupKind::Consumer(group) => Box::new(group.member_ids()),
-        GroupKind::Share(group) => Box::new(group.member_ids()),
-        GroupKind::Streams(group) => Box::new(group.member_ids()),
     }
 }
 

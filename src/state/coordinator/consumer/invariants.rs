@@ -6,7 +6,7 @@ use super::ConsumerGroup;
 use super::reconcile::MemberState;
 use crate::state::coordinator::Record;
 use crate::state::coordinator::members::invariants::{
-    ClaimChanges, EpochChanges, Violation, check_no_orphans, require,
+    EpochChanges, Violation, check_claims, check_no_orphans, require,
 };
 
 impl ConsumerGroup {
@@ -28,18 +28,13 @@ impl ConsumerGroup {
         }
         epochs.check(self.epoch())?;
 
-        let mut claims = ClaimChanges::new();
-        for (member_id, next) in next_assignments {
-            if let Some(current) = self.current.get(member_id) {
-                claims.add(&current.assigned_partitions, -1);
-                claims.add(&current.partitions_pending_revocation, -1);
-            }
-            if let Some(next) = next {
-                claims.add(&next.assigned_partitions, 1);
-                claims.add(&next.partitions_pending_revocation, 1);
-            }
-        }
-        claims.check(&self.holders)
+        let current = next_assignments.keys().filter_map(|member_id| self.current.get(*member_id));
+        let next = next_assignments.values().copied().flatten();
+        check_claims(
+            &self.holders,
+            current.map(|current| [&current.assigned_partitions, &current.partitions_pending_revocation]),
+            next.map(|next| [&next.assigned_partitions, &next.partitions_pending_revocation]),
+        )
     }
 
     /// Checks the whole group. This is slow.

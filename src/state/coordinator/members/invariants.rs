@@ -30,32 +30,30 @@ impl EpochChanges {
     }
 }
 
-/// How one decision changes the number of members that hold each partition or active task.
-pub(in crate::state::coordinator) struct ClaimChanges<'a, K>(BTreeMap<(&'a K, i32), isize>);
+/// What a member holds: the partitions or active tasks that are assigned to it, and those pending revocation.
+pub(in crate::state::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
 
-impl<'a, K: PartitionKey> ClaimChanges<'a, K> {
-    pub(in crate::state::coordinator) const fn new() -> Self {
-        Self(BTreeMap::new())
+/// Checks that nothing gains a second owner when members give up the `released` claims and make the `acquired` ones.
+/// A partition may already have two, if the leader of a classic group assigned it twice before the group was upgraded.
+pub(in crate::state::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: Ord + Clone>(
+    holders: &Holders<K, H>,
+    released: impl Iterator<Item = Claims<'a, K>>,
+    acquired: impl Iterator<Item = Claims<'a, K>>,
+) -> Result<(), Violation> {
+    let mut changes: BTreeMap<(&K, i32), isize> = BTreeMap::new();
+    for (key, partition, _) in released.flatten().flat_map(PartitionEpochs::iter) {
+        *changes.entry((key, partition)).or_default() -= 1;
     }
-
-    /// Adds `delta` to the claims on each of the partitions.
-    pub(in crate::state::coordinator) fn add(&mut self, partitions: &'a PartitionEpochs<K>, delta: isize) {
-        for (key, partition, _) in partitions.iter() {
-            *self.0.entry((key, partition)).or_default() += delta;
+    for (key, partition, _) in acquired.flatten().flat_map(PartitionEpochs::iter) {
+        *changes.entry((key, partition)).or_default() += 1;
+    }
+    for ((key, partition), change) in changes {
+        if change > 0 {
+            let is_unowned = holders.of(key.borrow(), partition).is_empty();
+            require(is_unowned && change == 1, "a partition or active task never gains a second owner")?;
         }
     }
-
-    /// Checks that nothing gains a second owner. A partition may already have two, if the leader of a classic group
-    /// assigned it twice before the group was upgraded.
-    pub(in crate::state::coordinator) fn check<H: Ord + Clone>(self, holders: &Holders<K, H>) -> Result<(), Violation> {
-        for ((key, partition), delta) in self.0 {
-            if delta > 0 {
-                let is_unowned = holders.of(key.borrow(), partition).is_empty();
-                require(is_unowned && delta == 1, "a partition or active task never gains a second owner")?;
-            }
-        }
-        Ok(())
-    }
+    Ok(())
 }
 
 /// Checks that every entry of `assignments` belongs to a member.

@@ -84,6 +84,10 @@ impl ShareGroup {
         self.members.is_empty()
     }
 
+    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
+        self.members.keys()
+    }
+
     pub(crate) fn state(&self) -> ShareGroupState {
         if self.is_empty() { ShareGroupState::Empty } else { ShareGroupState::Stable }
     }

@@ -3,13 +3,8 @@
 use super::ShareGroup;
 use crate::state::coordinator::Record;
 use crate::state::coordinator::members::invariants::{EpochChanges, Violation, check_no_orphans, require};
-use crate::types::MemberId;
 
 impl ShareGroup {
-    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
-        self.members.keys()
-    }
-
     /// Checks the records of one decision before they are replayed.
     pub(in crate::state::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
         let mut epochs = EpochChanges::default();

@@ -83,6 +83,10 @@ impl StreamsGroup {
         self.members.is_empty()
     }
 
+    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
+        self.members.keys()
+    }
+
     /// Returns the number of warm-up tasks that members hold.
     pub(crate) fn warmup_count(&self) -> usize {
         self.ownership.warmup.count()

@@ -6,15 +6,10 @@ use super::StreamsGroup;
 use super::reconcile::MemberState;
 use crate::state::coordinator::Record;
 use crate::state::coordinator::members::invariants::{
-    ClaimChanges, EpochChanges, Violation, check_no_orphans, require,
+    EpochChanges, Violation, check_claims, check_no_orphans, require,
 };
-use crate::types::MemberId;
 
 impl StreamsGroup {
-    pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
-        self.members.keys()
-    }
-
     /// Checks the records of one decision before they are replayed.
     pub(in crate::state::coordinator) fn check_changes(&self, records: &[Record]) -> Result<(), Violation> {
         let mut epochs = EpochChanges::default();
@@ -33,18 +28,13 @@ impl StreamsGroup {
         }
         epochs.check(self.epoch())?;
 
-        let mut claims = ClaimChanges::new();
-        for (member_id, next) in next_assignments {
-            if let Some(current) = self.current.get(member_id) {
-                claims.add(&current.assigned.active, -1);
-                claims.add(&current.active_pending_revocation, -1);
-            }
-            if let Some(next) = next {
-                claims.add(&next.assigned.active, 1);
-                claims.add(&next.active_pending_revocation, 1);
-            }
-        }
-        claims.check(&self.ownership.active)
+        let current = next_assignments.keys().filter_map(|member_id| self.current.get(*member_id));
+        let next = next_assignments.values().copied().flatten();
+        check_claims(
+            &self.ownership.active,
+            current.map(|current| [&current.assigned.active, &current.active_pending_revocation]),
+            next.map(|next| [&next.assigned.active, &next.active_pending_revocation]),
+        )
     }
 
     /// Checks the whole group. This is slow.
