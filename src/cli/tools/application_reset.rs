@@ -54,6 +54,12 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     let internal = topics::select(session, request, group.as_ref(), &existing).await?;
     check_permissions(&mut session.admin, request, &internal).await?;
 
+    if group.is_none() && internal.is_empty() {
+        session.output.warning(format_args!(
+            "WARN The application '{}' has no group and no internal topics. Check the application id.",
+            request.application_id
+        ));
+    }
     let is_dry_run = session.options.has("dry-run");
     if let Some(details) = group
         && !details.members.is_empty()

@@ -52,6 +52,16 @@ exit code 0";
 }
 
 #[tokio::test]
+async fn mistyped_application_id_gets_a_warning() {
+    let broker = start().await;
+    let before = state(&broker);
+    let printed = broker.call("streamkeeper groups reset-application ap");
+    let warning = "err| WARN The application 'ap' has no group and no internal topics. Check the application id.";
+    assert!(printed.contains(warning) && printed.ends_with("exit code 0"), "{printed}");
+    assert_eq!(state(&broker), before);
+}
+
+#[tokio::test]
 async fn each_target_commits_its_offset() {
     let (broker, dir) = (start().await, tempfile::tempdir().expect("a temporary directory"));
     let mut producer = TxnProducer::new(broker.server.bootstrap(), "open").await;
