@@ -34,7 +34,7 @@ impl Runner {
     ) -> Result<(), RoundFailure> {
         if self.workload.answered().values().any(|count| *count == 0) {
             // Otherwise the disk could be full in every round before a slow client has written anything.
-            self.run_each_client(&server, 0).await?;
+            self.run_each_client(&mut server, 0).await?;
         }
         let min_free_bytes = if self.configuration.has_min_free { MIN_FREE_BYTES } else { 0 };
         let free_bytes = min_free_bytes + self.rng.below(FREE_BYTES_MAX);
@@ -58,8 +58,7 @@ impl Runner {
             report.record_crash_point("refusing");
             self.verify_while_full(&mut server).await?;
             if self.rng.one_in(2) {
-                self.host.set_free_bytes(None)?;
-                self.run_each_client(&server, OPERATIONS_AFTER_RECOVERY).await?;
+                self.verify_recovery(&mut server).await?;
             }
             server.kill().await;
         }
@@ -83,8 +82,19 @@ impl Runner {
         if violations.is_empty() { Ok(()) } else { Err(violations.into()) }
     }
 
+    /// Frees the disk space, and checks that the broker serves all clients again.
+    async fn verify_recovery(&mut self, server: &mut BrokerProcess) -> Result<(), RoundFailure> {
+        self.host.set_free_bytes(None)?;
+        // A write that failed just before may still end the broker.
+        if let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await {
+            return Ok(self.check_exit_status(status)?);
+        }
+        self.run_each_client(server, OPERATIONS_AFTER_RECOVERY).await
+    }
+
     /// Checks that the broker serves every client while disk space is available, and at least `operations` in total.
-    async fn run_each_client(&mut self, server: &BrokerProcess, operations: u64) -> Result<(), RoundFailure> {
+    async fn run_each_client(&mut self, server: &mut BrokerProcess, operations: u64) -> Result<(), RoundFailure> {
+        const PLACE: &str = "with free disk space";
         let began = Instant::now();
         let control = WorkloadControl::patient();
         let watch = async {
@@ -93,12 +103,24 @@ impl Runner {
             control.stop();
         };
         tokio::join!(self.workload.work(&server.address, &control), watch).0?;
-        let starved = self.workload.starved_clients(began + RECOVERY_TIMEOUT / 2);
-        if starved.is_empty() {
-            return Ok(());
+        if control.has_lost_connection() {
+            let ending = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await.map_or_else(
+                || "a client lost its connection".to_owned(),
+                |status| format!("the broker exited with {}", describe_exit(status)),
+            );
+            let detail = format!("{ending}; last log line: {}", self.host.last_log_line());
+            return Err(Fault::new(FaultKind::End, PLACE, detail).into());
         }
-        let detail = format!("the broker still rejects these clients: {}", starved.join(", "));
-        Err(Fault::new(FaultKind::Refused, "with free disk space", detail).into())
+        let starved = self.workload.starved_clients(began + RECOVERY_TIMEOUT / 2);
+        if !starved.is_empty() {
+            let detail = format!("the broker still rejects these clients: {}", starved.join(", "));
+            return Err(Fault::new(FaultKind::Refused, PLACE, detail).into());
+        }
+        if !control.answered(operations).await {
+            let detail = format!("fewer than {operations} operations succeeded within {RECOVERY_TIMEOUT:?}");
+            return Err(Fault::new(FaultKind::Refused, PLACE, detail).into());
+        }
+        Ok(())
     }
 
     fn check_exit_status(&self, status: ExitStatus) -> Result<(), Fault> {

@@ -128,10 +128,10 @@ impl Host {
                 command.env("PORT", port.to_string()).env("SPARE_PORT", spare_port.to_string());
                 command.envs(self.registry_port.map(|port| ("REGISTRY_PORT", port.to_string())));
                 command.stdout(log.try_clone().map_err(TortureError::io("use", &self.log))?);
-                command.envs(self.shim.iter().flat_map(Shim::environment));
                 command
             }
         };
+        command.envs(self.shim.iter().flat_map(Shim::environment));
         let spawned = ProcessGroup::spawn(command.stderr(log).kill_on_drop(true));
         let (mut child, group) = spawned.map_err(TortureError::io("start", Path::new("the broker")))?;
         let stdin = child.stdin.take();
@@ -154,7 +154,6 @@ impl Host {
 
     fn own_command(&self, path: &Path, configuration: &Configuration, registry: Option<&str>) -> Command {
         let mut command = command_with_limits(path, configuration);
-        command.envs(self.shim.iter().flat_map(Shim::environment));
         command.args(["serve", "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0", "--data-dir"]).arg(&self.data);
         command.stdin(Stdio::null()).stdout(Stdio::piped());
         if Os::CURRENT == Os::Windows {
@@ -180,25 +179,29 @@ impl Host {
         shim.set_limit(used_bytes + free_bytes)
     }
 
-    /// The last non-empty line of the broker's log, or the error from reading the log.
+    /// The broker's log, or the error from reading it.
+    fn read_log(&self) -> String {
+        match fs::read(&self.log) {
+            Ok(contents) => String::from_utf8_lossy(&contents).into_owned(),
+            Err(error) => error.to_string(),
+        }
+    }
+
+    /// The last non-empty line of the broker's log.
     pub(super) fn last_log_line(&self) -> String {
-        let log = fs::read(&self.log).map(|contents| String::from_utf8_lossy(&contents).into_owned());
-        let text = log.unwrap_or_else(|error| error.to_string());
-        text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("(none)").trim().to_owned()
+        self.read_log().lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("(none)").trim().to_owned()
     }
 
     /// The first error that our own broker has logged since its last startup.
     pub(super) fn logged_error(&self) -> Option<String> {
-        let log = fs::read(&self.log).ok()?;
-        let log = String::from_utf8_lossy(&log);
+        let log = self.read_log();
         let (_, last_run) = log.rsplit_once(START_LINE)?;
         last_run.lines().find_map(|line| Some(line.split_once(" ERROR ")?.1.to_owned()))
     }
 
     /// The first panic in the log whose location begins with `prefix`, with its message.
     pub(super) fn find_panic(&self, prefix: &str) -> Option<String> {
-        let log = fs::read(&self.log).ok()?;
-        let log = String::from_utf8_lossy(&log);
+        let log = self.read_log();
         let marker = format!("panicked at {prefix}");
         let lines: Vec<&str> = log.lines().skip_while(|line| !line.contains(&marker)).take(2).collect();
         (!lines.is_empty()).then(|| lines.join(" "))

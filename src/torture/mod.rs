@@ -216,7 +216,7 @@ pub(crate) async fn run_with(
         let rounds = (plan.rounds - report.rounds).min(ROUNDS_PER_DIRECTORY);
         let outcome = runner.run_rounds(rounds, scenario, &mut report, &progress).await;
         runner.add_counts(&mut report);
-        let logged_error = runner.host.logged_error();
+        let logged_error = if outcome.is_err() { runner.host.logged_error() } else { None };
         drop(runner);
         match outcome {
             Ok(()) => remove(&dir)?,

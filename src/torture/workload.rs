@@ -61,6 +61,8 @@ struct Progress {
     /// The number of clients that have not completed an operation yet. `None` until the workload runs.
     clients_waiting: Option<usize>,
     is_finished: bool,
+    /// Whether a client could not connect, or got no response.
+    has_lost_connection: bool,
     /// The value of `completed` when the first client stopped.
     first_stop_at: Option<u64>,
 }
@@ -149,6 +151,15 @@ impl WorkloadControl {
     /// Waits until one client has stopped, and the others have completed `count` more operations or have stopped too.
     pub(super) async fn wait_after_first_stop(&self, count: u64) {
         self.wait(|progress| progress.first_stop_at.is_some_and(|end| progress.completed >= end + count)).await;
+    }
+
+    /// Whether a client has stopped because it could not connect, or got no response.
+    pub(super) fn has_lost_connection(&self) -> bool {
+        self.progress.borrow().has_lost_connection
+    }
+
+    fn record_lost_connection(&self) {
+        self.progress.send_modify(|progress| progress.has_lost_connection = true);
     }
 
     async fn wait(&self, is_reached: impl Fn(&Progress) -> bool) -> bool {
@@ -352,7 +363,10 @@ impl WorkloadClient {
 
     async fn work(&mut self, address: &str, control: &WorkloadControl) -> Option<Fault> {
         self.has_progressed = false;
-        let Ok(mut broker) = Client::connect(address).await else { return None };
+        let Ok(mut broker) = Client::connect(address).await else {
+            control.record_lost_connection();
+            return None;
+        };
         while control.settings().keep_running {
             if !control.settings().keeps_mark {
                 self.worker.mark();
@@ -364,7 +378,10 @@ impl WorkloadClient {
             };
             match outcome {
                 Ok(()) => {}
-                Err(WorkerError::Disconnected) => return None,
+                Err(WorkerError::Disconnected) => {
+                    control.record_lost_connection();
+                    return None;
+                }
                 Err(WorkerError::Violation(violation)) => return Some(violation),
                 Err(WorkerError::Retriable(code)) => {
                     self.rejected += 1;

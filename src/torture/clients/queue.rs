@@ -60,8 +60,8 @@ pub(super) struct Queue {
     in_doubt: BTreeMap<i64, i8>,
     /// The value of `produced_end` at the last mark.
     marked_end: i64,
-    /// The value of `done` at the last mark.
-    marked_done: BTreeMap<i64, i8>,
+    /// The jobs that were added to `done` after the last mark.
+    done_since_mark: BTreeSet<i64>,
     base_timestamp: TimestampMs,
     rng: WorkloadRng,
 }
@@ -83,7 +83,7 @@ impl Queue {
             done,
             in_doubt,
             marked_end: 0,
-            marked_done: BTreeMap::new(),
+            done_since_mark: BTreeSet::new(),
             base_timestamp,
             rng,
         }
@@ -206,12 +206,17 @@ impl Queue {
         check_error(LOCATION, data.acknowledge_error_code).and(check_error(LOCATION, data.error_code))?;
         self.session_epoch = epoch + 1;
         self.in_doubt.retain(|offset, _| !acks.contains_key(offset));
-        self.done.append(&mut acks);
+        self.record_done(acks);
         for acquired in &data.acquired_records {
             (acquired.first_offset..=acquired.last_offset)
                 .try_for_each(|offset| self.on_acquired(offset, acquired.delivery_count))?;
         }
         data.acquired_records.last().map_or(Ok(()), |last| self.check_skipped(last.last_offset))
+    }
+
+    fn record_done(&mut self, acks: BTreeMap<i64, i8>) {
+        self.done_since_mark.extend(acks.keys());
+        self.done.extend(acks);
     }
 
     fn on_acquired(&mut self, offset: i64, delivery_count: i16) -> Result<(), WorkerError> {
@@ -230,7 +235,8 @@ impl Queue {
     /// Checks that no job was skipped. Jobs are delivered oldest first, so every job before `last_delivered` must be
     /// acquired or done. This also resolves the in-doubt acknowledgements in that range.
     fn check_skipped(&mut self, last_delivered: i64) -> Result<(), WorkerError> {
-        self.done.extend(self.in_doubt.extract_if(..last_delivered, |_, _| true));
+        let resolved = self.in_doubt.extract_if(..last_delivered, |_, _| true).collect();
+        self.record_done(resolved);
         match (0..last_delivered).find(|offset| !self.done.contains_key(offset) && !self.acquired.contains_key(offset))
         {
             Some(offset) => {
@@ -260,7 +266,7 @@ impl Queue {
     async fn adopt_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.check_backup(broker).await?;
         self.produced_end = end_offset(broker, TOPIC, 0).await?;
-        self.in_doubt.extend(self.done.extract_if(.., |offset, _| !self.marked_done.contains_key(offset)));
+        self.in_doubt.extend(self.done.extract_if(.., |offset, _| self.done_since_mark.remove(offset)));
         self.in_doubt.retain(|offset, _| *offset < self.produced_end);
         self.member_epoch = 0;
         self.topic_id = None;
@@ -332,12 +338,13 @@ impl Worker for Queue {
 
     fn mark(&mut self) {
         self.marked_end = self.produced_end;
-        self.marked_done.clone_from(&self.done);
+        self.done_since_mark.clear();
     }
 
     fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
         async {
-            let accepted = self.marked_done.values().filter(|ack_type| **ack_type == ACCEPT).count();
+            let done_at_mark = self.done.iter().filter(|(offset, _)| !self.done_since_mark.contains(offset));
+            let accepted = done_at_mark.filter(|(_, ack_type)| **ack_type == ACCEPT).count();
             let start_offset = self.check_progress(broker, self.marked_end, |_| accepted).await?;
             self.check_dead_letters(broker, start_offset).await
         }
