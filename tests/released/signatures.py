@@ -1,9 +1,10 @@
-"""Compares two rustdoc JSON files in the ways that cargo-semver-checks does not.
+"""Compares the public API in two rustdoc JSON files.
 
-Usage: signatures.py RELEASED.json CURRENT.json COMPARABLE.json
+Usage: signatures.py RELEASED.json CURRENT.json [COMPARABLE.json]
 
-Fails if the type of a released function, field, variant, constant or alias changed, or if a new public enum or struct
-is exhaustive. Writes COMPARABLE.json, the input for cargo-semver-checks: CURRENT.json with our rules applied.
+Fails if a released item was removed, changed its type, lost a trait, or gained a member that a program must name. Also
+fails if a new public enum or struct is exhaustive. Writes COMPARABLE.json, the input for cargo-semver-checks:
+CURRENT.json with our rules applied.
 """
 
 import json
@@ -18,6 +19,8 @@ Item = dict[str, Any]
 # These gain a variant with each new Kafka API, which is not a breaking change here.
 GROWING_ENUMS = {"ApiKey", "Request", "Response"}
 HIDDEN = {"other": "#[doc(hidden)]"}
+# Auto traits that stable Rust cannot name.
+UNSTABLE_TRAITS = {"Freeze", "UnsafeUnpin"}
 
 
 def kind_of(item: Item) -> str:
@@ -76,8 +79,8 @@ class Crate:
             if member and member["visibility"] in ("public", "default"):
                 yield member
 
-    def signature(self, item: Item, released: "Crate") -> str:
-        """The item's types as text, without parameter names, bodies, or ids that differ between builds."""
+    def signature(self, node: object, released: "Crate") -> str:
+        """The types in `node` as text, without parameter names, bodies, or ids that differ between builds."""
 
         def normalize(node: object) -> object:
             if isinstance(node, list):
@@ -91,14 +94,46 @@ class Crate:
                 return [[normalize(type_) for _, type_ in node["inputs"]], normalize(node["output"])]
             return {key: normalize(node[key]) for key in node if key not in ("const", "value", "has_body", "is_const")}
 
-        return json.dumps(normalize(item["inner"]))
+        return json.dumps(normalize(node))
+
+    def is_private(self, node: object) -> bool:
+        """Whether `node` mentions an item of this crate that a program cannot name."""
+        if isinstance(node, list):
+            return any(map(self.is_private, node))
+        if not isinstance(node, dict):
+            return False
+        if "id" in node and self.item(node["id"]).get("crate_id") == 0 and node["id"] not in self.paths:
+            return True
+        return any(map(self.is_private, node.values()))
+
+    def traits(self, item: Item, released: "Crate") -> set[str]:
+        """The public traits that a type implements, including auto traits such as `Send`."""
+        found = set()
+        for impl_id in item["inner"][kind_of(item)]["impls"]:
+            impl = self.item(impl_id)["inner"]["impl"]
+            trait = impl["trait"]
+            if trait is None or impl["is_negative"] or impl["blanket_impl"] is not None:
+                continue
+            if trait["path"] not in UNSTABLE_TRAITS and not self.is_private([trait, impl["for"]]):
+                found.add(self.signature(trait, released))
+        return found
+
+    def required_members(self, item: Item) -> set[str] | None:
+        """The members that a program names to match, construct or implement the item, or None if it cannot."""
+        if kind_of(item) == "trait":
+            members = ((member["name"], member["inner"][kind_of(member)]) for member in self.members(item))
+            return {name for name, inner in members if not has_default(inner)}
+        if not self.is_exhaustive(item):
+            return None
+        ids = [*item["inner"][kind_of(item)].get("variants", []), *field_ids(item)]
+        return {self.item(id_)["name"] for id_ in ids}
 
     def is_exhaustive(self, item: Item) -> bool:
         """Whether a program can match or construct it in a way that one more variant or field would break."""
         if "non_exhaustive" in item["attrs"]:
             return False
         fields = [self.item(field) for field in field_ids(item)]
-        return kind_of(item) == "enum" or (
+        return kind_of(item) in ("enum", "variant") or (
             kind_of(item) == "struct" and bool(fields) and all(field["visibility"] == "public" for field in fields)
         )
 
@@ -112,18 +147,45 @@ def field_ids(item: Item) -> list[int]:
     return list(fields["fields"] if isinstance(fields, dict) else fields)
 
 
+def has_default(trait_member: Item) -> bool:
+    """Whether a trait provides this function, constant or associated type."""
+    return any(trait_member.get(key) for key in ("has_body", "value")) or (
+        "bounds" in trait_member and trait_member["type"] is not None
+    )
+
+
+def breaking_changes(released: Crate, current: Crate, path: str) -> Iterator[str]:
+    before, now = released.items[path], current.items[path]
+    kind = kind_of(before)
+    if kind in ("function", "struct_field", "constant", "assoc_const", "assoc_type", "static", "type_alias"):
+        old, new = released.signature(before["inner"], released), current.signature(now["inner"], released)
+        if old != new:
+            yield f"changed its type\n  released: {old}\n  current:  {new}"
+    if kind == "function" and before["inner"][kind]["header"]["is_const"] > now["inner"][kind]["header"]["is_const"]:
+        yield "is no longer const"
+    if kind in ("struct", "enum"):
+        for trait in sorted(released.traits(before, released) - current.traits(now, released)):
+            yield f"no longer implements {trait}"
+    old_members = released.required_members(before)
+    if old_members is None or (before["name"] in GROWING_ENUMS and path.startswith("crate::protocol::")):
+        return
+    new_members = current.required_members(now)
+    if new_members is None:
+        yield "is no longer exhaustive"
+    elif added := new_members - old_members:
+        yield f"has new required members: {', '.join(sorted(added))}"
+
+
 def problems(released: Crate, current: Crate) -> Iterator[str]:
-    typed = ("function", "struct_field", "constant", "assoc_const", "assoc_type", "static", "type_alias")
-    for path, item in released.items.items():
-        if path not in current.items:
+    for path in released.items:
+        if path in current.items:
+            yield from (f"{path} {change}" for change in breaking_changes(released, current, path))
+        else:
             yield f"{path} was removed"
-        elif kind_of(item) in typed:
-            before, now = released.signature(item, released), current.signature(current.items[path], released)
-            if before != now:
-                yield f"{path} changed its type\n  released: {before}\n  current:  {now}"
     known = {item["id"] for path, item in current.items.items() if path in released.items}
     for path, item in current.items.items():
-        if item["id"] not in known and path not in current.hidden and current.is_exhaustive(item):
+        is_new_type = kind_of(item) in ("struct", "enum") and item["id"] not in known
+        if is_new_type and path not in current.hidden and current.is_exhaustive(item):
             yield f"{path} is new and must be #[non_exhaustive]"
 
 
@@ -137,13 +199,14 @@ def apply_rules(released: Crate, current: Crate) -> None:
         variants[:] = [id_ for id_ in variants if f"{path}::{current.item(id_)['name']} (variant)" in released.items]
 
 
-def main(released_file: str, current_file: str, comparable_file: str) -> None:
+def main(released_file: str, current_file: str, comparable_file: str | None = None) -> None:
     released, current = Crate(released_file), Crate(current_file)
     if found := list(problems(released, current)):
         sys.exit("\n".join(found))
-    apply_rules(released, current)
-    Path(comparable_file).write_text(json.dumps(current.json))
-    print(f"{len(released.items)} released paths have their released types")
+    if comparable_file:
+        apply_rules(released, current)
+        Path(comparable_file).write_text(json.dumps(current.json))
+    print(f"{len(released.items)} released paths are compatible")
 
 
 if __name__ == "__main__":
