@@ -2,7 +2,7 @@
 # Installs the tools that the stages of .ci/run need, unless they are present.
 
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/streamkeeper-ci
-PATH=$PATH:$tools/bin:$tools/conda/bin
+PATH=$PATH:$tools/bin
 mkdir -p "$tools"
 
 apt_install() {
@@ -28,11 +28,17 @@ install_venv() {
   python3 -c 'import ensurepip, venv' 2>/dev/null || apt_install python3-venv
 }
 
-# Prefers conda-forge's build: compiling it takes minutes.
+# install_conda PACKAGE=VERSION fails if micromamba is missing. Compiling these tools instead takes minutes.
+install_conda() {
+  command -v micromamba >/dev/null || return
+  micromamba create --quiet --yes --prefix "$tools/conda/${1%=*}" -c conda-forge "$1" || return
+  mkdir -p "$tools/bin"
+  ln -sf "$tools/conda/${1%=*}/bin/${1%=*}" "$tools/bin"
+}
+
 install_cargo_deny() {
-  command -v cargo-deny >/dev/null && return
-  command -v micromamba >/dev/null && micromamba create --quiet --yes --prefix "$tools/conda" -c conda-forge cargo-deny=0.19.0 && return
-  cargo install --quiet --locked --debug --root "$tools" cargo-deny@0.19.0
+  command -v cargo-deny >/dev/null || install_conda cargo-deny=0.19.0 ||
+    cargo install --quiet --locked --debug --root "$tools" cargo-deny@0.19.0
 }
 
 # Neither Debian nor conda-forge has a build. Its manifest optimises all dependencies, which would take 19 CPU-minutes.
@@ -43,5 +49,6 @@ install_semver_checks() {
 }
 
 install_actionlint() {
-  command -v actionlint >/dev/null || GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+  command -v actionlint >/dev/null || install_conda actionlint=1.7.12 ||
+    GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 }
