@@ -22,6 +22,8 @@ const OPERATIONS_WHILE_FULL: u64 = 1_000;
 const OPERATIONS_AFTER_RECOVERY: u64 = 40;
 /// How long the broker may take to notice that disk space is available again.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a broker that has begun to shut down may take to exit.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 /// The exit code of a broker that exits with an error message rather than crashing.
 const ERROR_EXIT_CODE: i32 = 1;
 
@@ -48,7 +50,7 @@ impl Runner {
             control.stop();
         };
         tokio::join!(self.workload.work(&server.address, &control), watch).0?;
-        if let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await {
+        if let Some(status) = self.wait_for_fatal_error(&mut server).await {
             report.record_crash_point("ended");
             self.check_exit_status(status)?;
             if self.rng.one_in(2) {
@@ -67,14 +69,25 @@ impl Runner {
         Ok(())
     }
 
+    /// Returns the exit status if a failed write ends the broker. On a busy host, the shutdown itself can take seconds.
+    async fn wait_for_fatal_error(&self, server: &mut BrokerProcess) -> Option<ExitStatus> {
+        if let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await {
+            return Some(status);
+        }
+        if !self.host.logged_error()?.contains("the broker is shutting down") {
+            return None;
+        }
+        server.wait_for_exit(SHUTDOWN_TIMEOUT).await
+    }
+
     /// Checks that all acknowledged data is still readable. Retriable errors are ignored, because some checks need to
     /// write.
     async fn verify_while_full(&mut self, server: &mut BrokerProcess) -> Result<(), RoundFailure> {
         let mut violations = self.workload.check(&server.address, Duration::ZERO).await.err().unwrap_or_default();
         violations.retain(|violation| violation.kind != FaultKind::Refused);
         // The write that ends the broker may also be a late one, such as a checkpoint.
-        if !violations.is_empty()
-            && let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await
+        if violations.iter().any(|violation| violation.kind == FaultKind::End)
+            && let Some(status) = server.wait_for_exit(SHUTDOWN_TIMEOUT).await
         {
             self.check_exit_status(status)?;
             violations.retain(|violation| violation.kind != FaultKind::End);
@@ -86,7 +99,7 @@ impl Runner {
     async fn verify_recovery(&mut self, server: &mut BrokerProcess) -> Result<(), RoundFailure> {
         self.host.set_free_bytes(None)?;
         // A write that failed just before may still end the broker.
-        if let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await {
+        if let Some(status) = self.wait_for_fatal_error(server).await {
             return Ok(self.check_exit_status(status)?);
         }
         self.run_each_client(server, OPERATIONS_AFTER_RECOVERY).await
