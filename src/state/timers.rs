@@ -20,10 +20,15 @@ impl<K: Ord + Clone> Default for Timers<K> {
 impl<K: Ord + Clone> Timers<K> {
     /// Arms `key`, replacing any existing deadline.
     pub fn set(&mut self, key: K, deadline: TimestampMs) {
-        if let Some(old) = self.by_key.insert(key.clone(), deadline) {
-            self.by_time.remove(&(old, key.clone()));
-        }
-        self.by_time.insert((deadline, key));
+        let Some(armed) = self.by_key.get_mut(&key) else {
+            self.by_key.insert(key.clone(), deadline);
+            self.by_time.insert((deadline, key));
+            return;
+        };
+        let mut entry = (std::mem::replace(armed, deadline), key);
+        self.by_time.remove(&entry);
+        entry.0 = deadline;
+        self.by_time.insert(entry);
     }
 
     /// Disarms `key`. Returns whether it was armed.

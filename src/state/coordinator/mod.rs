@@ -290,6 +290,19 @@ pub(crate) enum Input {
     },
 }
 
+impl Input {
+    /// Whether this is one of the frequent inputs that cannot change a group's state or a counter without a record.
+    pub(crate) fn changes_only_by_records(&self) -> bool {
+        matches!(
+            self,
+            Self::StreamsGroupHeartbeat(_)
+                | Self::ConsumerGroupHeartbeat(_)
+                | Self::ShareGroupHeartbeat(_)
+                | Self::OffsetFetch(_)
+        )
+    }
+}
+
 /// Work that the coordinator delegates to the runtime.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
@@ -368,31 +381,7 @@ impl StateMachine for Coordinator {
     }
 
     fn replay(&mut self, lsn: Lsn, record: &Record) {
-        let group_id = record.group();
-        self.last_lsn = self.last_lsn.max(lsn);
-        // Fast path: nearly all records are offset commits for an existing group, which leave the group counts
-        // unchanged.
-        if let Record::OffsetCommit { topic, partition, value: Some(value), .. } = record {
-            // Startup loads groups in id order, so trying the last group first avoids a search.
-            let group = match self.groups.last_entry() {
-                Some(last) if last.key() == group_id => Some(last.into_mut()),
-                _ => self.groups.get_mut(group_id),
-            };
-            if let Some(group) = group {
-                return offsets::replay_in_group(
-                    group,
-                    &mut self.offset_index,
-                    lsn,
-                    (group_id, topic, *partition),
-                    Some(value),
-                );
-            }
-        }
-        let (label_before, warmups_before) = self.count_contribution(group_id);
-        self.apply(lsn, record);
-        let (label, warmups) = self.count_contribution(group_id);
-        self.counts.update_label(label_before, label);
-        self.counts.update_warmups(warmups_before, warmups);
+        self.replay_all(lsn, std::slice::from_ref(record));
     }
 
     fn on_loaded(&self, env: &mut Env) -> Soft {
@@ -463,6 +452,46 @@ impl StateMachine for Coordinator {
 }
 
 impl Coordinator {
+    /// Replays records of one LSN, in order.
+    pub(crate) fn replay_all(&mut self, lsn: Lsn, mut records: &[Record]) {
+        while let Some((record, rest)) = records.split_first() {
+            self.last_lsn = self.last_lsn.max(lsn);
+            let count = self.replay_leading_offsets(lsn, records);
+            if count > 0 {
+                records = records.split_at(count).1;
+                continue;
+            }
+            let group_id = record.group();
+            let (label_before, warmups_before) = self.count_contribution(group_id);
+            self.apply(lsn, record);
+            let (label, warmups) = self.count_contribution(group_id);
+            self.counts.update_label(label_before, label);
+            self.counts.update_warmups(warmups_before, warmups);
+            records = rest;
+        }
+    }
+
+    /// Replays the leading records that commit offsets for one existing group, and returns their number. Nearly all
+    /// records are of this kind. They leave the group counts unchanged.
+    fn replay_leading_offsets(&mut self, lsn: Lsn, records: &[Record]) -> usize {
+        let Some(Record::OffsetCommit { group: group_id, .. }) = records.first() else { return 0 };
+        // Startup loads groups in id order, so trying the last group first avoids a search.
+        let group = match self.groups.last_entry() {
+            Some(last) if last.key() == group_id => Some(last.into_mut()),
+            _ => self.groups.get_mut(group_id),
+        };
+        let Some(group) = group else { return 0 };
+        let mut count = 0;
+        while let Some(Record::OffsetCommit { group: next_id, topic, partition, value: Some(value) }) =
+            records.get(count)
+            && next_id == group_id
+        {
+            offsets::replay_in_group(group, &mut self.offset_index, lsn, (group_id, topic, *partition), Some(value));
+            count += 1;
+        }
+        count
+    }
+
     fn dispatch(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => convert::consumer_heartbeat(self, soft, env, &context),

@@ -59,7 +59,8 @@ pub(crate) fn decide(
 
 /// Builds a response with `code` for every partition in the request.
 pub(crate) fn error_response(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
-    build_response(request, |_, _| code)
+    let topics = request.topics.iter().map(|topic| topic_response(topic, |_| code));
+    message!(OffsetCommitResponse { topics: topics.collect() })
 }
 
 /// An offset commit and the metadata image to resolve its topics in. Also used for `TxnOffsetCommit`.
@@ -69,8 +70,8 @@ pub(super) struct CommitHandler<'a> {
     pub(super) env: &'a Env,
 }
 
-/// The offsets to store, by topic and partition.
-type AcceptedOffsets = BTreeMap<(TopicName, i32), OffsetCommitValue>;
+/// The offsets to store, sorted by topic and partition.
+type AcceptedOffsets = Vec<((TopicName, i32), OffsetCommitValue)>;
 
 impl<'a> CommitHandler<'a> {
     /// Returns the topic if the partition exists, otherwise the partition's error code.
@@ -93,20 +94,23 @@ impl<'a> CommitHandler<'a> {
     /// Builds the response and collects the offsets to store. If `group_error` is set, every existing partition gets
     /// that error and nothing is stored.
     pub(super) fn evaluate(&self, group_error: Option<ErrorCode>) -> (OffsetCommitResponse, AcceptedOffsets) {
-        let mut accepted_offsets = AcceptedOffsets::new();
+        let count = self.request.topics.iter().map(|topic| topic.partitions.len()).sum();
+        let mut accepted_offsets = AcceptedOffsets::with_capacity(count);
         let response = self.response(|topic, partition| {
             if let Some(code) = group_error {
                 return code;
             }
-            if is_metadata_too_large(partition.committed_metadata.as_deref(), self.env.config.offset_metadata_max_bytes)
-            {
+            let value = self.offset_value(topic, partition);
+            if is_metadata_too_large(&value.metadata, self.env.config.offset_metadata_max_bytes) {
                 return ErrorCode::OffsetMetadataTooLarge;
             }
-            // If a partition appears twice, the later offset wins and only one record is written.
-            accepted_offsets
-                .insert((topic.name.clone(), partition.partition_index), self.offset_value(topic, partition));
+            accepted_offsets.push(((topic.name.clone(), partition.partition_index), value));
             ErrorCode::None
         });
+        if !accepted_offsets.is_sorted_by(|(key, _), (next, _)| key < next) {
+            // If a partition appears twice, the later offset wins and only one record is written.
+            accepted_offsets = accepted_offsets.into_iter().collect::<BTreeMap<_, _>>().into_iter().collect();
+        }
         (response, accepted_offsets)
     }
 
@@ -145,16 +149,22 @@ impl<'a> CommitHandler<'a> {
         &self,
         mut commit_partition: impl FnMut(&TopicImage, &OffsetCommitRequestPartition) -> ErrorCode,
     ) -> OffsetCommitResponse {
-        let mut response = build_response(self.request, |topic, partition| match self.find_topic(topic, partition) {
-            Ok(topic_image) => commit_partition(topic_image, partition),
-            Err(code) => code,
-        });
-        // As in Kafka, a topic without partitions appears in the response only if it is unknown.
-        let is_known = |topic: &OffsetCommitResponseTopic| {
-            self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id)).is_ok()
-        };
-        response.topics.retain(|topic| !topic.partitions.is_empty() || !is_known(topic));
-        response
+        let mut topics = Vec::with_capacity(self.request.topics.len());
+        for topic in &self.request.topics {
+            let found = self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id));
+            // As in Kafka, a topic without partitions appears in the response only if it is unknown.
+            if found.is_ok() && topic.partitions.is_empty() {
+                continue;
+            }
+            topics.push(topic_response(topic, |partition| match found {
+                Ok(image) => match check_partition(image, partition.partition_index) {
+                    Ok(()) => commit_partition(image, partition),
+                    Err(code) => code,
+                },
+                Err(code) => code,
+            }));
+        }
+        message!(OffsetCommitResponse { topics: topics })
     }
 
     fn offset_value(&self, topic: &TopicImage, partition: &OffsetCommitRequestPartition) -> OffsetCommitValue {
@@ -172,31 +182,27 @@ impl<'a> CommitHandler<'a> {
     }
 }
 
-/// Builds a response with one result per requested partition, in request order.
-fn build_response(
-    request: &OffsetCommitRequest,
-    mut code_of: impl FnMut(&OffsetCommitRequestTopic, &OffsetCommitRequestPartition) -> ErrorCode,
-) -> OffsetCommitResponse {
-    let mut partition_response = |topic: &OffsetCommitRequestTopic, partition: &OffsetCommitRequestPartition| {
+/// Builds a topic's part of the response, with one result per requested partition, in request order.
+fn topic_response(
+    topic: &OffsetCommitRequestTopic,
+    mut code_of: impl FnMut(&OffsetCommitRequestPartition) -> ErrorCode,
+) -> OffsetCommitResponseTopic {
+    let partitions = topic.partitions.iter().map(|partition| {
         message!(OffsetCommitResponsePartition {
             partition_index: partition.partition_index,
-            error_code: code_of(topic, partition).code(),
+            error_code: code_of(partition).code(),
         })
-    };
-    let mut topic_response = |topic: &OffsetCommitRequestTopic| {
-        message!(OffsetCommitResponseTopic {
-            name: topic.name.clone(),
-            topic_id: topic.topic_id,
-            partitions: topic.partitions.iter().map(|partition| partition_response(topic, partition)).collect(),
-        })
-    };
-    message!(OffsetCommitResponse { topics: request.topics.iter().map(&mut topic_response).collect() })
+    });
+    message!(OffsetCommitResponseTopic {
+        name: topic.name.clone(),
+        topic_id: topic.topic_id,
+        partitions: partitions.collect(),
+    })
 }
 
 /// Whether `metadata` exceeds `offset.metadata.max.bytes`. Despite its name, Kafka applies that limit to the Java
 /// string length, in UTF-16 code units.
-fn is_metadata_too_large(metadata: Option<&str>, units_max: i32) -> bool {
-    let metadata = metadata.unwrap_or_default();
+fn is_metadata_too_large(metadata: &str, units_max: i32) -> bool {
     let units_max = usize::try_from(units_max).unwrap_or(0);
     metadata.len() > METADATA_BYTES_MAX || metadata.encode_utf16().count() > units_max
 }

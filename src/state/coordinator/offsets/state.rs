@@ -123,6 +123,15 @@ impl GroupOffsets {
         start..start + self.topics.range(start..).take_while(|(key, _)| key.name == *name).count()
     }
 
+    fn position(&self, name: &TopicName, id: TopicId) -> Result<usize, usize> {
+        self.topics.binary_search_by(|(key, _)| (&key.name, key.id).cmp(&(name, id)))
+    }
+
+    fn get_mut(&mut self, name: &TopicName, id: TopicId, partition: i32) -> Option<&mut CommittedOffset> {
+        let index = self.position(name, id).ok()?;
+        self.topics.get_mut(index)?.1.get_mut(partition)
+    }
+
     fn insert(
         &mut self,
         offset_index: &mut OffsetIndex,
@@ -130,12 +139,16 @@ impl GroupOffsets {
         (group, name, partition): OffsetKey<'_>,
         value: &OffsetCommitValue,
     ) {
+        let offset = CommittedOffset::new(lsn, partition, value);
+        if let Some(committed) = self.get_mut(name, value.topic_id, partition) {
+            *committed = offset;
+            return;
+        }
         if self.by_name(name).any(|(key, _)| key.id != value.topic_id) {
             // The topic may have been re-created. Replace the offset stored under the old id instead of keeping both.
             self.remove(offset_index, (group, name, partition));
         }
-        let offset = CommittedOffset::new(lsn, partition, value);
-        let position = self.topics.binary_search_by(|(key, _)| (&key.name, key.id).cmp(&(name, value.topic_id)));
+        let position = self.position(name, value.topic_id);
         let is_new = match position.map(|index| self.topics.get_mut(index)) {
             Ok(entry) => entry.is_some_and(|(_, offsets)| offsets.insert(offset)),
             Err(index) => {

@@ -91,6 +91,11 @@ impl TopicOffsets {
         self.0.get(self.position(partition).ok()?)
     }
 
+    pub(super) fn get_mut(&mut self, partition: i32) -> Option<&mut CommittedOffset> {
+        let index = self.position(partition).ok()?;
+        self.0.get_mut(index)
+    }
+
     /// Inserts or replaces an offset. Returns `true` if the partition had none.
     pub(super) fn insert(&mut self, offset: CommittedOffset) -> bool {
         match self.position(offset.partition) {

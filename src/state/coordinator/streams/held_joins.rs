@@ -39,6 +39,10 @@ struct HeldJoin {
 }
 
 impl HeldJoins {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn has_group(&self, group_id: &GroupId) -> bool {
         let first = self.0.range((group_id.clone(), MemberId::from(""))..).next();
         first.is_some_and(|((group, _), _)| group == group_id)
@@ -106,7 +110,7 @@ pub(super) fn release_early(
     soft: &mut Soft,
     request: &StreamsGroupHeartbeatRequest,
 ) -> Option<(ReplyTo, CheckedResponse)> {
-    if soft.held_joins.0.is_empty() {
+    if soft.held_joins.is_empty() {
         return None;
     }
     let key = (GroupId::from(&*request.group_id), MemberId::from(&*request.member_id));

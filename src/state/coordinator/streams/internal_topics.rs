@@ -32,6 +32,11 @@ struct Failure {
 }
 
 impl TopicCreations {
+    /// Whether a creation has failed or was not authorized.
+    pub(super) fn has_failures(&self) -> bool {
+        !self.failed.is_empty() || !self.unauthorized.is_empty()
+    }
+
     /// Requests the missing topics that are neither in flight nor backing off. Requests nothing unless the caller is
     /// authorized to create all missing topics.
     pub(super) fn request(

@@ -10,10 +10,10 @@ use super::target::Delay;
 use super::tasks::Tasks;
 use super::{endpoints, wire};
 use crate::config::GroupConfig;
-use crate::protocol::message;
 use crate::protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
+use crate::protocol::{StrBytes, message};
 use crate::state::coordinator::GroupError;
 use crate::state::{Env, RequestContext};
 
@@ -48,6 +48,26 @@ pub(super) fn for_leave(member_id: &str, epoch: i32) -> StreamsGroupHeartbeatRes
     message!(StreamsGroupHeartbeatResponse { member_id: member_id.into(), member_epoch: epoch })
 }
 
+/// Builds a successful response that has the group's settings, and no status, tasks or endpoints.
+pub(super) fn with_settings(
+    member_id: StrBytes,
+    member_epoch: i32,
+    config: &GroupConfig,
+    version: i16,
+) -> StreamsGroupHeartbeatResponse {
+    let mut response = message!(StreamsGroupHeartbeatResponse {
+        member_id: member_id,
+        member_epoch: member_epoch,
+        heartbeat_interval_ms: config.streams_heartbeat_interval_ms,
+        task_offset_interval_ms: config.streams_task_offset_interval_ms,
+        status: Some(Vec::new()),
+    });
+    if version >= FIRST_VERSION_WITH_LAG {
+        response.acceptable_recovery_lag = config.streams_acceptable_recovery_lag;
+    }
+    response
+}
+
 /// Builds the response to a join or a regular heartbeat. The plan must already have been applied to `soft`.
 pub(super) fn from_plan(
     plan: &HeartbeatPlan<'_>,
@@ -60,16 +80,10 @@ pub(super) fn from_plan(
     if context.version >= FIRST_VERSION_WITH_TAGS_STATUS {
         statuses.extend(missing_tags(plan, config));
     }
-    let mut response = message!(StreamsGroupHeartbeatResponse {
-        member_id: plan.member.member_id.as_str().into(),
-        member_epoch: plan.current().member_epoch,
-        heartbeat_interval_ms: heartbeat_interval_ms(plan, config),
-        task_offset_interval_ms: config.streams_task_offset_interval_ms,
-        status: Some(statuses),
-    });
-    if context.version >= FIRST_VERSION_WITH_LAG {
-        response.acceptable_recovery_lag = config.streams_acceptable_recovery_lag;
-    }
+    let member_id = plan.member.member_id.as_str().into();
+    let mut response = with_settings(member_id, plan.current().member_epoch, config, context.version);
+    response.heartbeat_interval_ms = heartbeat_interval_ms(plan, config);
+    response.status = Some(statuses);
     if includes_assignment(plan) {
         let assigned = &plan.current().assigned;
         response.active_tasks = Some(wire::heartbeat_tasks(&assigned.active.to_set()));

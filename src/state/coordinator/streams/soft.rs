@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::assignor::TaskOffsets;
 use super::configure::{ConfiguredTopology, configure};
 use super::draft;
+use super::heartbeat::unchanged::Settled;
 use super::history::History;
 use super::internal_topics::TopicCreations;
 use super::offload::Offload;
@@ -20,6 +21,8 @@ use crate::types::{MemberId, MetadataImage};
 pub(crate) struct SoftGroup {
     /// The cached configured topology.
     pub(super) configured: Option<CachedTopology>,
+    /// Set if the last heartbeat that took the full path found the group settled.
+    pub(super) settled: Option<Box<Settled>>,
     /// The endpoint information epoch, bumped when the endpoint information changes. It resets on restart, so compare
     /// it only for equality.
     pub(super) endpoint_epoch: i32,

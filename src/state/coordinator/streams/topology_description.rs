@@ -10,7 +10,9 @@ use super::StreamsGroup;
 use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
 use super::heartbeat::plan::HeartbeatPlan;
 use super::heartbeat::request::is_blank;
-use super::records::{StreamsGroupMetadataValue, StreamsGroupTopologyDescriptionValue};
+use super::records::{
+    StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTopologyDescriptionValue,
+};
 use crate::protocol::message;
 use crate::protocol::messages::{
     DescribedStreamsGroup, StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
@@ -52,14 +54,25 @@ pub(super) struct DescriptionBackoff {
 }
 
 impl DescriptionBackoff {
-    /// Returns `true` and starts the next back-off if the previous one has elapsed or the topology epoch has changed.
+    /// Whether the back-off has elapsed or the topology epoch has changed.
+    pub(super) fn is_due(&self, topology_epoch: i32, now: TimestampMs) -> bool {
+        self.is_first_attempt(topology_epoch) || now >= self.next_attempt
+    }
+
+    fn is_first_attempt(&self, topology_epoch: i32) -> bool {
+        self.backoff_ms == 0 || self.topology_epoch != topology_epoch
+    }
+
+    /// Returns `true` and starts the next back-off if an attempt is due.
     fn try_attempt(&mut self, topology_epoch: i32, now: TimestampMs) -> bool {
-        let is_first = self.backoff_ms == 0 || self.topology_epoch != topology_epoch;
-        if !is_first && now < self.next_attempt {
+        if !self.is_due(topology_epoch, now) {
             return false;
         }
-        let backoff_ms =
-            if is_first { INITIAL_BACKOFF_MS } else { self.backoff_ms.saturating_mul(2).min(BACKOFF_MAX_MS) };
+        let backoff_ms = if self.is_first_attempt(topology_epoch) {
+            INITIAL_BACKOFF_MS
+        } else {
+            self.backoff_ms.saturating_mul(2).min(BACKOFF_MAX_MS)
+        };
         *self = Self { topology_epoch, backoff_ms, next_attempt: now.plus_ms(backoff_ms) };
         true
     }
@@ -74,11 +87,8 @@ pub(super) fn should_request(
     plan: &HeartbeatPlan<'_>,
     version: i16,
 ) -> bool {
-    let member = plan.metadata();
-    // The draft dialect does not support descriptions.
-    let is_supported = version >= FIRST_VERSION_WITH_DESCRIPTION && member.topology_id.is_none();
-    let runs_topology = plan.topology_epoch > NO_TOPOLOGY_EPOCH && member.topology_epoch >= plan.topology_epoch;
-    if !is_enabled(env) || !is_supported || !runs_topology || is_stored_or_rejected(plan) {
+    let metadata = plan.next_group_metadata.as_ref().or(plan.group.metadata.as_ref());
+    if !is_needed(env, metadata, plan.metadata(), plan.topology_epoch, version) {
         return false;
     }
     soft.streams
@@ -86,13 +96,21 @@ pub(super) fn should_request(
         .is_some_and(|soft_group| soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now))
 }
 
-/// Whether the description for this topology epoch has been stored or permanently rejected.
-fn is_stored_or_rejected(plan: &HeartbeatPlan<'_>) -> bool {
-    let metadata = plan.next_group_metadata.as_ref().or(plan.group.metadata.as_ref());
-    metadata.is_some_and(|metadata| {
-        [metadata.stored_description_topology_epoch, metadata.failed_description_topology_epoch]
-            .contains(&plan.topology_epoch)
-    })
+/// Whether the group lacks the description of its topology, and `member` can send it.
+pub(super) fn is_needed(
+    env: &Env,
+    group: Option<&StreamsGroupMetadataValue>,
+    member: &StreamsGroupMemberMetadataValue,
+    topology_epoch: i32,
+    version: i16,
+) -> bool {
+    // The draft dialect does not support descriptions.
+    let is_supported = version >= FIRST_VERSION_WITH_DESCRIPTION && member.topology_id.is_none();
+    let runs_topology = topology_epoch > NO_TOPOLOGY_EPOCH && member.topology_epoch >= topology_epoch;
+    let is_stored_or_rejected = group.is_some_and(|group| {
+        [group.stored_description_topology_epoch, group.failed_description_topology_epoch].contains(&topology_epoch)
+    });
+    is_enabled(env) && is_supported && runs_topology && !is_stored_or_rejected
 }
 
 /// Handles `StreamsGroupTopologyDescriptionUpdate`.

@@ -4,7 +4,8 @@
 //! a [`HeartbeatPlan`](plan::HeartbeatPlan) or an error without changing any state. The second applies the plan to the
 //! soft state. The third builds the records and the response.
 //!
-//! A rejected heartbeat therefore changes nothing, except that a rejected join is added to the group's history.
+//! A rejected heartbeat therefore changes nothing, except that a rejected join is added to the group's history. A
+//! heartbeat that would change nothing skips these phases ([`unchanged`]).
 
 mod apply;
 pub(super) mod lookup;
@@ -12,6 +13,7 @@ pub(super) mod plan;
 pub(super) mod records;
 pub(super) mod report;
 pub(super) mod request;
+pub(super) mod unchanged;
 
 use super::soft::SoftGroup;
 use super::{StreamsGroup, config, held_joins, history, leave, offload, response, timers, topology_description};
@@ -60,6 +62,9 @@ pub(in crate::state::coordinator) fn decide(
     env: &Env,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Decision<Coordinator> {
+    if let Some(decision) = unchanged::try_decide(coordinator, soft, env, context) {
+        return decision;
+    }
     match handle(coordinator, soft, env, context, Origin::Member) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));
@@ -154,6 +159,9 @@ fn update_member(
     let mut response = response::from_plan(&plan, soft_group, env, &config, context);
     response.topology_description_required =
         topology_description::should_request(soft, env, &group_id, &plan, context.version);
+    if let Some(soft_group) = soft.streams.get_mut(&group_id) {
+        soft_group.settled = unchanged::Settled::of(&plan, config, env);
+    }
     let records = records::from_plan(&group_id, &plan);
     Ok((response, Decision { records, effects, ..Decision::empty() }))
 }

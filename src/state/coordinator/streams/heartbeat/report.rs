@@ -59,14 +59,22 @@ pub(super) fn offsets(
     let read = |list: Option<&Vec<_>>| list.map(|list| wire::task_offsets(list)).transpose();
     let offsets = read(context.request.task_offsets.as_ref())?;
     let end_offsets = read(context.request.task_end_offsets.as_ref())?;
-    // A client that supports task offsets always sends them when it joins, even if the list is empty, but may omit them
-    // later. A join without offsets therefore shows that the client lacks support, and the soft state remembers this. A
-    // broker restart loses the soft state, after which only an old request version reveals such a client.
-    let absence_means_unsupported =
-        context.request.member_epoch == JOIN_EPOCH || context.version < FIRST_VERSION_WITH_LAG;
-    let omits_offsets = offsets.is_none()
-        && (absence_means_unsupported || soft_member.is_some_and(|soft_member| soft_member.omits_offsets));
+    let omits_offsets = offsets.is_none() && lacks_offset_support(context, soft_member);
     Ok(ReportedOffsets { offsets, end_offsets, omits_offsets })
+}
+
+/// Whether a heartbeat without task offsets comes from a client that cannot report them.
+///
+/// A client that supports task offsets always sends them when it joins, even if the list is empty, but may omit them
+/// later. A join without offsets therefore shows that the client lacks support, and the soft state remembers this. A
+/// broker restart loses the soft state, after which only an old request version reveals such a client.
+pub(super) fn lacks_offset_support(
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
+    soft_member: Option<&SoftMember>,
+) -> bool {
+    context.request.member_epoch == JOIN_EPOCH
+        || context.version < FIRST_VERSION_WITH_LAG
+        || soft_member.is_some_and(|soft_member| soft_member.omits_offsets)
 }
 
 /// Returns the warm-up tasks in the member's target assignment that have caught up. The next assignment can make them

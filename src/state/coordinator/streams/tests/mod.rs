@@ -25,6 +25,7 @@ mod test_support;
 mod timing;
 mod topics;
 mod traces;
+mod unchanged;
 mod validation;
 
 use script::{Script, check, check_records};
