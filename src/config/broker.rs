@@ -29,7 +29,8 @@ config_table! {
         /// for a disk with high bandwidth and slow fsyncs. With `durability=relaxed`, all records bypass the journal.
         journal_bypass_min_bytes: i64 = "journal.bypass.min.bytes", "196608", Bounds::AtLeast(1), fixed;
         /// Maximum time from a change to the next checkpoint, in milliseconds. A shorter interval leaves less to replay
-        /// at startup.
+        /// at startup. Unless this is set, a checkpoint waits up to five minutes while the only changes are a few
+        /// committed offsets and records of uncompacted topics. It does not wait with relaxed durability or dumps.
         checkpoint_interval_ms: i64 = "checkpoint.interval.ms", "30000", Bounds::AtLeast(1), fixed;
         /// Minimum free disk space, in bytes, in addition to the space for one copy of the KV store. With less, the
         /// broker rejects records, offset commits and new topics until space is freed. Defaults to 256 MiB or a tenth

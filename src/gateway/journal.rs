@@ -109,7 +109,7 @@ impl RemoteJournal for Journal {
         for item in entries.iter().flat_map(|entry| &entry.items) {
             let deleted = match item {
                 Item::Put { key, value } => {
-                    // Copy the key, which shares its buffer with other records.
+                    // Copy the key, which shares its buffer with the value.
                     self.keys.insert(Bytes::copy_from_slice(key));
                     changes.insert(key.clone(), Some(value.clone()));
                     continue;
@@ -118,8 +118,8 @@ impl RemoteJournal for Journal {
                 Item::DeletePrefix { prefix } => {
                     self.keys.range(prefix.clone()..).take_while(|key| key.starts_with(prefix)).cloned().collect()
                 }
-                Item::Append { .. } | Item::Reference(_) => {
-                    return Err(GatewayError::internal("a gateway has no partitions"));
+                Item::MultiPut(_) | Item::Append { .. } | Item::Reference(_) => {
+                    return Err(GatewayError::internal("a gateway stores no committed offsets and no partitions"));
                 }
             };
             changes.extend(deleted.into_iter().filter(|key| self.keys.remove(key)).map(|key| (key, None)));

@@ -1,37 +1,39 @@
-//! Converts the coordinator's counts to metrics. The counts are sampled after each commit batch, so a scrape never
-//! waits for the sequencer.
+//! Converts the coordinator's counts to metrics. The counts are sampled after each commit batch that may have changed
+//! them, so a scrape never waits for the sequencer.
+
+use std::sync::LazyLock;
 
 use super::engine::Engine;
 use crate::metrics::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES, ShareCounts};
 use crate::state::coordinator::{ClassicGroupState, ConsumerGroupState, GroupType, ShareGroupState, StreamsGroupState};
 
+/// The state or type that each label value counts. `None` stands for a state that no group is ever in.
+struct Labels {
+    classic: [Option<ClassicGroupState>; CLASSIC_STATES.len()],
+    consumers: [Option<ConsumerGroupState>; CONSUMER_STATES.len()],
+    streams: [Option<StreamsGroupState>; STREAMS_STATES.len()],
+    protocols: [Option<GroupType>; PROTOCOLS.len()],
+}
+
+static LABELS: LazyLock<Labels> = LazyLock::new(|| Labels {
+    classic: CLASSIC_STATES.map(|label| ClassicGroupState::ALL.iter().copied().find(|state| state.label() == label)),
+    consumers: CONSUMER_STATES
+        .map(|label| ConsumerGroupState::ALL.iter().copied().find(|state| state.name().eq_ignore_ascii_case(label))),
+    streams: STREAMS_STATES.map(|label| StreamsGroupState::ALL.iter().copied().find(|state| state.label() == label)),
+    protocols: PROTOCOLS.map(|label| GroupType::ALL.iter().copied().find(|group_type| group_type.name() == label)),
+});
+
 /// The current counts of groups and offsets.
 pub(super) fn group_counts(engine: &Engine) -> GroupCounts {
     let counts = engine.coordinator().counts();
     let meters = engine.coordinator_meters();
-    let streams_in_state = |label: &str| {
-        let states = StreamsGroupState::ALL.iter().filter(|state| state.label() == label);
-        gauge(states.map(|state| counts.streams(*state)).sum::<usize>())
-    };
-    let consumers_in_state = |label: &str| {
-        let states = ConsumerGroupState::ALL.iter().filter(|state| state.name().eq_ignore_ascii_case(label));
-        gauge(states.map(|state| counts.consumers(*state)).sum::<usize>())
-    };
-    let groups_of_protocol = |label: &str| {
-        let types = GroupType::ALL.iter().filter(|group_type| group_type.name() == label);
-        gauge(types.map(|group_type| counts.of_type(*group_type)).sum::<usize>())
-    };
-    let classic_in_state = |label: &str| {
-        let states = ClassicGroupState::ALL.iter().filter(|state| state.label() == label);
-        gauge(states.map(|state| engine.classic_groups_in(*state)).sum::<usize>())
-    };
     GroupCounts {
-        classic_by_state: CLASSIC_STATES.map(classic_in_state),
+        classic_by_state: gauges(LABELS.classic, |state| engine.classic_groups_in(state)),
         classic_rebalances: gauge(meters.classic_rebalances),
-        streams_by_state: STREAMS_STATES.map(streams_in_state),
-        consumers_by_state: CONSUMER_STATES.map(consumers_in_state),
+        streams_by_state: gauges(LABELS.streams, |state| counts.streams(state)),
+        consumers_by_state: gauges(LABELS.consumers, |state| counts.consumers(state)),
         shares: share_counts(engine),
-        by_protocol: PROTOCOLS.map(groups_of_protocol),
+        by_protocol: gauges(LABELS.protocols, |group_type| counts.of_type(group_type)),
         committed_offsets: gauge(engine.coordinator().offset_count()),
         consumer_rebalances: gauge(meters.consumer_rebalances),
         streams_rebalances: gauge(meters.streams_rebalances),
@@ -64,6 +66,10 @@ fn share_counts(engine: &Engine) -> ShareCounts {
             meters.dead_letter_failed,
         ],
     }
+}
+
+fn gauges<T, const N: usize>(labels: [Option<T>; N], count: impl Fn(T) -> usize) -> [i64; N] {
+    labels.map(|label| gauge(label.map_or(0, &count)))
 }
 
 fn gauge(count: impl TryInto<i64>) -> i64 {

@@ -204,6 +204,7 @@ impl LoadedRuntime {
             journal: recovery.journal,
             batches: batches_rx,
             appender: commit::appender::Appender::new(recovery.log_writer, &options),
+            staged: commit::staged::StagedBatches::default(),
             checkpoints,
             logs: Arc::clone(&recovery.logs),
             progress: Arc::clone(&progress),

@@ -6,6 +6,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
+use super::bare_values::BareValues;
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::persist;
 use crate::state::partitions::{self, PartitionStates};
@@ -20,6 +21,8 @@ type PartitionProducer = (TopicPartition, ProducerId);
 pub(crate) struct DirtyState {
     /// The latest value of each changed key, or `None` if the key was deleted.
     values: BTreeMap<Box<[u8]>, Option<Box<[u8]>>>,
+    /// The values from multi-puts. Each is newer than the same key's entry in `values`.
+    bare_values: BareValues,
     deleted_prefixes: BTreeSet<Bytes>,
     /// The log end offset of each partition that was appended to.
     log_ends: BTreeMap<TopicPartition, Offset>,
@@ -44,6 +47,7 @@ impl DirtyState {
         for item in &entry.items {
             match item {
                 Item::Put { key, value } => self.set(key, Some(value)),
+                Item::MultiPut(put) => self.bare_values.set(entry.lsn, put),
                 Item::Delete { key } => self.set(key, None),
                 Item::DeletePrefix { prefix } => self.delete_prefix(prefix),
                 Item::Append { partition, batch, .. } => self.append(*partition, batch),
@@ -52,9 +56,10 @@ impl DirtyState {
         }
     }
 
-    /// Sets the latest value of `key`. The key and value are copied, because a journal item shares its buffer with
-    /// other items. Most updates keep the value's size and are done in place.
+    /// Sets the latest value of `key`. The key and value are copied, because a journal item's buffer has spare
+    /// capacity. Most updates keep the value's size and are done in place.
     fn set(&mut self, key: &[u8], value: Option<&[u8]>) {
+        self.bare_values.remove(key);
         if let (Some(Some(old)), Some(new)) = (self.values.get_mut(key), value)
             && old.len() == new.len()
         {
@@ -66,6 +71,7 @@ impl DirtyState {
     }
 
     fn delete_prefix(&mut self, prefix: &Bytes) {
+        self.bare_values.remove_prefix(prefix);
         let from_prefix = self.values.range::<[u8], _>((Bound::Included(&**prefix), Bound::Unbounded));
         let matching_keys: Vec<_> =
             from_prefix.map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect();
@@ -93,7 +99,7 @@ impl DirtyState {
 
     /// The approximate memory used by the changes, in bytes.
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes + self.bare_values.bytes()
     }
 
     /// The total size of the appended record batches.
@@ -102,7 +108,10 @@ impl DirtyState {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.values.is_empty() && self.deleted_prefixes.is_empty() && self.log_ends.is_empty()
+        self.values.is_empty()
+            && self.bare_values.is_empty()
+            && self.deleted_prefixes.is_empty()
+            && self.log_ends.is_empty()
     }
 
     /// The LSN of the last tracked entry.
@@ -121,6 +130,16 @@ impl DirtyState {
     /// Whether any log was appended to.
     pub(crate) fn has_appends(&self) -> bool {
         !self.log_ends.is_empty()
+    }
+
+    /// Whether all changes are appends and committed offsets.
+    pub(crate) fn has_only_appends_and_offsets(&self) -> bool {
+        self.values.is_empty() && self.deleted_prefixes.is_empty()
+    }
+
+    /// The partitions that were appended to, in order.
+    pub(crate) fn appended_partitions(&self) -> impl Iterator<Item = TopicPartition> {
+        self.log_ends.keys().copied()
     }
 
     /// The log end offset of `partition`, if it was appended to.
@@ -146,15 +165,23 @@ impl DirtyState {
             match persist::partition_item(self.last_lsn, record) {
                 Item::Put { key, value } => self.set(&key, Some(&value)),
                 Item::Delete { key } => self.set(&key, None),
-                Item::DeletePrefix { .. } | Item::Append { .. } | Item::Reference(_) => {
+                Item::MultiPut(_) | Item::DeletePrefix { .. } | Item::Append { .. } | Item::Reference(_) => {
                     unreachable!("a log end offset or a producer state is one key")
                 }
             }
         }
     }
 
+    /// Gives the values from multi-puts their keys and envelopes.
+    fn complete_bare_values(&mut self) {
+        for (key, value) in std::mem::take(&mut self.bare_values).into_entries() {
+            self.set(&key, Some(&value));
+        }
+    }
+
     /// Visits the store's entries in key order, with these changes applied on top.
-    pub(crate) fn overlay(&self, store: &mut dyn KvStore, visit: Visit<'_>) -> Result<(), StoreError> {
+    pub(crate) fn overlay(&mut self, store: &mut dyn KvStore, visit: Visit<'_>) -> Result<(), StoreError> {
+        self.complete_bare_values();
         let mut changed = self.values.iter().peekable();
         store.load(&mut |key, value| {
             let mut is_changed = false;
@@ -168,7 +195,8 @@ impl DirtyState {
     }
 
     /// Returns the changes for a checkpoint: prefix deletions first, then the latest value of each key.
-    pub(crate) fn into_changes(self) -> Vec<Change> {
+    pub(crate) fn into_changes(mut self) -> Vec<Change> {
+        self.complete_bare_values();
         let prefixes = self.deleted_prefixes.into_iter().map(|prefix| Change::DeletePrefix { prefix });
         let values = self.values.into_iter().map(|(key, value)| match value {
             Some(value) => Change::Put { key: key.into(), value: value.into() },
@@ -181,6 +209,9 @@ impl DirtyState {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::runtime::persist::{coordinator_item, coordinator_items};
+    use crate::state::coordinator::{OffsetCommitValue, Record};
+    use crate::types::{GroupId, Rng, TimestampMs, TopicId};
 
     fn put(key: &'static [u8], value: &'static [u8]) -> Item {
         Item::Put { key: Bytes::from_static(key), value: Bytes::from_static(value) }
@@ -216,6 +247,48 @@ mod tests {
             Change::Put { key: Bytes::from_static(b"g2"), value: Bytes::from_static(b"other") },
         ];
         assert_eq!(dirty.into_changes(), expected);
+    }
+
+    fn pick<T: Copy, const N: usize>(rng: &mut Rng, choices: [T; N]) -> T {
+        choices[usize::try_from(rng.below(N as u64)).unwrap()]
+    }
+
+    /// A random offset record or group deletion, in a key space that is small enough for frequent collisions.
+    fn any_record(rng: &mut Rng) -> Record {
+        let group = GroupId::from(pick(rng, ["g", "g1"]));
+        let value = OffsetCommitValue {
+            offset: pick(rng, [1, 2, 3]),
+            leader_epoch: -1,
+            metadata: pick(rng, ["", "some metadata"]).to_owned(),
+            commit_timestamp: TimestampMs(5),
+            expire_timestamp: None,
+            topic_id: TopicId::ZERO,
+            sent: None,
+        };
+        let (topic, partition) = (pick(rng, ["in", "in", "out"]).into(), pick(rng, [0, 1, 300]));
+        match rng.below(20) {
+            0 => Record::GroupDeleted { group },
+            1..=3 => Record::OffsetCommit { group, topic, partition, value: None },
+            _ => Record::OffsetCommit { group, topic, partition, value: Some(value) },
+        }
+    }
+
+    #[test]
+    fn multi_puts_give_the_same_checkpoint_as_one_put_per_offset() {
+        for seed in 0..200 {
+            let mut rng = Rng::from_seed(seed);
+            let (mut mixed, mut single) = (DirtyState::default(), DirtyState::default());
+            for lsn in (1..20).map(Lsn) {
+                let records: Vec<_> = (0..=rng.below(6)).map(|_| any_record(&mut rng)).collect();
+                let puts = Entry { lsn, items: records.iter().map(|record| coordinator_item(lsn, record)).collect() };
+                let multi_puts = Entry { lsn, items: coordinator_items(lsn, &records).collect() };
+                single.track(&puts);
+                // The journal of an earlier format has only puts.
+                mixed.track(if rng.below(4) == 0 { &puts } else { &multi_puts });
+            }
+            assert!(mixed.bytes() >= single.bytes(), "seed {seed}: the estimate covers the completed values");
+            assert_eq!(mixed.into_changes(), single.into_changes(), "seed {seed}");
+        }
     }
 
     #[test]

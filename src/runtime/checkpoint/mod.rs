@@ -4,6 +4,7 @@
 //! to its LSN can be recycled. The checkpointer thread shares no state with the engine: the sequencer hands it the
 //! changes as of the checkpoint's LSN.
 
+mod bare_values;
 pub(super) mod dirty;
 pub(super) mod dumps;
 pub(super) mod policy;
@@ -24,6 +25,7 @@ use crate::storage::journal::ExcessSpares;
 use crate::storage::log;
 use crate::storage::store::{Change, KvStore, StoreError};
 use crate::types::Lsn;
+use dirty::DirtyState;
 use dumps::PeriodicDumps;
 
 /// A checkpoint reserves disk space before it writes only if the free space is at most this much.
@@ -32,7 +34,7 @@ const RESERVE_BELOW_BYTES: u64 = 4 << 30;
 /// The changes that bring the KV store up to `lsn`.
 pub(super) struct CheckpointBatch {
     pub(super) lsn: Lsn,
-    pub(super) changes: Vec<Change>,
+    pub(super) dirty: DirtyState,
     /// The value of [`Progress::journal_bytes`] when the batch was taken.
     pub(super) journal_bytes: u64,
 }
@@ -99,14 +101,16 @@ impl Checkpointer {
     /// The second phase of a checkpoint: writes the batch to the KV store. The journal up to the batch's LSN is then
     /// obsolete.
     pub(super) fn write_to_store(&mut self, job: Job) -> Result<(), Failure> {
-        let Job { batch, segments, excess_spares } = job;
+        let Job { mut batch, segments, excess_spares } = job;
         let stored_lsn = Lsn(self.progress.stored_lsn.load(Ordering::Acquire));
         assert!(batch.lsn >= stored_lsn, "the KV store never goes back to an earlier LSN");
         if let Err(error) = excess_spares.remove() {
             tracing::warn!(%error, "old journal files could not be removed");
         }
-        self.reserve_for(&batch.changes).map_err(|error| Failure::store(&error))?;
-        self.store.checkpoint(batch.lsn, &batch.changes).map_err(|error| Failure::store(&error))?;
+        let changes = std::mem::take(&mut batch.dirty).into_changes();
+        self.reserve_for(&changes).map_err(|error| Failure::store(&error))?;
+        self.store.checkpoint(batch.lsn, &changes).map_err(|error| Failure::store(&error))?;
+        drop(changes);
         segments.complete();
         if let Some(dumps) = &mut self.dumps {
             dumps.write_if_due(self.store.as_mut(), &batch);

@@ -25,6 +25,10 @@ const FILE_BYTES_MAX: u64 = 16 * 1024 * 1024;
 const MARGIN_FILES: u64 = 5;
 /// Maximum value of `CheckpointPolicy::batch_bytes`.
 const BATCH_BYTES_MAX: usize = 2 * MIB;
+/// How long a checkpoint with little to store may wait, unless `checkpoint.interval.ms` is set.
+const QUIET_INTERVAL_MS: i64 = 300_000;
+/// A checkpoint has little to store below this much journal and this many bytes of record batches.
+pub(crate) const QUIET_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Checkpoint triggers and journal size limits.
 #[derive(Clone, Copy, Debug)]
@@ -44,6 +48,8 @@ pub(crate) struct CheckpointPolicy {
     pub(crate) batch_bytes: usize,
     /// Checkpoint at most this long after the first change since the previous checkpoint.
     pub(crate) interval_ms: i64,
+    /// The same limit while there is little to store and nothing waits for the checkpoint.
+    pub(crate) quiet_interval_ms: i64,
 }
 
 impl CheckpointPolicy {
@@ -51,6 +57,11 @@ impl CheckpointPolicy {
     pub(crate) fn of(config: &Config) -> Self {
         let max_bytes = u64::try_from(config.journal_max_bytes).unwrap_or(u64::MAX);
         let file_bytes = (max_bytes / FILES).min(FILE_BYTES_MAX);
+        let interval_ms = config.checkpoint_interval_ms;
+        let is_default_interval = config.explicit_text("checkpoint.interval.ms").is_none()
+            && interval_ms == Config::default().checkpoint_interval_ms;
+        // With relaxed durability the interval bounds the loss, and dumps are written after checkpoints.
+        let may_postpone = is_default_interval && config.durability == "synced" && config.dump_interval_ms == 0;
         Self {
             dirty_bytes: (config.memory_budget().pool(Purpose::LogCache).capacity() / 2).clamp(MIB, 8 * MIB),
             // Recycling files early makes syncs cheaper, because writing to a recycled file does not change its length.
@@ -59,7 +70,8 @@ impl CheckpointPolicy {
             file_bytes,
             disk_bytes_max: if config.dump_interval_ms > 0 { max_bytes.saturating_mul(2) } else { max_bytes },
             batch_bytes: usize::try_from(file_bytes / 4).unwrap_or(usize::MAX).clamp(1, BATCH_BYTES_MAX),
-            interval_ms: config.checkpoint_interval_ms,
+            interval_ms,
+            quiet_interval_ms: if may_postpone { QUIET_INTERVAL_MS } else { interval_ms },
         }
     }
 }

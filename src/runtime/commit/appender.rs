@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::config::{Config, TopicConfig};
 use crate::runtime::{Clock, Durability, Options};
 use crate::storage::journal::{Entry, Item, Reference};
-use crate::storage::log::{BatchLocation, LogError, LogWriter, SegmentSettings};
+use crate::storage::log::{BatchLocation, LogError, LogSync, LogWriter, SegmentSettings};
 use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
 
 /// The committer's access to the partition logs.
@@ -32,8 +32,9 @@ impl Appender {
         Self { writer, config, clock, durability, recovered }
     }
 
-    /// Appends the batches in `entries`, and replaces those that bypass the journal with references.
-    pub(super) fn append(&mut self, entries: &mut [Entry], image: &MetadataImage) -> Result<(), LogError> {
+    /// Appends the batches in `entries`, and replaces those that bypass the journal with references. Returns the
+    /// syncs that must succeed before these entries or any later ones are written to the journal.
+    pub(super) fn append(&mut self, entries: &mut [Entry], image: &MetadataImage) -> Result<Vec<LogSync>, LogError> {
         let to_sync = self.partitions_to_sync(entries);
         let is_relaxed = self.durability != Durability::Synced;
         let now = self.clock.now();
@@ -45,18 +46,23 @@ impl Appender {
                 _ => segment_settings(image, &self.config, partition.topic_id),
             };
             cached = Some((partition.topic_id, settings));
-            let BatchLocation { segment, position } =
-                self.writer.append(partition, Offset(base_offset), batch, &settings, now)?;
             let is_synced = to_sync.contains(&partition);
-            if let Some(&header) = batch.first_chunk().filter(|_| is_synced || is_relaxed) {
-                *item = Item::Reference(Box::new(Reference { partition, segment, position, header, is_synced }));
+            if !is_synced && !is_relaxed {
+                self.writer.append(partition, Offset(base_offset), batch, &settings, now)?;
+                continue;
             }
+            let BatchLocation { segment, position } =
+                self.writer.append_to_buffer(partition, Offset(base_offset), batch, &settings, now)?;
+            let header = *batch.first_chunk().expect("the log accepts only batches with a header");
+            *item = Item::Reference(Box::new(Reference { partition, segment, position, header, is_synced }));
         }
-        if is_relaxed {
-            // A referenced batch must survive a kill of the process.
-            self.writer.write_buffers()?;
+        if self.durability == Durability::Synced {
+            return Ok(self.writer.begin_syncs(&to_sync));
         }
-        self.writer.sync_partitions(&to_sync)
+        // A referenced batch must survive a kill of the process.
+        self.writer.write_buffers()?;
+        self.writer.sync_partitions(&to_sync)?;
+        Ok(Vec::new())
     }
 
     fn partitions_to_sync(&mut self, entries: &[Entry]) -> BTreeSet<TopicPartition> {

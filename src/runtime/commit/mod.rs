@@ -1,17 +1,26 @@
 //! Group commit: the committer thread makes many journal entries durable with one fsync, then sends their replies.
 //!
-//! The sequencer queues [`CommitBatch`]es. Each group commit merges the queued batches, passes their record batches to
-//! the [`Appender`], writes them to the journal and syncs it once. New batches accumulate during the sync, so a busy broker shares one fsync among many requests, while
-//! an idle broker commits immediately.
+//! The sequencer queues [`CommitBatch`]es, and the committer handles them in two steps:
+//!
+//! 1. It *stages* the queued batches: the [`Appender`] appends their record batches to the logs, and the [`SyncPool`]
+//!    starts to sync the large ones.
+//! 2. It *commits* the leading staged batches whose syncs have completed: it writes them to the journal and syncs it once.
+//!
+//! New batches accumulate during the journal's sync, so a busy broker shares one fsync among many requests, while an idle
+//! broker commits immediately.
 //!
 //! A failed write is fatal, because the state of the disk is unknown after a failed fsync. Pending requests fail, the
 //! broker exits, and the next startup recovers everything that was synced.
 
 pub(super) mod appender;
 pub(super) mod pause;
+pub(super) mod staged;
+mod sync_pool;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{self, Thread};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -25,17 +34,21 @@ use crate::memory::Reservation;
 use crate::metrics::Metrics;
 use crate::state::registry::RegistryImage;
 use crate::storage::journal::{Entry, Item, Journal};
-use crate::storage::log::Logs;
+use crate::storage::log::{LogSync, Logs};
 use crate::storage::store::LossMarker;
 use crate::types::{AccessImage, Lsn, MetadataImage, Offset, TopicPartition};
 use appender::Appender;
 use pause::Pause;
+use staged::{StagedBatches, SyncJob};
+use sync_pool::SyncPool;
 
 /// The result of one pass of the sequencer, to be made durable by the committer.
 #[derive(Default)]
 pub(super) struct CommitBatch {
     /// The journal entries, in LSN order.
     pub(super) entries: Vec<Entry>,
+    /// How much smaller the entries have become because references have replaced their record batches.
+    pub(super) bypassed_bytes: usize,
     /// The memory reservations of the requests in this batch.
     pub(super) memory: Vec<Arc<Reservation>>,
     /// Replies that depend on these entries, or on earlier entries that are not durable yet.
@@ -64,24 +77,29 @@ pub(super) struct CommitBatch {
 impl CommitBatch {
     /// Merges `first` with the batches queued after it, for one group commit.
     pub(super) fn merge_queued(first: Self, queue: &mut mpsc::Receiver<Self>) -> Self {
-        let mut merged = first;
-        let mut bytes = total_bytes(&merged.entries);
-        while bytes < GROUP_COMMIT_BYTES_MAX && !merged.ends_group_commit() {
-            let Ok(next) = queue.try_recv() else { break };
+        first.merge_all(|| queue.try_recv().ok())
+    }
+
+    /// Appends the batches that `next` returns, for as long as they may share a group commit.
+    fn merge_all(mut self, mut next: impl FnMut() -> Option<Self>) -> Self {
+        let mut bytes = total_bytes(&self.entries);
+        while bytes < GROUP_COMMIT_BYTES_MAX && !self.ends_group_commit() {
+            let Some(next) = next() else { break };
             bytes += total_bytes(&next.entries);
-            merged.entries.extend(next.entries);
-            merged.memory.extend(next.memory);
-            merged.replies.extend(next.replies);
-            merged.log_updates.extend(next.log_updates);
-            merged.rolls.extend(next.rolls);
-            merged.image = next.image.or(merged.image);
-            merged.access = next.access.or(merged.access);
-            merged.registry = next.registry.or(merged.registry);
-            merged.checkpoint = next.checkpoint;
-            merged.pause = next.pause;
-            merged.backups = next.backups;
+            self.entries.extend(next.entries);
+            self.bypassed_bytes += next.bypassed_bytes;
+            self.memory.extend(next.memory);
+            self.replies.extend(next.replies);
+            self.log_updates.extend(next.log_updates);
+            self.rolls.extend(next.rolls);
+            self.image = next.image.or(self.image);
+            self.access = next.access.or(self.access);
+            self.registry = next.registry.or(self.registry);
+            self.checkpoint = next.checkpoint;
+            self.pause = next.pause;
+            self.backups = next.backups;
         }
-        merged
+        self
     }
 
     /// Whether the batch has a checkpoint, a pause or a backup, each of which must see no later entries.
@@ -135,11 +153,32 @@ impl Progress {
 /// A group commit merges no more batches once its entries reach this size.
 const GROUP_COMMIT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
+/// A fatal error, with the batch whose requests must be failed.
+pub(super) type CommitError = Box<(CommitBatch, Failure)>;
+
+/// What wakes the committer.
+#[allow(clippy::large_enum_variant, reason = "events are not stored")]
+enum Event {
+    Queued(CommitBatch),
+    /// The syncs of the first staged batch have completed.
+    Synced,
+}
+
+/// Wakes a parked thread.
+struct Unpark(Thread);
+
+impl Wake for Unpark {
+    fn wake(self: Arc<Self>) {
+        self.0.unpark();
+    }
+}
+
 /// The state of the committer thread.
 pub(super) struct Committer {
     pub(super) journal: Journal,
     pub(super) batches: mpsc::Receiver<CommitBatch>,
     pub(super) appender: Appender,
+    pub(super) staged: StagedBatches,
     pub(super) checkpoints: mpsc::Sender<Work>,
     pub(super) logs: Arc<Logs>,
     pub(super) progress: Arc<Progress>,
@@ -163,11 +202,13 @@ pub(super) struct Committer {
 impl Committer {
     /// Runs until the sequencer has exited and all its batches are durable, or until a write fails.
     pub(super) fn run(mut self) {
-        while let Some(first) = self.batches.blocking_recv() {
+        let mut pool = SyncPool::default();
+        let waker = Waker::from(Arc::new(Unpark(thread::current())));
+        while let Some(event) = self.next_event(&waker) {
             if self.crashed.load(Ordering::Acquire) {
                 return;
             }
-            if let Err(error) = self.group_commit(first) {
+            if let Err(error) = self.handle(event, &mut pool) {
                 let (batch, failure) = *error;
                 self.fail(batch, failure);
                 return;
@@ -185,14 +226,60 @@ impl Committer {
         marker.remove().map_err(|error| Failure::data_dir(&error))
     }
 
-    /// Performs one group commit: makes `first` and the batches queued after it durable, then sends their replies. An
-    /// error is fatal and carries the batch whose requests must be failed.
-    pub(super) fn group_commit(&mut self, first: CommitBatch) -> Result<(), Box<(CommitBatch, Failure)>> {
+    /// Waits for something to do. Returns `None` once the sequencer has exited and nothing is staged.
+    fn next_event(&mut self, waker: &Waker) -> Option<Event> {
+        let context = &mut Context::from_waker(waker);
+        loop {
+            if self.staged.has_capacity() {
+                match self.batches.poll_recv(context) {
+                    Poll::Ready(Some(batch)) => return Some(Event::Queued(batch)),
+                    Poll::Ready(None) if self.staged.is_empty() => return None,
+                    Poll::Ready(None) | Poll::Pending => {}
+                }
+            }
+            if self.staged.poll_first(context).is_ready() {
+                return Some(Event::Synced);
+            }
+            thread::park();
+        }
+    }
+
+    fn handle(&mut self, event: Event, pool: &mut SyncPool) -> Result<(), CommitError> {
+        if let Event::Queued(first) = event {
+            let jobs = self.stage(first)?;
+            pool.submit(jobs, self.staged.pending_syncs());
+        }
+        self.group_commit()
+    }
+
+    /// Stages `first` and the batches queued after it. The caller must run the returned jobs.
+    pub(super) fn stage(&mut self, first: CommitBatch) -> Result<Vec<SyncJob>, CommitError> {
         let mut batch = CommitBatch::merge_queued(first, &mut self.batches);
-        let pause = batch.pause.take();
         // Recycle before the write as well as after it. The sequencer may have accepted this batch only because a
         // checkpoint made old journal files recyclable.
-        if let Err(failure) = self.recycle().and_then(|()| self.write(&mut batch)) {
+        match self.recycle().and_then(|()| self.append(&mut batch)) {
+            Ok(syncs) => Ok(self.staged.push(batch, syncs)),
+            Err(failure) => Err(Box::new((batch, failure))),
+        }
+    }
+
+    fn append(&mut self, batch: &mut CommitBatch) -> Result<Vec<LogSync>, Failure> {
+        let bytes_before = total_bytes(&batch.entries);
+        let image = Arc::clone(&self.image.borrow());
+        let syncs = self.appender.append(&mut batch.entries, &image)?;
+        batch.bypassed_bytes = bytes_before - total_bytes(&batch.entries);
+        Ok(syncs)
+    }
+
+    /// Performs one group commit, if the first staged batch is synced: makes that batch and the synced ones after it
+    /// durable, then sends their replies.
+    pub(super) fn group_commit(&mut self) -> Result<(), CommitError> {
+        let first = self.staged.pop_synced().map_err(|failure| Box::new((CommitBatch::default(), failure)))?;
+        let Some(first) = first else { return Ok(()) };
+        // The failed sync of a later batch is reported by the next call.
+        let mut batch = first.merge_all(|| self.staged.pop_synced().ok().flatten());
+        let pause = batch.pause.take();
+        if let Err(failure) = self.write(&batch) {
             return Err(Box::new((batch, failure)));
         }
         let last_lsn = batch.entries.last().map(|entry| entry.lsn);
@@ -227,12 +314,10 @@ impl Committer {
         Ok(())
     }
 
-    fn write(&mut self, batch: &mut CommitBatch) -> Result<(), Failure> {
-        let entries = &mut batch.entries;
+    fn write(&mut self, batch: &CommitBatch) -> Result<(), Failure> {
+        let entries = &batch.entries;
         let Some(last_lsn) = entries.last().map(|entry| entry.lsn) else { return Ok(()) };
-        let bytes = u64::try_from(total_bytes(entries)).unwrap_or(u64::MAX);
-        let image = Arc::clone(&self.image.borrow());
-        self.appender.append(entries, &image)?;
+        let bytes = u64::try_from(total_bytes(entries) + batch.bypassed_bytes).unwrap_or(u64::MAX);
         let live_bytes_before = self.journal.live_bytes();
         self.journal.write(entries)?;
         if self.durability == Durability::Synced {
@@ -327,6 +412,7 @@ impl Committer {
     fn start_checkpoint(&mut self, checkpoint_batch: CheckpointBatch) -> Result<(), Failure> {
         let durable_lsn = Lsn(self.progress.durable_lsn.load(Ordering::Acquire));
         assert_eq!(checkpoint_batch.lsn, durable_lsn, "a checkpoint covers exactly the journaled changes");
+        assert!(self.staged.is_empty(), "the logs have no batches beyond the checkpoint");
         // After the checkpoint, compaction may delete segments too. Recovery from an older dump would look for them.
         if self.appender.writer.has_pending_deletes() || self.progress.dumped_lsn.load(Ordering::Acquire) != u64::MAX {
             self.sync_everything()?;
@@ -346,18 +432,17 @@ impl Committer {
         Ok(())
     }
 
-    /// Fails `batch` and all queued batches. Nothing is retried, because the state of the disk is unknown after a
+    /// Fails `batch` and all staged and queued batches. Nothing is retried, because the state of the disk is unknown after a
     /// failed sync.
     fn fail(mut self, batch: CommitBatch, failure: Failure) {
         tracing::error!(%failure, "write failed; the broker is shutting down. {}", self.durability.after_failure());
         self.status.send_replace(Status::Failed(failure));
         self.batches.close();
-        let mut next = Some(batch);
-        while let Some(failed) = next {
+        let queued = std::iter::from_fn(|| self.batches.blocking_recv());
+        for failed in [batch].into_iter().chain(self.staged.drain()).chain(queued) {
             for (sender, _) in failed.replies {
                 let _ = sender.send(Err(Unavailable::Failed));
             }
-            next = self.batches.blocking_recv();
         }
     }
 }
@@ -369,6 +454,7 @@ pub(super) fn total_bytes(entries: &[Entry]) -> usize {
 fn item_bytes(item: &Item) -> usize {
     match item {
         Item::Put { key, value } => key.len() + value.len(),
+        Item::MultiPut(put) => put.prefix.len() + put.encoded_values().len(),
         Item::Delete { key } => key.len(),
         Item::DeletePrefix { prefix } => prefix.len(),
         Item::Append { batch, .. } => batch.len(),

@@ -83,6 +83,8 @@ pub(crate) struct Step {
     pub(crate) assignments: Vec<coordinator::AssignmentTask>,
     /// A request to pause all writes after this commit batch.
     pub(crate) pause: Option<Pause>,
+    /// Whether the input has certainly changed no group state and no counter.
+    pub(crate) is_inert: bool,
     /// Set if this input made a group stable.
     pub(crate) stabilized: Option<coordinator::unstable::Stabilized>,
 }
@@ -356,8 +358,10 @@ impl Engine {
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
         let (group, origin) = (Coordinator::scope(&input), events::groups::Origin::of(&input));
+        let needs_records = input.changes_only_by_records();
         let decide = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.decide(soft, env, input);
         if let Some(decision) = catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, decide) {
+            step.is_inert = needs_records && decision.records.is_empty();
             let is_routine = origin.is_routine(&decision.records);
             if !is_routine {
                 origin.log_deletions(&decision.records);
@@ -371,6 +375,9 @@ impl Engine {
                     events::groups::log_rebalance(group, history_entry);
                 }
             }
+        }
+        if step.is_inert {
+            return;
         }
         let MachineState { hard, soft } = &mut self.coordinator;
         step.stabilized = group.and_then(|group| hard.track_stability(soft, group, self.env.now));

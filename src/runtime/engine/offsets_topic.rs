@@ -113,15 +113,17 @@ impl Engine {
         let lsn = self.last_lsn.next();
         let is_subscribed = self.offsets_subscription.as_ref().is_some_and(|current| self.env.now < current.expires);
         let mut page = if is_subscribed { self.offsets_topic_page() } else { None };
-        for record in records {
-            if let Some(current) = &mut page {
-                let fits = current.add_change(&self.coordinator.hard, record);
-                if !fits {
-                    page = None;
-                }
+        let mut rest = records;
+        while let Some(current) = &mut page
+            && let Some(record) = rest.split_off_first()
+        {
+            let fits = current.add_change(&self.coordinator.hard, record);
+            if !fits {
+                page = None;
             }
             self.coordinator.hard.replay(lsn, record);
         }
+        self.coordinator.hard.replay_all(lsn, rest);
         if let Some(page) = page {
             self.append_page(page, items, step);
         } else if let Some(subscription) = self.offsets_subscription.as_mut().filter(|_| !records.is_empty()) {

@@ -156,7 +156,7 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     journal_scan.torn_tail.iter().for_each(log_torn_tail);
 
     let mut engine = Engine::new(env);
-    let records = replay(&mut engine, store.as_mut(), &suffix.dirty)?;
+    let records = replay(&mut engine, store.as_mut(), &mut suffix.dirty)?;
     let bounds = recovered_bounds(&engine, &suffix);
     let image = Arc::clone(engine.image());
     let log_options =
@@ -324,7 +324,7 @@ pub(crate) fn replay_appends(
             let (partition, batch, is_reference) = match item {
                 Item::Append { partition, batch, .. } => (partition, batch, false),
                 Item::Reference(reference) => (reference.partition, Bytes::copy_from_slice(&reference.header), true),
-                Item::Put { .. } | Item::Delete { .. } | Item::DeletePrefix { .. } => continue,
+                Item::Put { .. } | Item::MultiPut(_) | Item::Delete { .. } | Item::DeletePrefix { .. } => continue,
             };
             if image.topic_by_id(partition.topic_id).is_some() {
                 let header = BatchHeader::parse(&batch).map_err(|error| JournalError::Rejected(Box::new(error)))?;

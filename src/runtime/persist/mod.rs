@@ -19,15 +19,17 @@ use bytes::BytesMut;
 
 use crate::state::coordinator::group_records;
 use crate::state::{access, coordinator, metadata, partitions, registry, share_partitions, transactions};
-use crate::storage::journal::Item;
+use crate::storage::journal::{Item, MultiPut};
 use crate::storage::store::envelope::{self, Envelope, EnvelopeError};
 use crate::storage::store::keys::{KeyError, Kind};
 use crate::storage::store::versions::Versioned;
 use crate::storage::store::{Key, StoreError};
-use crate::types::{GroupId, Lsn, Offset};
+use crate::types::{GroupId, Lsn, Offset, TopicName};
 
-/// The typical size of the key and value of an offset commit, used to preallocate buffers.
+/// The typical size of a key and its value, used to preallocate buffers.
 const TYPICAL_ITEM_BYTES: usize = 192;
+/// The typical size of a committed offset's payload, likewise.
+const TYPICAL_OFFSET_BYTES: usize = 64;
 
 /// A record of any state machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,11 +50,49 @@ pub(crate) enum Record {
     Transactions(transactions::Record),
 }
 
-/// The journal items for coordinator records. An offset commit can have dozens of records, so the items share one
-/// allocation.
+/// The journal items for coordinator records. Consecutive committed offsets of one group and topic share an item.
 pub(crate) fn coordinator_items(lsn: Lsn, records: &[coordinator::Record]) -> impl Iterator<Item = Item> {
-    let mut buffer = BytesMut::with_capacity(records.len() * TYPICAL_ITEM_BYTES);
-    records.iter().map(move |record| coordinator_item(&mut buffer, lsn, record))
+    let is_same_commit = |first: &coordinator::Record, next: &coordinator::Record| {
+        let (Some(first), Some(next)) = (CommittedOffset::of(first), CommittedOffset::of(next)) else { return false };
+        first.group == next.group && first.topic == next.topic
+    };
+    records.chunk_by(is_same_commit).map(move |run| match run {
+        [record] if CommittedOffset::of(record).is_none() => coordinator_item(lsn, record),
+        offsets => Item::MultiPut(Box::new(offsets_item(offsets))),
+    })
+}
+
+/// The fields of a record that commits an offset.
+struct CommittedOffset<'a> {
+    group: &'a GroupId,
+    topic: &'a TopicName,
+    partition: i32,
+    value: &'a coordinator::OffsetCommitValue,
+}
+
+impl<'a> CommittedOffset<'a> {
+    fn of(record: &'a coordinator::Record) -> Option<Self> {
+        let coordinator::Record::OffsetCommit { group, topic, partition, value } = record else { return None };
+        Some(Self { group, topic, partition: *partition, value: value.as_ref()? })
+    }
+}
+
+/// The multi-put for committed offsets of one group and topic.
+fn offsets_item(records: &[coordinator::Record]) -> MultiPut {
+    let first = records.first().and_then(CommittedOffset::of).expect("the records are committed offsets");
+    let key = Key::OffsetCommit(first.group.clone(), first.topic.clone(), first.partition);
+    let mut key_bytes = BytesMut::with_capacity(TYPICAL_ITEM_BYTES);
+    key.encode_to(&mut key_bytes);
+    let prefix = key_bytes.strip_suffix(&Key::offset_suffix(first.partition)).expect("the key ends with its partition");
+    let version = coordinator::OffsetCommitValue::VERSION;
+    let mut put = MultiPut::with_capacity(prefix, key.record_type(), version, records.len(), TYPICAL_OFFSET_BYTES);
+    let mut payload = Vec::with_capacity(TYPICAL_OFFSET_BYTES);
+    for offset in records.iter().filter_map(CommittedOffset::of) {
+        payload.clear();
+        envelope::encode_payload(&mut payload, offset.value);
+        put.push(Key::offset_suffix(offset.partition), &payload);
+    }
+    put
 }
 
 /// The journal item for an ACL, credential or quota record.
@@ -133,14 +173,10 @@ pub(crate) fn share_partition_item(lsn: Lsn, record: &share_partitions::Record) 
 }
 
 fn item<T: Versioned>(lsn: Lsn, key: &Key, value: Option<&T>) -> Item {
-    item_in(&mut BytesMut::with_capacity(TYPICAL_ITEM_BYTES), lsn, key, value)
-}
-
-/// Encodes an item into the spare capacity of `buffer`, which is empty before and after the call.
-fn item_in<T: Versioned>(buffer: &mut BytesMut, lsn: Lsn, key: &Key, value: Option<&T>) -> Item {
-    key.encode_to(buffer);
-    let Some(value) = value else { return Item::Delete { key: buffer.split().freeze() } };
-    let (key, value) = envelope::encode_after_key(buffer, key.record_type(), T::VERSION, lsn, value);
+    let mut buffer = BytesMut::with_capacity(TYPICAL_ITEM_BYTES);
+    key.encode_to(&mut buffer);
+    let Some(value) = value else { return Item::Delete { key: buffer.freeze() } };
+    let (key, value) = envelope::encode_after_key(&mut buffer, key.record_type(), T::VERSION, lsn, value);
     Item::Put { key, value }
 }
 
@@ -262,21 +298,22 @@ impl StoredValue<'_> {
 
 macro_rules! persist_group_records {
     ($($group_type:ident $name:ident = $type:literal, { $($part:ident: $part_type:ty)? }, $value:ident;)+) => {
-        fn coordinator_item(buffer: &mut BytesMut, lsn: Lsn, record: &coordinator::Record) -> Item {
+        /// The journal item for a single coordinator record.
+        pub(super) fn coordinator_item(lsn: Lsn, record: &coordinator::Record) -> Item {
             use coordinator::Record as R;
             match record {
                 R::OffsetCommit { group, topic, partition, value } => {
-                    item_in(buffer, lsn, &Key::OffsetCommit(group.clone(), topic.clone(), *partition), value.as_ref())
+                    item(lsn, &Key::OffsetCommit(group.clone(), topic.clone(), *partition), value.as_ref())
                 }
                 R::PendingOffset { group, topic, partition, producer_id, value } => {
                     let key = Key::PendingOffset(group.clone(), topic.clone(), *partition, *producer_id);
-                    item_in(buffer, lsn, &key, value.as_ref())
+                    item(lsn, &key, value.as_ref())
                 }
                 R::GroupDeleted { group } => Item::DeletePrefix { prefix: Key::group_prefix(group) },
                 $(R::$name { group, $($part,)? value } => {
                     const KIND: Kind = Kind::of_type($type);
                     let parts: &[&str] = &[$(&**$part)?];
-                    item_in(buffer, lsn, &Key::Group(KIND, group.clone(), Arc::from(parts.concat())), value.as_ref())
+                    item(lsn, &Key::Group(KIND, group.clone(), Arc::from(parts.concat())), value.as_ref())
                 })+
             }
         }

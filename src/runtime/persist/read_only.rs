@@ -100,7 +100,7 @@ impl ReadOnlyDataDir {
             Ok(())
         })?;
         let mut engine = empty_engine(Arc::default());
-        replay(&mut engine, &mut store, &suffix.dirty)?;
+        replay(&mut engine, &mut store, &mut suffix.dirty)?;
         let bounds = recovered_bounds(&engine, &suffix);
         Ok(Self { dir, disk, store, checkpoint, last_lsn: journal_scan.last, engine, suffix, bounds })
     }

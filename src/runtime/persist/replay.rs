@@ -51,7 +51,11 @@ impl Chunk {
 }
 
 /// Replays the store with the journal's latest values applied on top. Returns the number of keys.
-pub(super) fn replay(engine: &mut Engine, store: &mut dyn KvStore, journal: &DirtyState) -> Result<usize, StoreError> {
+pub(super) fn replay(
+    engine: &mut Engine,
+    store: &mut dyn KvStore,
+    journal: &mut DirtyState,
+) -> Result<usize, StoreError> {
     if store.disk_bytes() < PARALLEL_STORE_BYTES_MIN {
         return scan(store, journal, &mut |chunk| chunk.replay(engine));
     }
@@ -74,7 +78,7 @@ pub(super) fn replay(engine: &mut Engine, store: &mut dyn KvStore, journal: &Dir
 
 fn scan(
     store: &mut dyn KvStore,
-    journal: &DirtyState,
+    journal: &mut DirtyState,
     visit: &mut dyn FnMut(Chunk) -> Result<(), PersistError>,
 ) -> Result<usize, StoreError> {
     let (mut chunk, mut keys) = (Chunk::default(), 0);

@@ -10,11 +10,12 @@ use std::sync::atomic::Ordering;
 
 use tokio::sync::oneshot;
 
+use crate::config::TopicConfig;
 use crate::metrics::{GroupCounts, Metrics};
 use crate::runtime::backup::ViewRequest;
 use crate::runtime::checkpoint::CheckpointBatch;
 use crate::runtime::checkpoint::dirty::DirtyState;
-use crate::runtime::checkpoint::policy::{CheckpointPolicy, JournalUsage};
+use crate::runtime::checkpoint::policy::{CheckpointPolicy, JournalUsage, QUIET_BYTES_MAX};
 use crate::runtime::clock::ClockShift;
 use crate::runtime::commit::{CommitBatch, Progress};
 use crate::runtime::engine::admission::appended_bytes;
@@ -25,7 +26,7 @@ use crate::runtime::maintenance::disk_space::{DiskMonitor, LowDiskSpace};
 use crate::runtime::{Clock, Input, assignments};
 use crate::state::ReplyTo;
 use crate::state::coordinator::AssignmentTask;
-use crate::types::{Lsn, TimestampMs};
+use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs, TopicPartition};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
@@ -63,8 +64,10 @@ pub(crate) struct Batcher {
     /// Whether there is a KV store, so that changes must be tracked for checkpoints.
     has_store: bool,
     dirty: DirtyState,
-    /// When the first change since the last checkpoint was made.
+    /// When the checkpoint interval began: at the first change since the last checkpoint, or at the last postponement.
     dirty_since: Option<TimestampMs>,
+    /// How much longer the next checkpoint may be postponed.
+    postponable_ms: i64,
     /// The number of topics deleted since the last checkpoint.
     deleted_topics: usize,
     /// The LSN of the checkpoint in progress.
@@ -78,6 +81,8 @@ pub(crate) struct Batcher {
     registry_lsn: Lsn,
     /// The counts last published to the metrics.
     counts: GroupCounts,
+    /// Whether an input may have changed the counts since then.
+    may_have_new_counts: bool,
 }
 
 impl Batcher {
@@ -108,6 +113,7 @@ impl Batcher {
             later: interrupted_deletions.map(Input::Coordinator).into_iter().collect(),
             assignments: Vec::new(),
             dirty_since: (!dirty.is_empty()).then_some(engine.now()),
+            postponable_ms: policy.quiet_interval_ms - policy.interval_ms,
             dirty,
             has_store: true,
             deleted_topics: 0,
@@ -117,6 +123,7 @@ impl Batcher {
             access_lsn: engine.access().lsn,
             registry_lsn: engine.registry().lsn,
             counts,
+            may_have_new_counts: false,
             engine,
         }
     }
@@ -252,16 +259,14 @@ impl Batcher {
         }
         assert!(self.running_checkpoint.is_none(), "only one checkpoint runs at a time");
         let mut dirty = std::mem::take(&mut self.dirty);
-        (self.dirty_since, self.deleted_topics) = (None, 0);
+        self.dirty_since = None;
+        self.deleted_topics = 0;
+        self.postponable_ms = self.policy.quiet_interval_ms - self.policy.interval_ms;
         let lsn = dirty.last_lsn();
         assert_eq!(lsn, self.engine.last_lsn(), "a checkpoint stores the state as of its own LSN");
         self.running_checkpoint = Some(lsn);
         dirty.resolve_log_ends(self.engine.partitions());
-        Some(CheckpointBatch {
-            lsn,
-            changes: dirty.into_changes(),
-            journal_bytes: self.journal_usage.start_checkpoint(),
-        })
+        Some(CheckpointBatch { lsn, dirty, journal_bytes: self.journal_usage.start_checkpoint() })
     }
 
     #[cfg(test)]
@@ -294,6 +299,7 @@ impl Batcher {
         if let Input::Checkpoint(caller) = submission.input {
             // Backdate the first change, so that the checkpoint interval has passed.
             self.dirty_since = self.dirty_since.map(|_| self.engine.now().plus_ms(-self.policy.interval_ms));
+            self.postponable_ms = 0;
             let _ = caller.send(self.engine.last_lsn());
             return;
         }
@@ -312,18 +318,20 @@ impl Batcher {
 
     /// Processes one input and its immediate follow-up inputs.
     fn step(&mut self, input: Input, caller: Option<ReplyTo>, batch: &mut CommitBatch) {
-        let mut queue = VecDeque::from([(input, caller)]);
-        while let Some((input, caller)) = queue.pop_front() {
-            let step = self.engine.step(input, caller);
-            if let Some(stabilized) = step.stabilized {
-                self.metrics.record_time_to_stable(stabilized.group_type.name(), stabilized.after_ms);
-            }
-            queue.extend(self.collect(step, batch).into_iter().map(|input| (input, None)));
+        let step = self.engine.step(input, caller);
+        let mut follow_ups = VecDeque::from(self.collect(step, batch));
+        while let Some(input) = follow_ups.pop_front() {
+            let step = self.engine.step(input, None);
+            follow_ups.extend(self.collect(step, batch));
         }
     }
 
     /// Adds a step's results to the batch, and returns its immediate follow-up inputs.
     fn collect(&mut self, step: Step, batch: &mut CommitBatch) -> Vec<Input> {
+        self.may_have_new_counts |= !step.is_inert;
+        if let Some(stabilized) = step.stabilized {
+            self.metrics.record_time_to_stable(stabilized.group_type.name(), stabilized.after_ms);
+        }
         if let Some(entry) = step.entry {
             if self.has_store {
                 self.dirty.track(&entry);
@@ -366,21 +374,62 @@ impl Batcher {
             self.image_lsn = image.lsn;
             batch.image = Some(Arc::clone(image));
         }
-        let counts = group_counts(&self.engine);
-        if counts != self.counts {
-            self.metrics.set_group_counts(&counts);
-            self.counts = counts;
-        }
+        self.publish_counts();
         let batch_bytes = std::mem::take(&mut self.batch_bytes);
         if let Some(last) = batch.entries.last() {
             self.journal_usage.queue(last.lsn, batch_bytes);
         }
+        self.postpone_quiet_checkpoint(now);
         if self.is_checkpoint_due(now) {
             batch.checkpoint = self.start_checkpoint();
         }
         if self.dirty.is_empty() {
             batch.backups = std::mem::take(&mut self.backups);
         }
+    }
+
+    fn publish_counts(&mut self) {
+        if !std::mem::take(&mut self.may_have_new_counts) {
+            assert!(!IS_CHECKED_BUILD || group_counts(&self.engine) == self.counts, "an inert input changes no count");
+            return;
+        }
+        let counts = group_counts(&self.engine);
+        if counts != self.counts {
+            self.metrics.set_group_counts(&counts);
+            self.counts = counts;
+        }
+    }
+
+    /// Starts another interval if the checkpoint would only shorten the next startup a little. It would cost more device
+    /// writes than the changes themselves.
+    fn postpone_quiet_checkpoint(&mut self, now: TimestampMs) {
+        let Some(since) = self.dirty_since else { return };
+        let elapsed_ms = now.0.saturating_sub(since.0);
+        if !(self.policy.interval_ms..=self.postponable_ms).contains(&elapsed_ms) {
+            return;
+        }
+        if self.is_quiet() {
+            self.dirty_since = Some(now);
+            self.postponable_ms -= elapsed_ms;
+        } else {
+            self.postponable_ms = 0;
+        }
+    }
+
+    /// Whether little has changed since the last checkpoint, and no deletion or compaction waits for the next one.
+    fn is_quiet(&self) -> bool {
+        let is_compacted = |partition: TopicPartition| {
+            let image = self.engine.image();
+            let topic = image.topic_by_id(partition.topic_id);
+            topic.is_some_and(|topic| TopicConfig::from_metadata(&self.engine.env.config, image, topic).is_compact())
+        };
+        let mut topics: Vec<_> = self.dirty.appended_partitions().collect();
+        topics.dedup_by_key(|partition| partition.topic_id);
+        self.journal_usage.bytes_since_checkpoint_start() < QUIET_BYTES_MAX
+            && self.dirty.appended_bytes() < QUIET_BYTES_MAX
+            && self.dirty.has_only_appends_and_offsets()
+            && !self.space.as_ref().is_some_and(|space| space.is_near_floor())
+            && !topics.into_iter().any(is_compacted)
     }
 
     fn is_checkpoint_due(&self, now: TimestampMs) -> bool {

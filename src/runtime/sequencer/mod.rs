@@ -5,6 +5,8 @@
 
 pub(super) mod batching;
 
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
@@ -18,6 +20,14 @@ use batching::Batcher;
 
 /// Maximum number of queued requests taken per pass.
 const BATCH_REQUESTS_MAX: usize = 256;
+
+/// What the sequencer must do next, if no request is the cause.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Signal {
+    Stop,
+    /// Run a pass, which may find nothing to do.
+    Pass,
+}
 
 /// The state of the sequencer task.
 pub(super) struct Sequencer {
@@ -36,22 +46,46 @@ impl Sequencer {
     /// Runs until `stop` is cancelled or a write fails.
     pub(super) async fn run(mut self) {
         let mut requests = Vec::with_capacity(BATCH_REQUESTS_MAX);
+        // Requests far outnumber signals. In this set, the wait for a signal is polled only after it has been woken.
+        let mut signal = FuturesUnordered::new();
+        let mut wakes_at = None;
         loop {
             let deadline = self.batcher.next_deadline();
+            let is_earlier = deadline.is_some_and(|deadline| wakes_at.is_none_or(|wakes_at| deadline < wakes_at));
+            if signal.is_empty() || is_earlier {
+                signal.clear();
+                signal.push(self.next_signal(deadline));
+                wakes_at = deadline;
+            }
             let (has_more, has_backlog) = (self.batcher.has_more(), self.batcher.has_backlog());
             tokio::select! {
                 biased;
-                () = self.stop.cancelled() => break,
-                Ok(()) = self.status.changed() => break,
-                Ok(()) = self.checkpoint_done.changed() => {}
-                Ok(()) = self.low_disk_space.changed() => {}
+                Some(signal) = signal.next() => if signal == Signal::Stop { break },
                 count = self.inbox.recv_many(&mut requests, BATCH_REQUESTS_MAX), if !has_backlog => if count == 0 { break },
-                () = sleep_until(&self.clock, deadline) => {}
                 () = std::future::ready(()), if has_more => {}
             }
             self.process_batch(&mut requests).await;
         }
         self.shut_down().await;
+    }
+
+    /// Waits for anything but a request that needs the sequencer, or until `deadline`.
+    fn next_signal(&self, deadline: Option<TimestampMs>) -> impl Future<Output = Signal> + use<> {
+        let stop = self.stop.clone();
+        let clock = self.clock.clone();
+        let mut status = self.status.clone();
+        let mut checkpoint_done = self.checkpoint_done.clone();
+        let mut low_disk_space = self.low_disk_space.clone();
+        async move {
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => Signal::Stop,
+                Ok(()) = status.changed() => Signal::Stop,
+                Ok(()) = checkpoint_done.changed() => Signal::Pass,
+                Ok(()) = low_disk_space.changed() => Signal::Pass,
+                () = sleep_until(&clock, deadline) => Signal::Pass,
+            }
+        }
     }
 
     async fn process_batch(&mut self, requests: &mut Vec<Vec<Submission>>) {

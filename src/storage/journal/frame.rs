@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 
-use super::{Entry, Item, Reference};
+use super::{Entry, Item, MultiPut, Reference};
 use crate::types::{Lsn, Offset, TopicId, TopicPartition};
 
 /// Frames are aligned to this size, so no block is shared by two frames.
@@ -28,6 +28,7 @@ const DELETE_PREFIX: u8 = 3;
 const APPEND: u8 = 4;
 const SYNCED_REFERENCE: u8 = 5;
 const UNSYNCED_REFERENCE: u8 = 6;
+const MULTI_PUT: u8 = 7;
 
 /// The minimum size of an entry, which is just its item count.
 const MIN_ENTRY_BYTES: usize = 4;
@@ -170,6 +171,13 @@ impl Builder {
                     self.put_sized(key);
                     self.put_sized(value);
                 }
+                Item::MultiPut(put) => {
+                    self.put(&[MULTI_PUT]);
+                    self.put_sized(&put.prefix);
+                    self.put(&[put.record_type]);
+                    self.put(&put.version.to_be_bytes());
+                    self.put_sized(put.encoded_values());
+                }
                 Item::Delete { key } => {
                     self.put(&[DELETE]);
                     self.put_sized(key);
@@ -245,6 +253,7 @@ fn encode_length(len: usize) -> [u8; 4] {
 pub(super) fn entry_bytes(entry: &Entry) -> usize {
     let items = entry.items.iter().map(|item| match item {
         Item::Put { key, value } => 9 + key.len() + value.len(),
+        Item::MultiPut(put) => 12 + put.prefix.len() + put.encoded_values().len(),
         Item::Delete { key } => 5 + key.len(),
         Item::DeletePrefix { prefix } => 5 + prefix.len(),
         Item::Append { batch, .. } => 33 + batch.len(),
@@ -337,10 +346,21 @@ impl<'a> Reader<'a> {
         usize::try_from(u32::from_be_bytes(self.array()?)).ok()
     }
 
+    fn sized(&mut self) -> Option<&'a [u8]> {
+        let len = self.length()?;
+        self.take(len)
+    }
+
     /// Reads a length-prefixed byte string. It is copied so that a key does not keep its whole frame in memory.
     fn sized_bytes(&mut self) -> Option<Bytes> {
-        let len = self.length()?;
-        Some(Bytes::copy_from_slice(self.take(len)?))
+        self.sized().map(Bytes::copy_from_slice)
+    }
+
+    fn multi_put(&mut self) -> Option<MultiPut> {
+        let prefix = self.sized()?;
+        let [record_type] = self.array()?;
+        let version = u16::from_be_bytes(self.array()?);
+        MultiPut::decode(prefix, record_type, version, self.sized()?)
     }
 
     fn partition(&mut self) -> Option<TopicPartition> {
@@ -354,6 +374,7 @@ impl<'a> Reader<'a> {
         let [kind] = self.array()?;
         Some(match kind {
             PUT => Item::Put { key: self.sized_bytes()?, value: self.sized_bytes()? },
+            MULTI_PUT => Item::MultiPut(Box::new(self.multi_put()?)),
             DELETE => Item::Delete { key: self.sized_bytes()? },
             DELETE_PREFIX => Item::DeletePrefix { prefix: self.sized_bytes()? },
             APPEND => Item::Append {

@@ -9,6 +9,7 @@
 mod error;
 mod file;
 mod frame;
+mod multi_put;
 mod recovery;
 mod reference;
 mod sync_marker;
@@ -23,6 +24,7 @@ use bytes::Bytes;
 
 pub(crate) use error::JournalError;
 pub(crate) use file::{ExcessSpares, remove_spares};
+pub(crate) use multi_put::MultiPut;
 pub(crate) use recovery::{MISSING_BATCH, Recovered, TornTail};
 pub(crate) use reference::{Reference, ReferenceError, ReferencedBatches};
 
@@ -44,6 +46,8 @@ const FRAME_BYTES_MAX: usize = 1 << 20;
 pub(crate) enum Item {
     /// Sets a key in the KV store.
     Put { key: Bytes, value: Bytes },
+    /// Sets many keys with a common prefix.
+    MultiPut(Box<MultiPut>),
     /// Deletes a key from the KV store.
     Delete { key: Bytes },
     /// Deletes all keys with this prefix.

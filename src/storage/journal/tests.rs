@@ -120,10 +120,19 @@ fn random_entry(rng: &mut Rng, lsn: Lsn) -> Entry {
                 base_offset: i64::from_le_bytes(rng.next_u64().to_le_bytes()),
                 batch: random_bytes(rng, bytes),
             },
+            4 => multi_put(&random_bytes(rng, 20), &[&random_bytes(rng, bytes), b"second"]),
             _ => Item::Put { key: random_bytes(rng, 20), value: random_bytes(rng, bytes) },
         }
     });
     Entry { lsn, items: items.collect() }
+}
+
+fn multi_put(prefix: &[u8], payloads: &[&[u8]]) -> Item {
+    let mut put = MultiPut::with_capacity(prefix, 1, 2, 0, 0);
+    for (number, payload) in (0..).zip(payloads) {
+        put.push([0x80, 0, 0, number], payload);
+    }
+    Item::MultiPut(Box::new(put))
 }
 
 /// Prints the seed if the test panics.

@@ -35,9 +35,21 @@ impl LogWriter {
         Ok(())
     }
 
+    /// Starts the writes that are due after a batch of this weight was added to a partition's buffer.
+    pub(super) fn schedule_writes(&mut self, partition: TopicPartition, weight: usize) -> Result<(), LogError> {
+        if self.active_segment(partition).is_some_and(|segment| segment.buffer.is_due()) {
+            self.flush(partition, Flush::Soon)?;
+        }
+        self.buffered_bytes += weight;
+        if self.buffered_bytes > self.tail.guaranteed_bytes() / 2 {
+            self.start_all_writes()?;
+        }
+        Ok(())
+    }
+
     /// Starts writing all buffers, and completes the writes that are still queued. No batch is therefore buffered for
     /// more than two calls. Until then it is also in the tail cache, so the buffers need no memory of their own.
-    pub(super) fn start_all_writes(&mut self) -> Result<(), LogError> {
+    fn start_all_writes(&mut self) -> Result<(), LogError> {
         for partition in self.buffered.clone() {
             let buffer = self.active_segment(partition).map(|segment| &segment.buffer);
             match buffer.filter(|buffer| buffer.unwritten().is_some()) {

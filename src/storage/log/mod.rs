@@ -46,6 +46,7 @@ mod tail;
 mod timestamps;
 mod trim;
 mod unsynced;
+mod watch;
 mod write_buffer;
 mod writer;
 mod writer_files;
@@ -71,8 +72,10 @@ pub(crate) use recovery::{DirStatus, RecoveredOffsets};
 pub(crate) use retention::Retention;
 pub(crate) use segment_info::SegmentInfo;
 pub(crate) use share::{ShareBatch, ShareRead};
+pub(crate) use sync::LogSync;
 pub(crate) use trim::{TrimError, TrimStep};
 pub(crate) use unsynced::UnsyncedBatches;
+pub(crate) use watch::{Watch, Watcher};
 pub(crate) use write_buffer::BackgroundWrite;
 pub(crate) use writer::{BatchLocation, LogWriter, SegmentSettings};
 
@@ -156,7 +159,7 @@ impl Shared {
         }
     }
 
-    /// Returns a unique id for a segment or one of its files.
+    /// Returns a unique id for a segment, one of its files or a watch.
     fn new_id(&self) -> u64 {
         self.last_id.fetch_add(1, Ordering::Relaxed) + 1
     }

@@ -15,6 +15,7 @@ use super::read::ReadBatches;
 use super::segment::{Segment, SegmentLocation};
 use super::segment_info::SegmentInfo;
 use super::tail::Tail;
+use super::watch::Watches;
 use super::{Shared, lock, read, write};
 use crate::memory::Budget;
 use crate::types::{ErrorCode, Offset, TopicPartition};
@@ -44,6 +45,7 @@ pub(crate) struct PartitionLog {
     shared: Arc<Shared>,
     dir: PathBuf,
     bounds: watch::Sender<Bounds>,
+    pub(super) watches: Watches,
     /// Sorted by offset. The last segment may be active. The writer adds and removes segments, and compaction replaces
     /// closed ones.
     segments: RwLock<Vec<Arc<Segment>>>,
@@ -107,6 +109,7 @@ impl PartitionLog {
             shared,
             dir,
             bounds: watch::Sender::new(bounds),
+            watches: Watches::default(),
             segments: RwLock::new(segments),
             tail: Mutex::default(),
             aborted: RwLock::default(),
@@ -327,16 +330,19 @@ impl PartitionLog {
         let written = last_segment_end.unwrap_or_else(|| self.bounds().high_watermark);
         let is_written = high_watermark <= written || self.is_deleted();
         assert!(is_written, "published {high_watermark}, but the log ends at {written}");
-        self.bounds.send_if_modified(|bounds| {
+        let has_changed = self.bounds.send_if_modified(|bounds| {
             let high_watermark = high_watermark.max(bounds.high_watermark);
             let last_stable_offset = last_stable_offset.max(bounds.last_stable_offset).min(high_watermark);
             let new_bounds = Bounds { high_watermark, last_stable_offset, ..*bounds };
             std::mem::replace(bounds, new_bounds) != new_bounds
         });
+        if has_changed {
+            self.watches.report_change();
+        }
     }
 
     pub(super) fn raise_log_start(&self, offset: Offset) -> Bounds {
-        self.bounds.send_if_modified(|bounds| {
+        let has_changed = self.bounds.send_if_modified(|bounds| {
             let has_moved = offset > bounds.log_start;
             if has_moved {
                 bounds.log_start = offset;
@@ -347,6 +353,9 @@ impl PartitionLog {
         });
         write(&self.aborted).forget_below(offset);
         write(&self.epochs).forget_below(offset);
+        if has_changed {
+            self.watches.report_change();
+        }
         self.bounds()
     }
 
@@ -355,6 +364,7 @@ impl PartitionLog {
         self.is_deleted.store(true, Ordering::Release);
         lock(&self.tail).clear();
         self.bounds.send_modify(|_| ());
+        self.watches.report_change();
         for segment in write(&self.segments).drain(..) {
             segment.retire(&self.shared);
         }

@@ -2,6 +2,7 @@
 //! containing them.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -14,7 +15,7 @@ use super::writer_files::DirtyFile;
 use crate::storage::disk::Disk;
 use crate::types::{Offset, TopicPartition};
 
-/// How much of a partition [`LogWriter::sync_partitions`] has made durable in this process.
+/// How much of a partition is durable once the syncs that [`LogWriter::begin_syncs`] has returned so far have run.
 #[derive(Default)]
 pub(super) struct SyncState {
     /// The log end offset at the last sync.
@@ -25,20 +26,32 @@ pub(super) struct SyncState {
     is_dir_entry_synced: bool,
 }
 
-/// The syncs that one partition needs.
-struct PartitionSync {
-    log: Arc<PartitionLog>,
-    segments: Vec<DirtyFile>,
-    needs_dir_sync: bool,
+/// Writes and syncs that may run on any thread, while the log writer keeps appending.
+#[must_use = "nothing is durable until the sync is run"]
+pub(crate) struct LogSync {
+    disk: Arc<dyn Disk>,
+    target: Target,
+}
+
+enum Target {
+    Partition {
+        log: Arc<PartitionLog>,
+        segments: Vec<DirtyFile>,
+        needs_dir_sync: bool,
+    },
+    /// The root directory and its parent.
+    Root(PathBuf),
 }
 
 impl LogWriter {
-    /// Makes these partitions durable up to their log end offsets. If this fails, the process must exit.
+    /// Returns the syncs that make these partitions durable up to their log end offsets. They may run in any order, but
+    /// rely on the syncs that earlier calls have returned. If any fails, the process must exit.
     ///
     /// This does not rely on the dirty flags that checkpoints use, because a running checkpoint has cleared them but may
     /// not have synced the files yet.
-    pub(crate) fn sync_partitions(&mut self, partitions: &BTreeSet<TopicPartition>) -> Result<(), LogError> {
-        let (mut syncs, mut needs_root_sync) = (Vec::new(), false);
+    pub(crate) fn begin_syncs(&mut self, partitions: &BTreeSet<TopicPartition>) -> Vec<LogSync> {
+        let mut targets = Vec::new();
+        let mut needs_root_sync = false;
         for partition in partitions {
             let Some(entry) = self.partitions.get_mut(partition) else { continue };
             let log = &entry.log;
@@ -49,42 +62,53 @@ impl LogWriter {
             let mut unsynced = log.segments_from(durable_end);
             unsynced.retain(|segment| segment.info().next_offset > durable_end);
             let segments = unsynced.iter().map(|segment| self.files.for_sync(log, segment)).collect();
-            syncs.push(PartitionSync { log: Arc::clone(log), segments, needs_dir_sync: !entry.synced.is_dir_synced });
+            let needs_dir_sync = !entry.synced.is_dir_synced;
+            targets.push(Target::Partition { log: Arc::clone(log), segments, needs_dir_sync });
             needs_root_sync |= !entry.synced.is_dir_entry_synced;
             entry.synced = SyncState { end: entry.next_offset, is_dir_synced: true, is_dir_entry_synced: true };
         }
-        let disk = &**self.files.disk();
-        run_concurrently(disk, &syncs)?;
         if needs_root_sync {
-            for dir in [&*self.shared.dir, parent_of(&self.shared.dir)] {
-                disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
+            targets.push(Target::Root(self.shared.dir.clone()));
+        }
+        targets.into_iter().map(|target| LogSync { disk: Arc::clone(self.files.disk()), target }).collect()
+    }
+
+    /// Runs the syncs of [`LogWriter::begin_syncs`] and waits for them. Temporary threads help, so that the syncs can
+    /// share the device's cache flushes.
+    pub(crate) fn sync_partitions(&mut self, partitions: &BTreeSet<TopicPartition>) -> Result<(), LogError> {
+        let syncs = self.begin_syncs(partitions);
+        let next = AtomicUsize::new(0);
+        let work = || std::iter::from_fn(|| syncs.get(next.fetch_add(1, Ordering::Relaxed))).try_for_each(LogSync::run);
+        let thread_count = syncs.len().min(self.files.disk().concurrent_syncs_max());
+        thread::scope(|scope| {
+            // If a thread cannot be started, the others do its share.
+            let spawn = |_| thread::Builder::new().name("log-sync".to_owned()).spawn_scoped(scope, work).ok();
+            let threads: Vec<_> = (1..thread_count).filter_map(spawn).collect();
+            let joined =
+                threads.into_iter().map(|thread| thread.join().unwrap_or_else(|p| std::panic::resume_unwind(p)));
+            work().and(joined.collect())
+        })
+    }
+}
+
+impl LogSync {
+    pub(crate) fn run(&self) -> Result<(), LogError> {
+        let disk = &*self.disk;
+        match &self.target {
+            Target::Partition { log, segments, needs_dir_sync } => {
+                for file in segments {
+                    file.sync(disk)?;
+                }
+                if *needs_dir_sync {
+                    log.sync_with(|| disk.sync_dir(log.dir())).map_err(LogError::io("sync", log.dir()))?;
+                }
+            }
+            Target::Root(root) => {
+                for dir in [root, parent_of(root)] {
+                    disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
+                }
             }
         }
         Ok(())
     }
-}
-
-impl PartitionSync {
-    fn run(&self, disk: &dyn Disk) -> Result<(), LogError> {
-        for file in &self.segments {
-            file.sync(disk)?;
-        }
-        if self.needs_dir_sync {
-            self.log.sync_with(|| disk.sync_dir(self.log.dir())).map_err(LogError::io("sync", self.log.dir()))?;
-        }
-        Ok(())
-    }
-}
-
-/// Runs the syncs on several threads, so that they can share the device's cache flushes.
-fn run_concurrently(disk: &dyn Disk, syncs: &[PartitionSync]) -> Result<(), LogError> {
-    let next = AtomicUsize::new(0);
-    let work = || std::iter::from_fn(|| syncs.get(next.fetch_add(1, Ordering::Relaxed))).try_for_each(|s| s.run(disk));
-    thread::scope(|scope| {
-        // If a thread cannot be started, the others do its share.
-        let spawn = |_| thread::Builder::new().name("log-sync".to_owned()).spawn_scoped(scope, work).ok();
-        let threads: Vec<_> = (1..syncs.len().min(disk.concurrent_syncs_max())).filter_map(spawn).collect();
-        let joined = threads.into_iter().map(|thread| thread.join().unwrap_or_else(|p| std::panic::resume_unwind(p)));
-        work().and(joined.collect())
-    })
 }

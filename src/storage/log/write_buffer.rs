@@ -27,6 +27,8 @@ struct Buffered {
     bytes: u64,
     /// The file position up to which a background write was queued.
     queued_end: u64,
+    /// The file position up to which [`Unwritten::sync`] has made the file durable.
+    synced_end: u64,
     /// The error of a background write, which the next write returns.
     error: Option<io::Error>,
 }
@@ -79,6 +81,21 @@ impl Unwritten {
         self.write_rest(file).map(drop)
     }
 
+    /// Syncs the file after [`Unwritten::write_before_sync`], unless a sync for other batches has covered these too. The
+    /// batches that were written during one sync thus share the next.
+    pub(super) fn sync(&self, file: &dyn DiskFile) -> io::Result<()> {
+        let buffered = lock(&self.buffer.buffered);
+        if buffered.synced_end >= self.end {
+            return Ok(());
+        }
+        // A sync covers only the writes that completed before it began.
+        let written_end = buffered.position;
+        drop(buffered);
+        file.sync_data()?;
+        lock(&self.buffer.buffered).synced_end = written_end;
+        Ok(())
+    }
+
     /// Writes the batches that no other thread has written, and returns their size. The caller holds the `writing` lock.
     fn write_rest(&self, file: &dyn DiskFile) -> io::Result<u64> {
         let mut buffered = lock(&self.buffer.buffered);
@@ -107,8 +124,8 @@ impl Unwritten {
 }
 
 impl WriteBuffer {
-    /// Adds the batch that belongs at `position`. Returns the number of buffered bytes.
-    pub(super) fn push(&self, position: u64, batch: Bytes) -> u64 {
+    /// Adds the batch that belongs at `position`.
+    pub(super) fn push(&self, position: u64, batch: Bytes) {
         let mut buffered = lock(&self.buffered);
         if buffered.batches.is_empty() {
             buffered.position = position;
@@ -116,7 +133,12 @@ impl WriteBuffer {
         assert_eq!(position, buffered.position + buffered.bytes, "the buffered batches are contiguous");
         buffered.bytes += batch.len() as u64;
         buffered.batches.push(batch);
-        buffered.bytes
+    }
+
+    /// Whether enough is buffered for a large write, and no background write is queued.
+    pub(super) fn is_due(&self) -> bool {
+        let buffered = lock(&self.buffered);
+        buffered.bytes >= WRITEBACK_BYTES && buffered.position >= buffered.queued_end
     }
 
     /// The batches that are buffered now, if there are any.

@@ -22,7 +22,7 @@ use super::tail::{TailBudget, weight_of};
 use super::write_buffer::BackgroundWrite;
 use super::writer_files::WriterFiles;
 use super::{LogOptions, Logs, Shared, write};
-use crate::storage::disk::{Disk, OpenMode, WRITEBACK_BYTES, is_out_of_space};
+use crate::storage::disk::{Disk, OpenMode, is_out_of_space};
 use crate::types::{Lsn, Offset, TimestampMs, TopicId, TopicPartition};
 
 /// The upper limit on `segment.bytes`, because file positions must fit in 32 bits. Kafka's setting has the same limit.
@@ -138,6 +138,21 @@ impl LogWriter {
         settings: &SegmentSettings,
         now: TimestampMs,
     ) -> Result<BatchLocation, LogError> {
+        let location = self.append_to_buffer(partition, base_offset, batch, settings, now)?;
+        self.schedule_writes(partition, weight_of(batch))?;
+        Ok(location)
+    }
+
+    /// Like [`LogWriter::append`], but starts no background write. The caller must write the buffers or sync the
+    /// partition next.
+    pub(crate) fn append_to_buffer(
+        &mut self,
+        partition: TopicPartition,
+        base_offset: Offset,
+        batch: &Bytes,
+        settings: &SegmentSettings,
+        now: TimestampMs,
+    ) -> Result<BatchLocation, LogError> {
         let span = BatchSpan::parse(batch).map_err(|reason| LogError::InvalidBatch { partition, reason })?;
         if span.bytes as usize != batch.len() {
             return Err(LogError::InvalidBatch { partition, reason: "its length field does not match its size" });
@@ -150,21 +165,15 @@ impl LogWriter {
         }
         let segment = self.segment_for(partition, &span, settings, now)?;
         let position = segment.info().bytes;
-        let buffer_bytes = segment.buffer.push(position, batch.clone());
+        segment.buffer.push(position, batch.clone());
         segment.note_written(&span, settings.index_interval_bytes);
         let entry = self.partitions.get_mut(&partition).expect("a partition with a segment has an entry");
         self.tail.push(&entry.log, &span, batch);
         entry.next_offset = span.next_offset;
         self.buffered.insert(partition);
-        self.buffered_bytes += weight_of(batch);
         if span.max_timestamp.0 < 0 {
             // Retention dates a batch without a timestamp by its file's modification time.
             self.flush(partition, Flush::Now)?;
-        } else if buffer_bytes >= WRITEBACK_BYTES && !segment.buffer.is_queued() {
-            self.flush(partition, Flush::Soon)?;
-        }
-        if self.buffered_bytes > self.tail.guaranteed_bytes() / 2 {
-            self.start_all_writes()?;
         }
         let position = u32::try_from(position).expect("a segment rolls before it reaches 2 GiB");
         Ok(BatchLocation { segment: segment.base_offset(), position })

@@ -70,10 +70,14 @@ impl DirtyFile {
                 opened => opened.map_err(LogError::io("open", &self.path))?,
             },
         };
-        if let Some(batches) = &self.unwritten {
-            batches.write_before_sync(&*file).map_err(LogError::io("write", &self.path))?;
-        }
-        self.log.sync_with(|| file.sync_data()).map_err(LogError::io("sync", &self.path))
+        let synced = match &self.unwritten {
+            Some(batches) => {
+                batches.write_before_sync(&*file).map_err(LogError::io("write", &self.path))?;
+                self.log.sync_with(|| batches.sync(&*file))
+            }
+            None => self.log.sync_with(|| file.sync_data()),
+        };
+        synced.map_err(LogError::io("sync", &self.path))
     }
 }
 

@@ -9,7 +9,7 @@
 mod tests;
 
 use bincode::Options;
-use bytes::{Bytes, BytesMut};
+use bytes::{BufMut, Bytes, BytesMut};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
@@ -80,19 +80,36 @@ pub(crate) fn encode_after_key<T: Serialize>(
     value: &T,
 ) -> (Bytes, Bytes) {
     let key_bytes = out.len();
-    let payload_bytes = codec().serialized_size(value).ok().and_then(|bytes| u32::try_from(bytes).ok());
-    let payload_bytes =
-        payload_bytes.expect("a record has a known length and fits in one request, so it is below 4 GiB");
-    let [v0, v1] = version.to_be_bytes();
-    out.extend_from_slice(&[MAGIC, record_type, v0, v1, BINCODE, 0]);
-    out.extend_from_slice(&lsn.0.to_be_bytes());
-    out.extend_from_slice(&payload_bytes.to_be_bytes());
+    let payload_bytes = codec().serialized_size(value).ok().and_then(|bytes| usize::try_from(bytes).ok());
+    let payload_bytes = payload_bytes.expect("a record has a known length");
+    put_header(out, record_type, version, lsn, payload_bytes);
     let start = out.len();
-    out.resize(start + payload_bytes as usize, 0);
+    out.resize(start + payload_bytes, 0);
     codec().serialize_into(out.split_at_mut(start).1, value).expect("the buffer has the measured size");
     let crc = crc32c::crc32c(out);
     out.extend_from_slice(&crc.to_be_bytes());
     (out.split_to(key_bytes).freeze(), out.split().freeze())
+}
+
+/// Appends a value's payload to `out`. [`wrap`] can complete it later.
+pub(crate) fn encode_payload<T: Serialize>(out: &mut Vec<u8>, value: &T) {
+    codec().serialize_into(out, value).expect("a record can be serialized");
+}
+
+/// Returns the value to be stored under `key`, given its payload.
+pub(crate) fn wrap(key: &[u8], record_type: u8, version: u16, lsn: Lsn, payload: &[u8]) -> Vec<u8> {
+    let mut out = Vec::with_capacity(HEADER_BYTES + payload.len() + CRC_BYTES);
+    put_header(&mut out, record_type, version, lsn, payload.len());
+    out.extend_from_slice(payload);
+    out.put_u32(checksum(key, &out));
+    out
+}
+
+fn put_header(out: &mut impl BufMut, record_type: u8, version: u16, lsn: Lsn, payload_bytes: usize) {
+    let [v0, v1] = version.to_be_bytes();
+    out.put_slice(&[MAGIC, record_type, v0, v1, BINCODE, 0]);
+    out.put_u64(lsn.0);
+    out.put_u32(u32::try_from(payload_bytes).expect("a record fits in one request, so it is below 4 GiB"));
 }
 
 /// Parses and verifies the value stored under `key`.

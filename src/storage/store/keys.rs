@@ -371,6 +371,11 @@ impl Key {
         out.freeze()
     }
 
+    /// The last four bytes of the key of a partition's committed offset.
+    pub(crate) fn offset_suffix(partition: i32) -> [u8; 4] {
+        ordered_i32(partition)
+    }
+
     /// The prefix that matches exactly a topic's partition state, including producer state. The topic record is in
     /// another space.
     pub(crate) fn topic_prefix(topic: TopicId) -> Bytes {

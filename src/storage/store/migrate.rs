@@ -8,9 +8,9 @@ use super::{DataDir, Key, KvStore, SledStore, StoreError, envelope};
 
 /// The format version that this build writes. Increment it for any change to the bytes specified in
 /// `migrations/README.md`.
-pub(crate) const FORMAT: u32 = 4;
+pub(crate) const FORMAT: u32 = 5;
 /// The lowest `FORMAT` that a build must have to open a directory written by this build.
-pub(crate) const OLDEST_READER: u32 = 4;
+pub(crate) const OLDEST_READER: u32 = 5;
 /// The lowest `FORMAT` that a build must have to read this build's keys and values, such as those in a backup.
 pub(crate) const OLDEST_RECORD_READER: u32 = 4;
 /// The same for the keys and values that a gateway stores, which exclude those of the schema registry.
@@ -37,6 +37,8 @@ pub(super) const MIGRATIONS: &[Migration] = &[
     Migration { format: 3, up: |_| Ok(()), clean_up: |_| Ok(()) },
     // Format 4 adds version 2 of the registry's schemas and configs.
     Migration { format: 4, up: |_| Ok(()), clean_up: |_| Ok(()) },
+    // Format 5 adds multi-puts to the journal.
+    Migration { format: 5, up: |_| Ok(()), clean_up: |_| Ok(()) },
 ];
 
 /// Whether this build can open a directory with this `oldest_reader`.

@@ -79,6 +79,28 @@ async fn checkpoint_starts_after_its_interval() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn checkpoint_with_little_to_store_waits_unless_something_needs_it() {
+    const CHECKPOINTS: &str = "streamkeeper_checkpoint_duration_seconds_count";
+    let start = async |settings: &[&str]| {
+        let mut broker = Broker::start(settings).await;
+        broker.produce(&[b"a"]).await;
+        broker.checkpoint_after_ms(30_000).await;
+        broker.produce(&[b"b"]).await;
+        broker
+    };
+    for reason in ["checkpoint.interval.ms=30000", "durability=relaxed", "log.cleanup.policy=compact"] {
+        start(&[reason]).await.checkpoint_after_ms(30_000).await;
+    }
+    let mut broker = start(&[SYNCED]).await;
+    for _ in 0..9 {
+        broker.advance_ms(30_000);
+        broker.produce(&[b"c"]).await;
+    }
+    assert_eq!(broker.metric(CHECKPOINTS), 1);
+    broker.checkpoint_after_ms(30_000).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn dumps_are_written_at_their_interval_and_only_the_latest_are_kept() {
     let dump_count = async |broker: &mut Broker| {
         for _ in 0..3 {
@@ -87,7 +109,7 @@ async fn dumps_are_written_at_their_interval_and_only_the_latest_are_kept() {
         }
         std::fs::read_dir(broker.server.data_dir().join("dumps")).map_or(0, Iterator::count)
     };
-    assert_effect(&[SYNCED], "dump.interval.ms=60000", dump_count, [0, 2]).await;
+    assert_effect(&[SYNCED, "checkpoint.interval.ms=30000"], "dump.interval.ms=60000", dump_count, [0, 2]).await;
     assert_effect(&[SYNCED, "dump.interval.ms=1"], "dump.count=1", dump_count, [3, 1]).await;
 }
 

@@ -137,7 +137,8 @@ async fn retention_runs_after_its_check_interval() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn compaction_needs_the_policy_and_the_cleaner() {
-    let base = [ROLL_AT_ONCE, COMPACT_AT_ONCE];
+    // By default, a checkpoint for an uncompacted topic would be postponed.
+    let base = [ROLL_AT_ONCE, COMPACT_AT_ONCE, "checkpoint.interval.ms=30000"];
     assert_effect(&base, "cleanup.policy=compact", compacts_one_overwrite, [false, true]).await;
     let base = [COMPACT, ROLL_AT_ONCE, COMPACT_AT_ONCE];
     assert_effect(&base, "log.cleaner.enable=false", compacts_one_overwrite, [true, false]).await;

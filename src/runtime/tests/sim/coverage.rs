@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 /// Each of these must be hit by at least one run.
-pub(super) const COVERAGE_POINTS: [&str; 40] = [
+pub(super) const COVERAGE_POINTS: [&str; 41] = [
     "a batch is retried",
     "a checkpoint completes",
     "a crash interrupts a checkpoint",
@@ -24,6 +24,7 @@ pub(super) const COVERAGE_POINTS: [&str; 40] = [
     "a member takes over a task",
     "a member with the classic protocol is in a consumer group",
     "a producer is fenced",
+    "a segment sync overtakes another",
     "a share record is redelivered",
     "a share record is acknowledged",
     "a share record is acknowledged too late",

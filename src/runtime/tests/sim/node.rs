@@ -20,6 +20,7 @@ use crate::protocol::Response;
 use crate::runtime::checkpoint::policy::CheckpointPolicy;
 use crate::runtime::checkpoint::{self, Checkpointer};
 use crate::runtime::commit::appender::Appender;
+use crate::runtime::commit::staged::{StagedBatches, SyncJob};
 use crate::runtime::commit::{CommitBatch, Committer, Progress};
 use crate::runtime::engine::{Engine, Identity};
 use crate::runtime::handle::{Handle, Outcome, Shared, Submission};
@@ -40,6 +41,8 @@ use crate::types::{
     ClusterId, ErrorCode, GroupId, Lsn, MemberId, MetadataImage, Offset, Rng, TimestampMs, TopicPartition,
 };
 
+/// The name of a step, and its coverage point.
+pub(super) const OVERTAKING_SYNC: &str = "a segment sync overtakes another";
 /// How often free disk space is polled.
 const DISK_POLL_INTERVAL_MS: i64 = 1_000;
 /// Maximum time that a request may wait for its reply, not counting process pauses and `parked_ms_max`.
@@ -74,6 +77,8 @@ pub(super) struct Node {
     /// When the sequencer was woken, if it has not run since.
     woken_at: Option<i64>,
     group_commit_at: Option<i64>,
+    /// The pending segment syncs in the order of their batches, each with the time at which it completes.
+    syncs: Vec<(i64, SyncJob)>,
     /// The running checkpoint: the time of its next step, the job, and whether its log segments have been synced.
     checkpoint: Option<(i64, checkpoint::Job, bool)>,
     /// The time of the next disk space poll.
@@ -206,13 +211,18 @@ pub(crate) fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Han
                 Some(work) = queued.recv() => work,
                 () = clock.sleep_until(batcher.next_deadline().unwrap()) => Vec::new(),
             };
-            assert!(committer.group_commit(batcher.next_batch(&clock, work.into_iter(), Lsn(0))).is_ok());
+            commit_now(&mut committer, batcher.next_batch(&clock, work.into_iter(), Lsn(0)));
             while batcher.has_backlog() {
-                assert!(committer.group_commit(batcher.next_batch(&clock, std::iter::empty(), Lsn(0))).is_ok());
+                commit_now(&mut committer, batcher.next_batch(&clock, std::iter::empty(), Lsn(0)));
             }
         }
     });
     handle
+}
+
+fn commit_now(committer: &mut Committer, batch: CommitBatch) {
+    committer.stage(batch).map_err(|failed| failed.1).unwrap().into_iter().for_each(SyncJob::run);
+    committer.group_commit().map_err(|failed| failed.1).unwrap();
 }
 
 fn classic_group(item: &Item) -> Option<GroupId> {
@@ -261,6 +271,7 @@ impl Loaded {
             journal: recovered.journal,
             batches,
             appender: Appender::new(recovered.log_writer, &options),
+            staged: StagedBatches::default(),
             checkpoints,
             logs: Arc::clone(&recovered.logs),
             progress: Arc::clone(&progress),
@@ -308,6 +319,7 @@ impl Loaded {
             last_reply_id: 0,
             woken_at: None,
             group_commit_at: None,
+            syncs: Vec::new(),
             checkpoint: None,
             disk_poll_at: if reserved_bytes == Some(0) { i64::MAX } else { now },
             frozen_until: now,
@@ -327,7 +339,8 @@ impl Node {
 
     /// Whether every input has been decided and committed.
     pub(super) fn is_idle(&self) -> bool {
-        self.inbox.is_empty() && !self.batcher.has_backlog() && self.committer.batches.is_empty()
+        let is_committed = self.committer.batches.is_empty() && self.committer.staged.is_empty();
+        self.inbox.is_empty() && !self.batcher.has_backlog() && is_committed
     }
 
     /// Records the coverage points that a crash at this moment hits.
@@ -408,7 +421,13 @@ impl Node {
             self.woken_at.into_iter().chain(backlog_at).chain(deadline).min()
         };
         let checkpoint = self.checkpoint.as_ref().map(|(at, ..)| *at);
-        let next = batch_at.into_iter().chain(self.group_commit_at).chain(checkpoint).fold(self.disk_poll_at, i64::min);
+        let syncs = self.syncs.iter().map(|(at, _)| *at);
+        let next = batch_at
+            .into_iter()
+            .chain(self.group_commit_at)
+            .chain(checkpoint)
+            .chain(syncs)
+            .fold(self.disk_poll_at, i64::min);
         next.max(self.frozen_until)
     }
 
@@ -422,6 +441,11 @@ impl Node {
     pub(super) fn step(&mut self, rng: &mut Rng, profile: &FaultProfile) -> Result<&'static str, Failure> {
         if self.group_commit_at.is_some_and(|at| at <= self.now) {
             return self.group_commit(rng, profile).map(|()| "a group commit");
+        }
+        if let Some(index) = self.syncs.iter().position(|(at, _)| *at <= self.now) {
+            self.syncs.remove(index).1.run();
+            self.group_commit_at.get_or_insert(self.now + profile.sync_ms(rng));
+            return Ok(if index == 0 { "a segment sync" } else { OVERTAKING_SYNC });
         }
         if let Some((_, job, is_synced)) = self.checkpoint.take_if(|(at, ..)| *at <= self.now) {
             if !is_synced {
@@ -461,13 +485,20 @@ impl Node {
 
     fn group_commit(&mut self, rng: &mut Rng, profile: &FaultProfile) -> Result<(), Failure> {
         self.group_commit_at = None;
-        if let Ok(mut first) = self.committer.batches.try_recv() {
+        if self.committer.staged.has_capacity()
+            && let Ok(mut first) = self.committer.batches.try_recv()
+        {
             if rng.below(8) == 0 {
                 first.rolls = self.active_segments();
             }
-            self.committer.group_commit(first).map_err(|failed| failed.1)?;
+            for job in self.committer.stage(first).map_err(|failed| failed.1)? {
+                self.syncs.push((self.now + profile.sync_ms(rng), job));
+            }
         }
-        if !self.committer.batches.is_empty() {
+        self.committer.group_commit().map_err(|failed| failed.1)?;
+        let has_synced_batch = self.syncs.is_empty() && !self.committer.staged.is_empty();
+        let can_stage = self.committer.staged.has_capacity() && !self.committer.batches.is_empty();
+        if has_synced_batch || can_stage {
             self.group_commit_at = Some(self.now + profile.sync_ms(rng));
         }
         if let Ok(checkpoint::Work::Checkpoint(job)) = self.checkpointer.jobs.try_recv() {

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
@@ -13,6 +14,7 @@ use super::admin::deletion;
 use super::node::{Node, Storage};
 use crate::config::Config;
 use crate::runtime::checkpoint::{self, Job};
+use crate::runtime::commit::staged::SyncJob;
 use crate::runtime::engine::Engine;
 use crate::runtime::handle::Submission;
 use crate::runtime::tests::workload::{self, TOPIC, context};
@@ -44,6 +46,8 @@ struct Model {
     is_relaxed: bool,
     /// The running checkpoint, and whether its segments are synced.
     checkpoint: Option<(Job, bool)>,
+    /// The segment syncs that have not run yet.
+    syncs: Vec<SyncJob>,
 }
 
 fn ranges(engine: &Engine) -> Ranges {
@@ -100,6 +104,7 @@ impl Model {
 
     fn crash(&mut self) {
         self.checkpoint = None;
+        self.syncs.clear();
         if self.rng.below(2) == 0 {
             let percent = self.pick(&[0, 50, 90, 98]);
             self.storage.disk = self.storage.disk.power_loss(self.rng.next_u64(), percent);
@@ -122,7 +127,8 @@ impl Model {
         }
     }
 
-    fn group_commit(&mut self, node: &mut Node) -> Result<(), Failure> {
+    /// Queues a few commit batches, and lets the committer take all of them. Their syncs may stay pending.
+    fn submit(&mut self, node: &mut Node) -> Result<(), Failure> {
         for _ in 0..=self.rng.below(3) {
             let (input, lsn) = (self.next_input(node.engine()), node.engine().last_lsn().next());
             let submission = Submission { input, caller: None, busy: BusyTime::default(), memory: Vec::new() };
@@ -139,10 +145,26 @@ impl Model {
             }
             assert!(node.to_committer.try_send(batch).is_ok());
         }
-        while let Ok(first) = node.committer.batches.try_recv() {
-            node.committer.group_commit(first).map_err(|failed| failed.1)?;
+        while !node.committer.batches.is_empty() {
+            self.commit_step(node)?;
         }
-        self.acknowledged = node.engine().last_lsn();
+        Ok(())
+    }
+
+    /// Stages the queued batches, runs some of the pending syncs in any order, and commits what is synced.
+    fn commit_step(&mut self, node: &mut Node) -> Result<(), Failure> {
+        let committer = &mut node.committer;
+        if committer.staged.has_capacity()
+            && let Ok(first) = committer.batches.try_recv()
+        {
+            self.syncs.extend(committer.stage(first).map_err(|failed| failed.1)?);
+        }
+        while !self.syncs.is_empty() && self.rng.below(3) != 0 {
+            let index = usize::try_from(self.rng.below(self.syncs.len() as u64)).unwrap();
+            self.syncs.remove(index).run();
+        }
+        committer.group_commit().map_err(|failed| failed.1)?;
+        self.acknowledged = Lsn(committer.progress.durable_lsn.load(Ordering::Acquire));
         if !self.is_relaxed {
             self.durable = self.acknowledged;
         }
@@ -180,7 +202,7 @@ impl Model {
         let writes = node.committer.appender.writer.background_writes();
         for _ in 0..self.rng.below(25) {
             // The committer learns of a failed checkpoint only after a delay.
-            if self.group_commit(node).is_err() || has_checkpoint_failed {
+            if self.submit(node).is_err() || has_checkpoint_failed {
                 return;
             }
             writes.try_iter().take(self.pick(&[0, 0, 0, 5])).for_each(BackgroundWrite::run);
@@ -203,6 +225,7 @@ fn recovered_logs_match_a_durable_prefix() {
             acknowledged: Lsn(0),
             is_relaxed: false,
             checkpoint: None,
+            syncs: Vec::new(),
         };
         for _ in 0..8 {
             let mut node = model.start();

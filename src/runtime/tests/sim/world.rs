@@ -253,6 +253,9 @@ impl World {
             Ok(name) => name,
             Err(failure) => return self.on_broker_failure(&failure),
         };
+        if step_name == super::node::OVERTAKING_SYNC {
+            self.ctx.coverage.hit(step_name);
+        }
         let replies = node.take_replies();
         for event in node.take_session_events() {
             self.checker.on_session_event(event, &mut self.ctx.coverage);

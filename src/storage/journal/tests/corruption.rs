@@ -167,6 +167,7 @@ fn mutated_payload_is_rejected_or_decoded_completely() {
     let (key, lsn) = (Bytes::from_static(b"key"), Lsn(1));
     let items = vec![
         Item::Put { key: key.clone(), value: key.clone() },
+        multi_put(&key, &[&key, b""]),
         Item::Delete { key: key.clone() },
         Item::DeletePrefix { prefix: key.clone() },
         Item::Append { partition: TopicPartition::default(), base_offset: 7, batch: key },

@@ -85,6 +85,16 @@ fn golden_bytes_of_references() {
 }
 
 #[test]
+fn golden_bytes_of_a_multi_put() {
+    let entries = [Entry { lsn: Lsn(9), items: vec![multi_put(b"key", &[b"ab", b""])] }];
+    let header = [0, 0, 0, 1, 7, 0, 0, 0, 3, b'k', b'e', b'y', 1, 0, 2, 0, 0, 0, 18];
+    let values = [0x80, 0, 0, 0, 0, 0, 0, 2, b'a', b'b', 0x80, 0, 0, 1, 0, 0, 0, 0];
+    let frame = frame_of(&entries);
+    assert_eq!(frame[56..][..frame::entry_bytes(&entries[0])], [&header[..], &values].concat());
+    assert_eq!(read(&frame), Some(entries.to_vec()));
+}
+
+#[test]
 fn frames_of_any_size_round_trip() {
     for value_bytes in (0..40).chain(3_960..4_060).chain(8_050..8_150).chain([100_000, 20 << 20]) {
         let entries = [entry(5, value_bytes), entry(6, 0)];

@@ -105,6 +105,21 @@ fn synced_partition_survives_power_loss_while_a_checkpoint_is_pending() {
 }
 
 #[test]
+fn sync_is_skipped_only_if_an_earlier_one_has_covered_its_batches() {
+    let mut fixture = Fixture::new();
+    fixture.write(partition(0), 1);
+    fixture.writer.sync_partitions(&[partition(0)].into()).unwrap();
+    let [second, third, fourth] = [1, 2, 3].map(|offset| {
+        fixture.append_to_buffer(partition(0), &batch(offset, &[1], 10));
+        fixture.writer.begin_syncs(&[partition(0)].into()).pop().unwrap()
+    });
+    third.run().unwrap();
+    fixture.disk.fail(Fault::Sync, 1);
+    second.run().expect("the third batch's sync has covered the second");
+    fourth.run().expect_err("the fourth batch needs a sync of its own");
+}
+
+#[test]
 fn sync_that_failed_in_a_checkpoint_also_fails_for_the_committer() {
     let mut fixture = Fixture::new();
     fixture.write(partition(0), 1);
