@@ -53,15 +53,17 @@ fn allocator_variables(limit: usize) -> Vec<(&'static str, String)> {
 
 /// Builds the broker's Tokio runtime.
 ///
-/// One core is left to the committer. On two cores, a single worker also avoids waking another worker for most requests,
-/// which takes a third of their CPU time. Each thread has a stack and allocator caches, so the memory limit caps the
-/// number of threads too.
+/// It has one worker per core. Each thread has a stack and allocator caches, so the memory limit caps the number of
+/// threads too.
 pub(super) fn runtime() -> io::Result<Runtime> {
     let threads = process_limit().map_or(usize::MAX, |limit| limit / BYTES_PER_THREAD);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();
     if std::env::var_os(WORKERS_VARIABLE).is_none() {
-        builder.worker_threads((cores - 1).clamp(1, threads.max(2)));
+        builder.worker_threads(cores.min(threads.max(2)));
     }
+    // Tasks overflow into the global queue when hundreds of connections are ready. By default they would wait there ten
+    // times as long as those in a worker's own queue.
+    builder.global_queue_interval(2);
     builder.max_blocking_threads(threads.clamp(6, 512)).enable_all().build()
 }

@@ -10,6 +10,7 @@ use super::Config;
 pub(crate) const DEV_SETTINGS: &[(&str, &str)] = &[
     ("accept.any.replication.factor", "true"),
     ("group.initial.rebalance.delay.ms", "0"),
+    ("group.consumer.assignment.interval.ms", "0"),
     ("group.consumer.min.heartbeat.interval.ms", "100"),
     ("group.consumer.heartbeat.interval.ms", "500"),
     ("group.share.assignment.interval.ms", "0"),

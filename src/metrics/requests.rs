@@ -1,8 +1,11 @@
 //! Request and connection metrics.
 
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use prometheus::{Counter, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry};
+use prometheus::{
+    Counter, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry,
+};
 
 use super::{LATENCY_BUCKETS_SECONDS, counter, gauge};
 
@@ -17,9 +20,14 @@ const DISK_ERRORS: [(&str, &str); 6] = [
     ("CreateTopics", "KAFKA_STORAGE_ERROR"),
 ];
 
+/// The number of APIs whose series are cached.
+const APIS_MAX: usize = 128;
+
 /// The request and connection metrics. Their label values are the names of supported APIs and of error codes.
 pub(crate) struct RequestMetrics {
     seconds: HistogramVec,
+    /// The series of `seconds` by API number, so that a request needs no lookup by label.
+    seconds_by_api: Vec<OnceLock<Histogram>>,
     errors: IntCounterVec,
     malformed: IntCounter,
     connections: IntGauge,
@@ -68,6 +76,7 @@ impl RequestMetrics {
             throttled_seconds,
             connections_blocked_seconds,
             seconds,
+            seconds_by_api: vec![OnceLock::new(); APIS_MAX],
             errors,
             malformed: counter(
                 registry,
@@ -91,15 +100,17 @@ impl RequestMetrics {
         })
     }
 
-    /// Starts timing a request.
+    /// Starts timing a request. Each API has its own `number`.
     #[allow(clippy::disallowed_methods, reason = "the duration is only measured and affects no decision")]
-    pub(crate) fn start(api: &'static str) -> RequestTimer {
-        RequestTimer { api, started: Instant::now() }
+    pub(crate) fn start(api: &'static str, number: usize) -> RequestTimer {
+        RequestTimer { api, number, started: Instant::now() }
     }
 
     /// Records a request's latency and the names of the error codes in its response.
     pub(crate) fn record_response(&self, timer: &RequestTimer, errors: impl IntoIterator<Item = &'static str>) {
-        self.seconds.with_label_values(&[timer.api]).observe(timer.started.elapsed().as_secs_f64());
+        let cached = self.seconds_by_api.get(timer.number).expect("there are fewer APIs than `APIS_MAX`");
+        let series = cached.get_or_init(|| self.seconds.with_label_values(&[timer.api]));
+        series.observe(timer.started.elapsed().as_secs_f64());
         for error in errors {
             self.errors.with_label_values(&[timer.api, error]).inc();
         }
@@ -157,5 +168,6 @@ impl RequestMetrics {
 /// A request being timed.
 pub(crate) struct RequestTimer {
     api: &'static str,
+    number: usize,
     started: Instant,
 }

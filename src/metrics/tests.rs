@@ -7,7 +7,7 @@ use super::*;
 /// Metrics with one recorded request, so that the labelled request metrics appear too.
 fn populated_metrics() -> Metrics {
     let metrics = Metrics::new().unwrap();
-    metrics.requests.record_response(&RequestMetrics::start("Fetch"), Some("UNKNOWN_SERVER_ERROR"));
+    metrics.requests.record_response(&RequestMetrics::start("Fetch", 1), Some("UNKNOWN_SERVER_ERROR"));
     metrics.schema_registry.record_response(Some(409));
     metrics
 }

@@ -1,7 +1,8 @@
 //! Reserves memory for the requests of one connection, from the first bytes of a frame until the request is done.
 //!
 //! A frame's length prefix is not trusted, so a large frame's reservation in the receive pool grows in proportion to
-//! the bytes that have arrived. If that pool is full, the frame instead waits for all the memory it could need from the
+//! the bytes that have arrived. Each step copies the buffer, so a Produce frame gets its whole length at once while the
+//! pool is mostly free. If that pool is full, the frame instead waits for all the memory it could need from the
 //! produce or request pool. Once granted that memory, it never waits on the same pool again, so partial frames cannot
 //! deadlock.
 //!
@@ -22,6 +23,8 @@ use crate::protocol::apis::Payload;
 const UNRESERVED_FRAME_BYTES: usize = 16 * 1024;
 /// The maximum total cost of a connection's in-flight requests that have no reservation.
 const UNRESERVED_COST_BYTES: usize = 64 * 1024;
+/// A frame's whole length is reserved only after this much has arrived, so a length prefix alone reserves nothing.
+const WHOLE_FRAME_AFTER_BYTES: usize = 1024;
 /// A partial frame's buffer grows by this factor.
 const GROWTH_FACTOR: usize = 4;
 /// A Produce request is in memory twice: as the frame and as the copy of its batches.
@@ -134,6 +137,10 @@ impl Admission {
         mode: ReserveMode,
     ) -> Result<usize, Blocked> {
         let is_fully_reserved = self.produce.is_some() || self.request.is_some();
+        let has_reservation = is_fully_reserved || self.receive.is_some();
+        if !has_reservation && buffered >= WHOLE_FRAME_AFTER_BYTES && mode != ReserveMode::AfterParked {
+            self.receive = self.try_reserve_whole(frame);
+        }
         let partial_limit = self.receive.as_ref().map_or(UNRESERVED_FRAME_BYTES, Reservation::bytes);
         let mut allowed_bytes = if is_fully_reserved { frame.len } else { partial_limit.min(frame.len) };
         if buffered >= allowed_bytes {
@@ -141,6 +148,18 @@ impl Admission {
         }
         self.progress.get_or_insert_with(|| Progress { checked_at: Instant::now(), buffered });
         Ok(allowed_bytes)
+    }
+
+    /// Reserves the whole length of a large Produce frame, if three quarters of the receive pool stay free.
+    fn try_reserve_whole(&self, frame: &FramePrefix) -> Option<Reservation> {
+        if frame.api_key != ApiKey::Produce.code() || frame.len <= UNRESERVED_FRAME_BYTES {
+            return None;
+        }
+        let pool = self.budget.pool(Purpose::Receive);
+        if pool.usage().used.saturating_add(frame.len) > pool.capacity() / 4 {
+            return None;
+        }
+        pool.try_reserve(frame.len)
     }
 
     async fn grow(&mut self, frame: &FramePrefix, buffered: usize, mode: ReserveMode) -> Result<usize, Blocked> {

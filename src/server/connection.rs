@@ -358,7 +358,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         tracing::trace!(api = api.name(), version = header.version, correlation_id = header.correlation_id, "request");
         self.throttle.begin(&self.context, api, frame_bytes);
-        let timer = RequestMetrics::start(api.name());
+        let timer = RequestMetrics::start(api.name(), api as usize);
         let is_long_poll = dispatch::is_exclusive(api.code()) && memory.request.is_some();
         self.context.interrupt = is_long_poll.then(|| self.context.stop.child_token());
         let items_cost = cost::of_items(elements);

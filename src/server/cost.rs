@@ -5,6 +5,7 @@
 //! batch is known only afterwards, so Produce measures it ([`Effort`](crate::protocol::batch::Effort)).
 
 use super::context::Context;
+use super::handlers::fetch;
 use super::offload::LONG_COST;
 use crate::protocol::apis::Payload;
 use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest};
@@ -49,7 +50,7 @@ pub(super) fn of_state(context: &Context, request: &Request) -> usize {
         Request::DescribeAcls(_) => handle.access().acls.counts().take(ITEMS_MAX).sum(),
         Request::DescribeClientQuotas(_) => handle.access().quotas.len(),
         Request::DescribeUserScramCredentials(_) => handle.access().users.len(),
-        Request::Fetch(request) => context.shared.fetch_sessions.partition_count(request.session_id),
+        Request::Fetch(request) => fetch::session_partition_count(context, request),
         // The first lists only what the request names, and the second is built in the read pool.
         Request::ElectLeaders(_) | Request::DescribeLogDirs(_) => 0,
         // A listing without an estimate may be of any size.

@@ -14,7 +14,7 @@ use super::recent_producers::RecentProducers;
 pub(crate) struct ConnectionRegistry {
     entries: Mutex<Entries>,
     pub(crate) producers: RecentProducers,
-    pub(crate) fetches: RecentFetches,
+    pub(crate) fetches: Arc<RecentFetches>,
     pub(crate) lookups: Lookups,
 }
 

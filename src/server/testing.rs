@@ -12,6 +12,7 @@ use super::connection::{CloseReason, Connection};
 use super::context::Context;
 use super::handlers::fetch::FetchSessionCache;
 use super::handlers::produce::RulesCache;
+use super::recent_fetches::Fetcher;
 use super::rejection_log::RejectionLog;
 use super::work::{Outcome, Work};
 use super::{Endpoint, Shared, dispatch};
@@ -44,6 +45,10 @@ pub(crate) struct Fixture {
     pub(super) disk: SimDisk,
     writer: LogWriter,
     image: MetadataImage,
+    /// Makes topic ids unique.
+    last_topic_number: u8,
+    /// Makes the fetches of all contexts count as those of one connection.
+    fetcher: Arc<Fetcher>,
 }
 
 /// Runs the request handlers against a real runtime, without connections.
@@ -129,7 +134,17 @@ impl Fixture {
             registry: Arc::default(),
             connections_max: setup.connections_max,
         };
-        Self { shared: Arc::new(shared), inbox, clock, stop: CancellationToken::new(), disk, writer, image }
+        Self {
+            shared: Arc::new(shared),
+            inbox,
+            clock,
+            stop: CancellationToken::new(),
+            disk,
+            writer,
+            image,
+            last_topic_number: 0,
+            fetcher: Arc::default(),
+        }
     }
 
     /// A fixture with this `memory.budget.bytes`.
@@ -150,7 +165,8 @@ impl Fixture {
 
     /// Creates a topic, or updates the configs and partition count of an existing one.
     pub(super) fn topic(&mut self, name: &str, partition_count: i32, configs: &[(&str, &str)]) -> TopicId {
-        let number = u8::try_from(self.image.topics.len() + 1).unwrap();
+        self.last_topic_number += u8::from(self.image.topic(name).is_none());
+        let number = self.last_topic_number;
         let id = self.image.topic(name).map_or(TopicId::from_bytes([number; 16]), |topic| topic.id);
         let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let topic = TopicImage { id, name: name.into(), partition_count, configs: Arc::new(configs) };
@@ -221,7 +237,7 @@ impl Fixture {
             client_id: "test".into(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
-            fetcher: Arc::default(),
+            fetcher: Arc::clone(&self.fetcher),
             client_host: "/127.0.0.1".into(),
             principal: crate::types::Principal::default(),
             stop: self.stop.clone(),

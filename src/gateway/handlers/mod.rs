@@ -126,7 +126,7 @@ impl<'a> Session<'a> {
         let mut request = Request::decode(api, header.version, body)?;
         self.client_id = header.client_id.as_deref().unwrap_or_default().into();
         (self.version, self.correlation_id, self.request_bytes) = (header.version, header.correlation_id, frame.len());
-        let timer = RequestMetrics::start(api.name());
+        let timer = RequestMetrics::start(api.name(), api as usize);
         let (normalized, max) = (request.normalize(), response_entry_bytes_max());
         if request.response_entry_bytes() > max {
             return Err(WireError::TooLargeDecoded { message: api.name(), max });

@@ -17,6 +17,7 @@ use crate::http::explain::{group_ids, query_group};
 use crate::http::members::{GroupMember, PartitionKey, members_of};
 use crate::runtime::{Handle, Unavailable};
 use crate::server::ConnectionRegistry;
+use crate::server::recent_fetches::Arrival;
 use crate::state::coordinator::GroupExplanation;
 use crate::types::{TimestampMs, TopicPartition};
 
@@ -116,7 +117,8 @@ impl ConsumingCheck {
             if !owner.is_client(&client.id, &client.host) {
                 continue;
             }
-            if fetch.sequence > self.seen_after || assigned_at.is_some_and(|assigned_at| fetch.at > assigned_at) {
+            let Arrival { at, sequence } = fetch.arrival;
+            if sequence > self.seen_after || assigned_at.is_some_and(|assigned_at| at > assigned_at) {
                 // After a fetch that is out of range, the consumer resets its position again.
                 count += usize::from((bounds.log_start..=bounds.high_watermark).contains(&fetch.offset));
             } else {

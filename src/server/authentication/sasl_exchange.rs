@@ -84,7 +84,7 @@ fn start_request(
     let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
     context.set_client_id(header.client_id.as_ref());
     context.version = header.version;
-    let timer = RequestMetrics::start(api.name());
+    let timer = RequestMetrics::start(api.name(), api as usize);
     if session.intercepts(api) {
         return Ok((session.start(context, api, body)?, header.correlation_id, timer));
     }

@@ -2,8 +2,9 @@
 //!
 //! Kafka's counterparts are `KafkaApis.handleFetchRequest`, `ReplicaManager.fetchMessages`, `DelayedFetch` and
 //! `FetchManager`. A fetch checks its partitions and reads from them, using memory from the shared fetch pool. If there
-//! is too little data, it releases that memory and waits for the partitions' logs to change. Fetches bypass the
-//! runtime, except that `__consumer_offsets` is first brought up to date.
+//! is too little data, it releases that memory and waits for the partitions' logs to change. A fetch in a
+//! [session] skips the idle partitions. Fetches bypass the runtime, except that `__consumer_offsets` is first brought up
+//! to date.
 
 mod partition;
 mod read;
@@ -23,15 +24,17 @@ use crate::protocol::messages::{FetchRequest, FetchResponse};
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::server::authorization::RequestAuthorizer;
 use crate::server::context::Context;
+use crate::server::recent_fetches::{self, Fetched};
 use crate::server::work::{Outcome, Work};
-use crate::server::{recent_fetches, throttle};
+use crate::server::{cost, offload, throttle};
+use crate::storage::log::PartitionLog;
 use crate::types::access::Operation;
 use crate::types::topic_names::OFFSETS_TOPIC;
 use crate::types::{ErrorCode, MetadataImage, TimestampMs, TopicId, TopicName, TopicPartition};
-use partition::{NoLog, Partition, PartitionKey, PartitionParams, TopicKey};
-use read::{Limits, ReadPass};
-use session::PartitionStatus;
-use session_cache::{FetchContext, SessionRequest};
+use partition::{LogSnapshot, NoLog, Partition, PartitionKey, PartitionParams, TopicKey};
+use read::{Limits, PartitionResult, ReadPass};
+use session::{PartitionStatus, ReadConditions};
+use session_cache::{FetchContext, NO_SESSION, SessionRequest};
 use wait::DelayedFetch;
 
 /// First version that identifies topics by id (KIP-516).
@@ -51,33 +54,70 @@ pub(in crate::server) fn start(context: &Context, request: FetchRequest) -> Work
 
 async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchResponse> {
     let mut params = FetchParams::new(context, &request);
-    let requested = session_request(&request, params.version);
+    let requested = SessionRequest {
+        session_id: request.session_id,
+        session_epoch: request.session_epoch,
+        uses_topic_ids: params.version >= TOPIC_IDS_SINCE,
+        partitions: requested_partitions(&request, params.version),
+        forgotten: forgotten_partitions(&request, params.version),
+        conditions: params.conditions(context),
+        is_continuation: context.fetcher.continues(request.session_id, request.session_epoch),
+    };
     drop(request);
-    let session = match context.shared.fetch_sessions.begin(requested, context.handle().now()) {
-        Ok(fetch_context) => fetch_context,
+    let image = context.handle().image();
+    let removed = requested.forgotten.iter().filter_map(|key| find_partition(&image, key).ok()).collect();
+    drop(image);
+    let mut fetch = match context.shared.fetch_sessions.begin(requested, context.handle().now()) {
+        Ok(fetch) => fetch,
         Err(error) => return Outcome::Response(message!(FetchResponse { error_code: error.code() })),
     };
-    let mut partitions = params.resolve(context, session.partitions());
-    params.refresh_offsets_topic(context, &mut partitions).await;
-    let partitions = Arc::<[Partition]>::from(partitions);
-    let positions = partitions
-        .iter()
-        .filter_map(|partition| Some((partition.log.as_ref().ok()?.partition(), partition.params.fetch_offset)));
-    recent_fetches::record(context, positions);
-    let pass = params.read_enough(context, &partitions).await;
-    params.respond(context, &session, &partitions, pass)
+    let mut partitions = params.prepare(context, &fetch).await;
+    record_fetch(context, &fetch, &partitions, removed);
+    loop {
+        let pass = read::pass(context, &partitions, params.limits(context)).await;
+        if params.is_complete(context, &fetch, &pass) {
+            return params.respond(context, &fetch, &partitions, pass);
+        }
+        params.delay(&partitions, pass).wait(context, &fetch, params.deadline).await;
+        if fetch.add_ready_partitions() {
+            offload::prepare(cost::of_items(fetch.partitions().len())).await;
+            partitions = params.prepare(context, &fetch).await;
+        }
+    }
+}
+
+/// Adds a fetch to the recent fetches. `removed` has the partitions that the fetch removes from its session.
+fn record_fetch(context: &Context, fetch: &FetchContext, partitions: &[Partition], removed: Vec<TopicPartition>) {
+    let position_of = |partition: &Partition| {
+        let log = partition.log.as_ref().ok()?;
+        Some((log.partition(), partition.params.fetch_offset))
+    };
+    let updated = partitions.iter().filter_map(position_of).collect();
+    let fetched =
+        if fetch.has_idle_partitions() { Fetched::Changes { updated, removed } } else { Fetched::All(updated) };
+    recent_fetches::record(context, fetched);
+}
+
+/// The number of partitions that a fetch reads because of its session.
+pub(in crate::server) fn session_partition_count(context: &Context, request: &FetchRequest) -> usize {
+    if request.session_id == NO_SESSION {
+        return 0;
+    }
+    let conditions = FetchParams::new(context, request).conditions(context);
+    let is_continuation = context.fetcher.continues(request.session_id, request.session_epoch);
+    context.shared.fetch_sessions.count_to_read(request.session_id, &conditions, is_continuation)
 }
 
 /// Lists every partition that a fetch reads, including those that only its session names. The result has no session and
 /// no fetch parameters.
 pub(in crate::server) fn list_partitions(context: &Context, request: &FetchRequest) -> FetchRequest {
-    let SessionRequest { mut partitions, forgotten, .. } = session_request(request, context.version);
+    let mut partitions = requested_partitions(request, context.version);
     if request.session_epoch > 0 {
         partitions.extend(context.shared.fetch_sessions.partitions_of(request.session_id));
     }
     let mut keys: BTreeSet<PartitionKey> = partitions.into_iter().map(|(key, _)| key).collect();
-    for key in &forgotten {
-        keys.remove(key);
+    for key in forgotten_partitions(request, context.version) {
+        keys.remove(&key);
     }
     let topics = keys.iter().map(|key| {
         let (name, id) = name_and_id(&key.topic);
@@ -94,31 +134,28 @@ fn name_and_id(topic: &TopicKey) -> (StrBytes, TopicId) {
     }
 }
 
-fn session_request(request: &FetchRequest, version: i16) -> SessionRequest {
-    let uses_topic_ids = version >= TOPIC_IDS_SINCE;
-    let key_of = |id: TopicId, name: &StrBytes| {
-        if uses_topic_ids { TopicKey::Id(id) } else { TopicKey::Name(TopicName::from(&**name)) }
-    };
+fn topic_key(version: i16, id: TopicId, name: &StrBytes) -> TopicKey {
+    if version >= TOPIC_IDS_SINCE { TopicKey::Id(id) } else { TopicKey::Name(TopicName::from(&**name)) }
+}
+
+fn requested_partitions(request: &FetchRequest, version: i16) -> Vec<(PartitionKey, PartitionParams)> {
     let mut requested = Vec::new();
     for topic in &request.topics {
-        let key = key_of(topic_id(topic.topic_id), &topic.topic);
-        let partitions = topic.partitions.iter();
-        requested.extend(partitions.map(|partition| {
+        let key = topic_key(version, topic_id(topic.topic_id), &topic.topic);
+        requested.extend(topic.partitions.iter().map(|partition| {
             (PartitionKey { topic: key.clone(), partition: partition.partition }, PartitionParams::from(partition))
         }));
     }
+    requested
+}
+
+fn forgotten_partitions(request: &FetchRequest, version: i16) -> Vec<PartitionKey> {
     let mut forgotten = Vec::new();
     for topic in &request.forgotten_topics_data {
-        let key = key_of(topic_id(topic.topic_id), &topic.topic);
+        let key = topic_key(version, topic_id(topic.topic_id), &topic.topic);
         forgotten.extend(topic.partitions.iter().map(|index| PartitionKey { topic: key.clone(), partition: *index }));
     }
-    SessionRequest {
-        session_id: request.session_id,
-        session_epoch: request.session_epoch,
-        uses_topic_ids,
-        partitions: requested,
-        forgotten,
-    }
+    forgotten
 }
 
 /// The parameters that apply to the whole fetch, like Kafka's `FetchParams`.
@@ -129,6 +166,8 @@ struct FetchParams {
     is_read_committed: bool,
     max_bytes: usize,
     min_bytes: usize,
+    /// Whether the fetch may wait until its partitions have grown by a number of bytes.
+    with_sizes: bool,
     deadline: TimestampMs,
 }
 
@@ -140,14 +179,34 @@ impl FetchParams {
             if version >= REPLICA_STATE_SINCE { request.replica_state.replica_id } else { request.replica_id };
         let bytes = |number: i32| usize::try_from(number).unwrap_or(0);
         let max_bytes = bytes(request.max_bytes.min(config.fetch_max_bytes)).min(throttle::fetch_bytes_max(context));
+        let min_bytes = bytes(request.min_bytes).min(max_bytes);
         Self {
             version,
             is_replica: replica_id >= 0,
             is_read_committed: request.isolation_level == READ_COMMITTED,
             max_bytes,
-            min_bytes: bytes(request.min_bytes).min(max_bytes),
+            min_bytes,
+            with_sizes: min_bytes > 1 && request.max_wait_ms > 0,
             deadline: context.fetch_deadline(request.max_wait_ms),
         }
+    }
+
+    fn conditions(&self, context: &Context) -> ReadConditions {
+        ReadConditions {
+            image: Arc::downgrade(&context.handle().image()),
+            access: Arc::downgrade(&context.handle().access()),
+            principal: context.principal.clone(),
+            is_replica: self.is_replica,
+            is_read_committed: self.is_read_committed,
+            with_sizes: self.with_sizes,
+        }
+    }
+
+    /// Returns the partitions to read, each with its log.
+    async fn prepare(&mut self, context: &Context, fetch: &FetchContext) -> Arc<[Partition]> {
+        let mut partitions = self.resolve(context, fetch.partitions());
+        self.refresh_offsets_topic(context, &mut partitions).await;
+        partitions.into()
     }
 
     /// Authorizes each partition and looks up its log.
@@ -185,60 +244,84 @@ impl FetchParams {
         }
     }
 
-    /// Reads until `min_bytes` are available, waiting cannot help, the deadline has passed or the long poll is
-    /// interrupted.
-    async fn read_enough(&self, context: &Context, partitions: &Arc<[Partition]>) -> ReadPass {
-        let limits = Limits {
+    fn limits(&self, context: &Context) -> Limits {
+        Limits {
             max_bytes: self.max_bytes,
             is_read_committed: self.is_read_committed,
-            with_sizes: self.min_bytes > 1 && self.deadline > context.handle().now(),
+            with_sizes: self.with_sizes,
             leader_epoch: context.handle().image().leader_epoch,
-        };
-        loop {
-            let pass = read::pass(context, partitions, limits).await;
-            let is_over = context.handle().now() >= self.deadline || context.long_poll_end().is_cancelled();
-            if is_over || pass.is_final || pass.bytes >= self.min_bytes {
-                return pass;
-            }
-            // Drop the records, so that no memory is held while waiting.
-            let delayed_fetch = DelayedFetch {
-                partitions,
-                bytes_needed: self.min_bytes.saturating_sub(pass.bytes),
-                snapshots: pass.snapshots,
-                is_read_committed: self.is_read_committed,
-                deadline: self.deadline,
-            };
-            drop((pass.results, pass.memory));
-            delayed_fetch.wait(context).await;
         }
+    }
+
+    /// Whether `min_bytes` are available, waiting cannot help, the deadline has passed or the long poll is interrupted.
+    fn is_complete(&self, context: &Context, fetch: &FetchContext, pass: &ReadPass) -> bool {
+        if pass.is_final || pass.bytes >= self.min_bytes {
+            return true;
+        }
+        let can_grow = fetch.has_idle_partitions() || pass.results.iter().any(PartitionResult::can_grow);
+        let is_over = context.handle().now() >= self.deadline || context.long_poll_end().is_cancelled();
+        !can_grow || is_over || fetch.is_stale()
+    }
+
+    /// Prepares to wait for more data than `pass` has found. Drops its records, so that no memory is held meanwhile.
+    fn delay(&self, partitions: &[Partition], pass: ReadPass) -> DelayedFetch {
+        let mut delayed = DelayedFetch::new(self.min_bytes - pass.bytes, self.is_read_committed);
+        for ((partition, result), snapshot) in partitions.iter().zip(pass.results).zip(pass.snapshots) {
+            if result.can_grow() {
+                delayed.watch(partition.clone(), snapshot);
+            }
+        }
+        delayed
     }
 
     fn respond(
         &self,
         context: &Context,
-        session: &FetchContext,
+        fetch: &FetchContext,
         partitions: &[Partition],
         pass: ReadPass,
     ) -> Outcome<FetchResponse> {
-        let memory = pass.memory;
-        let entries = partitions.iter().zip(pass.results).map(|(partition, result)| {
-            (partition.key.clone(), result.into_data(partition.key.partition, self.is_read_committed))
-        });
-        let results: Vec<(PartitionKey, PartitionData)> = entries.collect();
-        let statuses: Vec<PartitionStatus> = results.iter().map(|(_, data)| PartitionStatus::of(data)).collect();
-        let session_result = context.shared.fetch_sessions.finish(session, &statuses, context.handle().now());
-        let response = match session_result {
+        let offsets_topic = context.handle().image().topic(OFFSETS_TOPIC).map(|topic| topic.id);
+        let mut results = Vec::with_capacity(partitions.len());
+        let mut statuses = Vec::with_capacity(partitions.len());
+        for ((partition, result), snapshot) in partitions.iter().zip(pass.results).zip(pass.snapshots) {
+            // Every fetch from `__consumer_offsets` must renew its subscription, so its partitions are never idle.
+            let idle = self
+                .idle_log(partition, &result, snapshot)
+                .filter(|log| Some(log.partition().topic_id) != offsets_topic);
+            let data = result.into_data(partition.key.partition, self.is_read_committed);
+            statuses.push(PartitionStatus::of(&data, idle.map(|log| (Arc::clone(log), snapshot))));
+            results.push((partition.key.clone(), data));
+        }
+        let response = match context.shared.fetch_sessions.finish(fetch, &statuses, context.handle().now()) {
             Ok((session_id, included)) => {
+                if session_id != NO_SESSION {
+                    context.fetcher.expect_next(session_id, fetch.next_epoch());
+                }
                 let entries_to_send =
                     results.into_iter().zip(included).filter_map(|(entry, is_included)| is_included.then_some(entry));
                 message!(FetchResponse { session_id: session_id, responses: by_topic(entries_to_send) })
             }
             Err(error) => message!(FetchResponse { error_code: error.code() }),
         };
-        match memory {
+        match pass.memory {
             Some(memory) => Outcome::LargeResponse(response, memory),
             None => Outcome::Response(response),
         }
+    }
+
+    /// Returns a partition's log if the read succeeded and the client has all readable records.
+    fn idle_log<'a>(
+        &self,
+        partition: &'a Partition,
+        result: &PartitionResult,
+        snapshot: LogSnapshot,
+    ) -> Option<&'a Arc<PartitionLog>> {
+        let is_at_end = partition.params.fetch_offset >= snapshot.bounds.readable_end(self.is_read_committed);
+        if !is_at_end || !matches!(result, PartitionResult::Records(..)) {
+            return None;
+        }
+        partition.log.as_ref().ok()
     }
 }
 

@@ -27,8 +27,7 @@ use crate::support::{Launcher, Process, expect_failure, http};
 async fn start() -> (TempDir, Process, Client) {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let launcher = Launcher::ephemeral(dir.path()).argument("--dev").argument("--topic=orders:1");
-    let without_interval = launcher.argument("--override=group.consumer.assignment.interval.ms=0");
-    let server = without_interval.argument("--topic=payments:1").start();
+    let server = launcher.argument("--topic=payments:1").start();
     let client = connect(server.bootstrap()).await;
     (dir, server, client)
 }

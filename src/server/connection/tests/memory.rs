@@ -181,17 +181,33 @@ async fn frame_reserves_memory_as_it_arrives_and_may_be_slow_if_it_makes_progres
     fixture.topic("orders", 1, &[("max.message.bytes", "10000000")]);
     let (mut client, _) = connect(&fixture);
     let request_frame = produce(3000 * KB);
+    let pool = fixture.pool(Purpose::Receive);
+    let others = pool.charge(pool.capacity() / 4);
     client.send_raw(&request_frame[..100]).await.unwrap();
     idle().await;
-    assert_eq!(used(&fixture), [0; 3], "the length prefix alone reserves nothing");
+    assert_eq!(used(&fixture), [others.bytes(), 0, 0], "the length prefix alone reserves nothing");
     client.send_raw(&request_frame[100..20 * KB]).await.unwrap();
     idle().await;
+    drop(others);
     assert_eq!(used(&fixture), [64 * 1024, 0, 0]);
     for piece in request_frame[20 * KB..].chunks(600 * KB) {
         tokio::time::sleep(Duration::from_secs(29)).await;
         client.send_raw(piece).await.unwrap();
     }
     assert_eq!(fixture.inbox.next().await.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn produce_frame_reserves_its_whole_length_while_the_pool_is_mostly_free() {
+    let fixture = Fixture::new();
+    let (mut client, _) = connect(&fixture);
+    let request_frame = produce(300 * KB);
+    client.send_raw(&request_frame[..100]).await.unwrap();
+    idle().await;
+    assert_eq!(used(&fixture), [0; 3], "the length prefix alone reserves nothing");
+    client.send_raw(&request_frame[100..2 * KB]).await.unwrap();
+    idle().await;
+    assert_eq!(used(&fixture), [request_frame.len() - 4, 0, 0]);
 }
 
 #[tokio::test(start_paused = true)]

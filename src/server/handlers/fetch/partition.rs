@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::protocol::messages::fetch_request::FetchPartition;
-use crate::storage::log::PartitionLog;
+use crate::storage::log::{Bounds, PartitionLog};
 use crate::types::{ErrorCode, Offset, TopicId, TopicName};
 
 /// A topic as the request identifies it.
@@ -43,10 +43,18 @@ impl From<&FetchPartition> for PartitionParams {
 }
 
 /// A partition with the result of looking up its log.
+#[derive(Clone)]
 pub(super) struct Partition {
     pub(super) key: PartitionKey,
     pub(super) params: PartitionParams,
     pub(super) log: Result<Arc<PartitionLog>, NoLog>,
+}
+
+/// A partition's offsets and size just before it was read.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct LogSnapshot {
+    pub(super) bounds: Bounds,
+    pub(super) size_bytes: u64,
 }
 
 /// Why there is no log to read.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::partition::{NoLog, Partition};
+use super::partition::{LogSnapshot, NoLog, Partition};
 use crate::memory::Reservation;
 use crate::protocol::message;
 use crate::protocol::messages::fetch_response::{AbortedTransaction, EpochEndOffset, PartitionData};
@@ -38,20 +38,13 @@ pub(super) enum PartitionResult {
     Records(Bounds, Bytes, Vec<AbortedTxn>),
 }
 
-/// A partition's offsets and size just before it was read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct LogSnapshot {
-    pub(super) bounds: Bounds,
-    pub(super) size_bytes: u64,
-}
-
 /// The result of one read of all partitions.
 pub(super) struct ReadPass {
     pub(super) results: Vec<PartitionResult>,
     pub(super) snapshots: Vec<LogSnapshot>,
     /// The total size of the batches.
     pub(super) bytes: usize,
-    /// Whether waiting longer would not change the result.
+    /// Whether the fetch must not wait for more data, because of an error or a size limit.
     pub(super) is_final: bool,
     /// The memory reserved for the batches.
     pub(super) memory: Option<Reservation>,
@@ -241,22 +234,26 @@ fn error_result(partition: &Partition, error: &ReadError) -> PartitionResult {
 
 impl ReadPass {
     fn new(results: Vec<PartitionResult>, snapshots: Vec<LogSnapshot>, memory: Option<Reservation>) -> Self {
-        // Clients retry immediately after a storage error, so a storage error does not end the wait. It is returned
-        // only after the full `max_wait_ms`, which also gives the disk time to recover.
-        let is_storage_error =
-            |result: &PartitionResult| *result == PartitionResult::Failed(ErrorCode::KafkaStorageError);
-        let is_fatal = |result: &PartitionResult| {
-            matches!(result, PartitionResult::Failed(_) | PartitionResult::Diverging(..)) && !is_storage_error(result)
-        };
-        let can_grow =
-            |result: &PartitionResult| matches!(result, PartitionResult::Records(..)) || is_storage_error(result);
-        let is_final = results.iter().any(is_fatal) || !results.iter().any(can_grow);
+        let is_final = results.iter().any(PartitionResult::is_fatal);
         let bytes = results.iter().fold(0usize, |sum, result| sum.saturating_add(result.bytes()));
         Self { results, snapshots, bytes, is_final, memory }
     }
 }
 
 impl PartitionResult {
+    /// Whether the result ends the fetch immediately.
+    fn is_fatal(&self) -> bool {
+        matches!(self, Self::Failed(_) | Self::Diverging(..)) && !self.can_grow()
+    }
+
+    /// Whether waiting can improve the result.
+    ///
+    /// Clients retry immediately after a storage error, so a storage error does not end the wait. It is returned only
+    /// after the full `max_wait_ms`, which also gives the disk time to recover.
+    pub(super) fn can_grow(&self) -> bool {
+        matches!(self, Self::Records(..) | Self::Failed(ErrorCode::KafkaStorageError))
+    }
+
     fn bytes(&self) -> usize {
         match self {
             Self::Records(_, bytes, _) => bytes.len(),

@@ -1,53 +1,93 @@
 //! An incremental fetch session (KIP-227). It caches a client's partitions and their fetch parameters, so that requests
 //! and responses list only the partitions that changed.
 //!
+//! A partition is *idle* if its last read found nothing to return. Reading it again would give the same result until
+//! its log, its fetch parameters or the [`ReadConditions`] change. A fetch therefore visits only the other partitions,
+//! the *ready* ones, and the session watches the logs of the idle ones.
+//!
 //! Kafka's counterparts are `FetchSession` and `CachedPartition`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 
-use super::partition::{PartitionKey, PartitionParams};
+use super::partition::{LogSnapshot, Partition, PartitionKey, PartitionParams};
 use crate::protocol::messages::fetch_response::PartitionData;
-use crate::types::ErrorCode;
+use crate::storage::log::{PartitionLog, Watch, Watcher};
+use crate::types::{AccessImage, ErrorCode, MetadataImage, Principal};
 
-#[derive(Debug)]
 pub(super) struct FetchSession {
     uses_topic_ids: bool,
     /// The epoch that the next fetch must carry.
     epoch: i32,
-    partitions: BTreeMap<PartitionKey, CachedPartition>,
-    /// The read order. A partition that returned records moves to the end, so that none starves under a tight size
-    /// limit.
-    order: BTreeMap<u64, PartitionKey>,
-    next_position: u64,
+    /// The partitions by their position in the read order. A partition that returned records moves to the end, so that
+    /// none starves under a tight size limit.
+    partitions: BTreeMap<usize, CachedPartition>,
+    positions: BTreeMap<PartitionKey, usize>,
+    next_position: usize,
+    /// The positions of the partitions that are not idle.
+    ready: BTreeSet<usize>,
+    /// Collects the positions of the idle partitions whose logs have changed.
+    watcher: Watcher,
+    /// The conditions under which the idle partitions were read.
+    conditions: ReadConditions,
 }
 
-#[derive(Clone, Copy, Debug)]
 struct CachedPartition {
+    key: PartitionKey,
     params: PartitionParams,
-    position: u64,
     /// The high watermark last sent to the client, or -1 to force the partition into the next response.
     high_watermark: i64,
     log_start: i64,
+    /// Set while the partition is idle.
+    idle: Option<(Watch, LogSnapshot)>,
 }
 
-/// The fields of a partition's result that decide whether an incremental response includes it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// Everything that determines a partition's result, apart from its log and its fetch parameters.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ReadConditions {
+    /// The images are compared by address. A `Weak` keeps the address from being reused, but frees the contents.
+    pub(super) image: Weak<MetadataImage>,
+    pub(super) access: Weak<AccessImage>,
+    pub(super) principal: Principal,
+    pub(super) is_replica: bool,
+    pub(super) is_read_committed: bool,
+    /// Whether log snapshots include the size.
+    pub(super) with_sizes: bool,
+}
+
+impl PartialEq for ReadConditions {
+    fn eq(&self, other: &Self) -> bool {
+        let Self { image, access, principal, is_replica, is_read_committed, with_sizes } = self;
+        image.ptr_eq(&other.image)
+            && access.ptr_eq(&other.access)
+            && *principal == other.principal
+            && *is_replica == other.is_replica
+            && *is_read_committed == other.is_read_committed
+            && *with_sizes == other.with_sizes
+    }
+}
+
+/// The parts of a partition's result that its session needs.
+#[derive(Clone)]
 pub(super) struct PartitionStatus {
     pub(super) has_records: bool,
     pub(super) has_error: bool,
     pub(super) is_diverging: bool,
     pub(super) high_watermark: i64,
     pub(super) log_start: i64,
+    /// The log and its state at the read, if the partition becomes idle.
+    pub(super) idle: Option<(Arc<PartitionLog>, LogSnapshot)>,
 }
 
 impl PartitionStatus {
-    pub(super) fn of(data: &PartitionData) -> Self {
+    pub(super) fn of(data: &PartitionData, idle: Option<(Arc<PartitionLog>, LogSnapshot)>) -> Self {
         Self {
             has_records: data.records.as_ref().is_some_and(|records| !records.is_empty()),
             has_error: data.error_code != 0,
             is_diverging: data.diverging_epoch.epoch >= 0,
             high_watermark: data.high_watermark,
             log_start: data.log_start_offset,
+            idle,
         }
     }
 }
@@ -56,11 +96,20 @@ impl FetchSession {
     /// Creates a session from a full fetch. That fetch had epoch 0, so the next one has epoch 1.
     pub(super) fn new(
         uses_topic_ids: bool,
+        conditions: ReadConditions,
         requested: &[(PartitionKey, PartitionParams)],
         statuses: &[PartitionStatus],
     ) -> Self {
-        let mut session =
-            Self { uses_topic_ids, epoch: 1, partitions: BTreeMap::new(), order: BTreeMap::new(), next_position: 0 };
+        let mut session = Self {
+            uses_topic_ids,
+            epoch: 1,
+            partitions: BTreeMap::new(),
+            positions: BTreeMap::new(),
+            next_position: 0,
+            ready: BTreeSet::new(),
+            watcher: Watcher::default(),
+            conditions,
+        };
         session.update(requested, &[]);
         for ((key, _), status) in requested.iter().zip(statuses) {
             session.record_result(key, status);
@@ -90,8 +139,9 @@ impl FetchSession {
             self.upsert(key, *params);
         }
         for key in forgotten {
-            if let Some(cached) = self.partitions.remove(key) {
-                self.order.remove(&cached.position);
+            if let Some(position) = self.positions.remove(key) {
+                self.partitions.remove(&position);
+                self.ready.remove(&position);
             }
         }
     }
@@ -107,38 +157,98 @@ impl FetchSession {
         self.epoch
     }
 
+    /// Whether the idle partitions were read under these conditions.
+    pub(super) fn has_conditions(&self, conditions: &ReadConditions) -> bool {
+        self.conditions == *conditions
+    }
+
+    /// Makes all partitions ready, to be read under new conditions.
+    pub(super) fn wake_all(&mut self, conditions: ReadConditions) {
+        self.conditions = conditions;
+        for cached in self.partitions.values_mut() {
+            cached.idle = None;
+        }
+        self.ready = self.partitions.keys().copied().collect();
+    }
+
+    /// Makes the idle partitions whose logs have changed ready. Returns them, each with its log's state before the change.
+    pub(super) fn wake_changed(&mut self) -> Vec<(Partition, LogSnapshot)> {
+        let mut woken = Vec::new();
+        for position in self.watcher.take() {
+            // The partition may have been forgotten or updated since its log changed.
+            let Some(cached) = self.partitions.get_mut(&position) else { continue };
+            let Some((watch, snapshot)) = cached.idle.take() else { continue };
+            self.ready.insert(position);
+            let log = Ok(Arc::clone(watch.log()));
+            woken.push((Partition { key: cached.key.clone(), params: cached.params, log }, snapshot));
+        }
+        woken
+    }
+
+    /// Reports changes to the logs of idle partitions.
+    pub(super) fn watcher(&self) -> &Watcher {
+        &self.watcher
+    }
+
+    /// The number of partitions that are ready or about to be.
+    pub(super) fn ready_count(&self) -> usize {
+        self.ready.len() + self.watcher.len()
+    }
+
+    /// The ready partitions with their fetch parameters, in read order.
+    pub(super) fn ready_partitions(&self) -> Vec<(PartitionKey, PartitionParams)> {
+        let partition_at = |position| self.partitions.get(position).expect("a ready partition is in the session");
+        self.ready.iter().map(partition_at).map(CachedPartition::requested).collect()
+    }
+
     /// All partitions with their fetch parameters, in read order.
-    pub(super) fn partitions_in_order(&self) -> Vec<(PartitionKey, PartitionParams)> {
-        let requested = self.order.values().filter_map(|key| Some((key.clone(), self.partitions.get(key)?.params)));
-        requested.collect()
+    pub(super) fn all_partitions(&self) -> Vec<(PartitionKey, PartitionParams)> {
+        self.partitions.values().map(CachedPartition::requested).collect()
     }
 
     /// Records a partition's result and returns whether the response must include it.
     pub(super) fn record_result(&mut self, key: &PartitionKey, status: &PartitionStatus) -> bool {
-        let Some(cached) = self.partitions.get_mut(key) else { return false };
+        let Some(position) = self.positions.get_mut(key) else { return false };
+        let mut cached = self.partitions.remove(position).expect("every position has a partition");
+        self.ready.remove(position);
+        if status.has_records {
+            *position = self.next_position;
+            self.next_position += 1;
+        }
+        cached.idle = status
+            .idle
+            .as_ref()
+            .map(|(log, snapshot)| (log.watch(snapshot.bounds, &self.watcher, *position), *snapshot));
+        if cached.idle.is_none() {
+            self.ready.insert(*position);
+        }
+
         let has_moved = status.high_watermark != cached.high_watermark || status.log_start != cached.log_start;
         cached.log_start = status.log_start;
         // After an error or a divergence, the next response must include the partition even if its offsets are the same
         // as in the last successful result.
         let must_repeat = status.has_error || status.is_diverging;
         cached.high_watermark = if must_repeat { -1 } else { status.high_watermark };
-        if status.has_records {
-            self.order.remove(&cached.position);
-            cached.position = self.next_position;
-            self.order.insert(self.next_position, key.clone());
-            self.next_position += 1;
-        }
+        self.partitions.insert(*position, cached);
         has_moved || status.has_records || must_repeat
     }
 
     fn upsert(&mut self, key: &PartitionKey, params: PartitionParams) {
-        if let Some(cached) = self.partitions.get_mut(key) {
+        let position = *self.positions.entry(key.clone()).or_insert(self.next_position);
+        self.ready.insert(position);
+        if let Some(cached) = self.partitions.get_mut(&position) {
             cached.params = params;
+            cached.idle = None;
             return;
         }
-        let position = self.next_position;
         self.next_position += 1;
-        self.order.insert(position, key.clone());
-        self.partitions.insert(key.clone(), CachedPartition { params, position, high_watermark: -1, log_start: -1 });
+        let cached = CachedPartition { key: key.clone(), params, high_watermark: -1, log_start: -1, idle: None };
+        self.partitions.insert(position, cached);
+    }
+}
+
+impl CachedPartition {
+    fn requested(&self) -> (PartitionKey, PartitionParams) {
+        (self.key.clone(), self.params)
     }
 }

@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use super::partition::{PartitionKey, PartitionParams, TopicKey};
-use super::session::{FetchSession, PartitionStatus};
+use super::partition::{LogSnapshot, Partition, PartitionKey, PartitionParams, TopicKey};
+use super::session::{FetchSession, PartitionStatus, ReadConditions};
+use crate::storage::log::Watcher;
 use crate::types::{ErrorCode, Rng, TimestampMs, topic_names};
 
 /// The epoch of a full fetch that creates a session.
@@ -13,7 +14,7 @@ const INITIAL_EPOCH: i32 = 0;
 /// The epoch of a full fetch that creates no session.
 const FINAL_EPOCH: i32 = -1;
 /// The session id that means "no session".
-const NO_SESSION: i32 = 0;
+pub(super) const NO_SESSION: i32 = 0;
 /// The minimum age for eviction. A session that has been unused for longer than this can be evicted by any new session.
 /// A session that was created longer ago than this can be evicted by a larger one.
 const EVICTION_MS: i64 = 120_000;
@@ -27,18 +28,41 @@ pub(super) struct SessionRequest {
     pub(super) uses_topic_ids: bool,
     pub(super) partitions: Vec<(PartitionKey, PartitionParams)>,
     pub(super) forgotten: Vec<PartitionKey>,
+    pub(super) conditions: ReadConditions,
+    /// Whether the session's previous fetch came from the same connection. If not, no partition counts as idle.
+    pub(super) is_continuation: bool,
 }
 
 /// A fetch in progress, with its partitions resolved against its session. Kafka's counterpart is `FetchContext`.
 pub(super) struct FetchContext {
+    /// The partitions to read, which exclude the session's idle ones.
     partitions: Vec<(PartitionKey, PartitionParams)>,
     kind: Kind,
 }
 
 enum Kind {
     Sessionless,
-    Full { uses_topic_ids: bool },
-    Incremental { id: i32, epoch: i32, session: Arc<Mutex<FetchSession>> },
+    Full { uses_topic_ids: bool, conditions: ReadConditions },
+    Incremental(SessionUse),
+}
+
+/// An incremental fetch's reference to its session.
+struct SessionUse {
+    id: i32,
+    /// The session's epoch for as long as no later fetch has used it.
+    epoch: i32,
+    /// The number of partitions in the session.
+    size: usize,
+    session: Arc<Mutex<FetchSession>>,
+    watcher: Watcher,
+}
+
+impl SessionUse {
+    /// Locks the session, unless a later fetch has used it. This fetch is then stale and must not change it.
+    fn lock(&self) -> Option<MutexGuard<'_, FetchSession>> {
+        let session = lock(&self.session);
+        (session.epoch() == self.epoch).then_some(session)
+    }
 }
 
 pub(in crate::server) struct FetchSessionCache {
@@ -66,6 +90,43 @@ impl FetchContext {
     pub(super) fn partitions(&self) -> &[(PartitionKey, PartitionParams)] {
         &self.partitions
     }
+
+    /// Whether the session has idle partitions, which [`FetchContext::partitions`] omits.
+    pub(super) fn has_idle_partitions(&self) -> bool {
+        matches!(&self.kind, Kind::Incremental(used) if used.size > self.partitions.len())
+    }
+
+    /// Whether a later fetch has used the session.
+    pub(super) fn is_stale(&self) -> bool {
+        matches!(&self.kind, Kind::Incremental(used) if used.lock().is_none())
+    }
+
+    /// The epoch of the session's next fetch.
+    pub(super) fn next_epoch(&self) -> i32 {
+        match &self.kind {
+            Kind::Incremental(used) => used.epoch,
+            Kind::Sessionless | Kind::Full { .. } => INITIAL_EPOCH + 1,
+        }
+    }
+
+    /// Waits until logs of idle partitions change, and returns those partitions. Returns `None` if the fetch is stale.
+    pub(super) async fn idle_partitions_changed(&self) -> Option<Vec<(Partition, LogSnapshot)>> {
+        let Kind::Incremental(used) = &self.kind else { return std::future::pending().await };
+        any_change(&used.watcher).await;
+        Some(used.lock()?.wake_changed())
+    }
+
+    /// Adds the partitions that are no longer idle to those to read. Returns whether there were any.
+    pub(super) fn add_ready_partitions(&mut self) -> bool {
+        let Kind::Incremental(used) = &self.kind else { return false };
+        let Some(mut session) = used.lock() else { return false };
+        session.wake_changed();
+        if session.ready_count() == self.partitions.len() {
+            return false;
+        }
+        self.partitions = session.ready_partitions();
+        true
+    }
 }
 
 impl FetchSessionCache {
@@ -92,7 +153,9 @@ impl FetchSessionCache {
                     lock(&self.cache).remove(request.session_id);
                 }
                 let kind = match request.session_epoch {
-                    INITIAL_EPOCH if !has_long_name => Kind::Full { uses_topic_ids: request.uses_topic_ids },
+                    INITIAL_EPOCH if !has_long_name => {
+                        Kind::Full { uses_topic_ids: request.uses_topic_ids, conditions: request.conditions }
+                    }
                     _ => Kind::Sessionless,
                 };
                 Ok(FetchContext { partitions: request.partitions, kind })
@@ -102,44 +165,54 @@ impl FetchSessionCache {
                 lock(&self.cache).remove(request.session_id);
                 Err(ErrorCode::FetchSessionIdNotFound)
             }
-            epoch => self.begin_incremental(&request, epoch, now),
+            _ => self.begin_incremental(request, now),
         }
     }
 
     /// The partitions of a session, or none if it does not exist.
     pub(super) fn partitions_of(&self, id: i32) -> Vec<(PartitionKey, PartitionParams)> {
-        let session = lock(&self.cache).entries.get(&id).map(|entry| Arc::clone(&entry.session));
-        session.map(|session| lock(&session).partitions_in_order()).unwrap_or_default()
+        self.session(id).map(|session| lock(&session).all_partitions()).unwrap_or_default()
     }
 
-    /// The number of partitions in a session, or 0 if it does not exist.
-    pub(in crate::server) fn partition_count(&self, id: i32) -> usize {
-        lock(&self.cache).entries.get(&id).map_or(0, |entry| entry.size)
+    /// The number of a session's partitions that its next fetch reads, or 0 if the session does not exist.
+    pub(super) fn count_to_read(&self, id: i32, conditions: &ReadConditions, is_continuation: bool) -> usize {
+        let Some(session) = self.session(id) else { return 0 };
+        let session = lock(&session);
+        if is_continuation && session.has_conditions(conditions) { session.ready_count() } else { session.len() }
     }
 
-    fn begin_incremental(
-        &self,
-        request: &SessionRequest,
-        epoch: i32,
-        now: TimestampMs,
-    ) -> Result<FetchContext, ErrorCode> {
+    fn session(&self, id: i32) -> Option<Arc<Mutex<FetchSession>>> {
+        lock(&self.cache).entries.get(&id).map(|entry| Arc::clone(&entry.session))
+    }
+
+    fn begin_incremental(&self, request: SessionRequest, now: TimestampMs) -> Result<FetchContext, ErrorCode> {
         let id = request.session_id;
-        let session = lock(&self.cache).touch(id, now).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        let (partitions, size, next_epoch) = {
-            let mut session = lock(&session);
-            session.check(epoch, request.uses_topic_ids)?;
-            session.update(&request.partitions, &request.forgotten);
-            (session.partitions_in_order(), session.len(), session.advance())
+        let shared_session = lock(&self.cache).touch(id, now).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let mut session = lock(&shared_session);
+        session.check(request.session_epoch, request.uses_topic_ids)?;
+        session.update(&request.partitions, &request.forgotten);
+        if request.is_continuation && session.has_conditions(&request.conditions) {
+            session.wake_changed();
+        } else {
+            session.wake_all(request.conditions);
+        }
+        let partitions = session.ready_partitions();
+        let used = SessionUse {
+            id,
+            epoch: session.advance(),
+            size: session.len(),
+            session: Arc::clone(&shared_session),
+            watcher: session.watcher().clone(),
         };
-        if partitions.is_empty() {
-            // The session has no partitions left.
+        drop(session);
+        if used.size == 0 {
             lock(&self.cache).remove(id);
             return Ok(FetchContext { partitions, kind: Kind::Sessionless });
         }
-        if !lock(&self.cache).resize(id, size, self.partitions_max) {
+        if !lock(&self.cache).resize(id, used.size, self.partitions_max) {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
-        Ok(FetchContext { partitions, kind: Kind::Incremental { id, epoch: next_epoch, session } })
+        Ok(FetchContext { partitions, kind: Kind::Incremental(used) })
     }
 
     /// Records the results of a fetch. Returns the session id and, for each partition, whether the response must
@@ -152,25 +225,21 @@ impl FetchSessionCache {
     ) -> Result<(i32, Vec<bool>), ErrorCode> {
         match &fetch.kind {
             Kind::Sessionless => Ok((NO_SESSION, vec![true; statuses.len()])),
-            Kind::Full { uses_topic_ids } => {
+            Kind::Full { uses_topic_ids, conditions } => {
                 // Duplicate partitions count twice here, which only makes the check stricter.
                 let has_space = lock(&self.cache).try_make_space(self, statuses.len(), now);
                 let id = if has_space {
-                    let session = FetchSession::new(*uses_topic_ids, &fetch.partitions, statuses);
+                    let session = FetchSession::new(*uses_topic_ids, conditions.clone(), &fetch.partitions, statuses);
                     lock(&self.cache).insert(session, now)
                 } else {
                     NO_SESSION
                 };
                 Ok((id, vec![true; statuses.len()]))
             }
-            Kind::Incremental { id, epoch, session } => {
-                let mut session = lock(session);
-                // Another fetch has used the session in the meantime, so this response is stale.
-                if session.epoch() != *epoch {
-                    return Err(ErrorCode::InvalidFetchSessionEpoch);
-                }
+            Kind::Incremental(used) => {
+                let mut session = used.lock().ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
                 let results = fetch.partitions.iter().zip(statuses);
-                Ok((*id, results.map(|((key, _), status)| session.record_result(key, status)).collect()))
+                Ok((used.id, results.map(|((key, _), status)| session.record_result(key, status)).collect()))
             }
         }
     }
@@ -241,6 +310,12 @@ impl Cache {
         self.entries.insert(id, Entry { session: Arc::new(Mutex::new(session)), size, created: now, last_used: now });
         id
     }
+}
+
+/// Waits until `watcher` has a token to take.
+pub(super) async fn any_change(watcher: &Watcher) {
+    let mut tokens = watcher.subscribe();
+    tokens.wait_for(|tokens| !tokens.is_empty()).await.map(drop).expect("the watcher keeps the channel open");
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

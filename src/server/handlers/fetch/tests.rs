@@ -1,5 +1,6 @@
 //! Shared helpers for the Fetch tests. The expected responses were observed from Kafka 4.4.0.
 
+mod idle;
 mod polling;
 mod reading;
 mod sessions;

@@ -1,25 +1,32 @@
 //! Long polling: waits for the partitions' logs to change until a fetch may have enough data. Kafka's counterpart is
 //! `DelayedFetch`.
 
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
-use tokio::sync::watch;
-
-use super::partition::Partition;
-use super::read::LogSnapshot;
+use super::partition::{LogSnapshot, Partition};
+use super::session_cache::{FetchContext, any_change};
 use crate::server::context::Context;
-use crate::storage::log::{Bounds, PartitionLog, ReadLimit};
+use crate::storage::log::{Bounds, PartitionLog, ReadLimit, Watch, Watcher};
 use crate::types::TimestampMs;
 
 /// A fetch that is waiting for data.
-pub(super) struct DelayedFetch<'a> {
-    pub(super) partitions: &'a [Partition],
-    /// The state of each partition at the last read.
-    pub(super) snapshots: Vec<LogSnapshot>,
+pub(super) struct DelayedFetch {
+    /// The partitions that were read, followed by the session's idle partitions whose logs have changed since.
+    partitions: Vec<WatchedPartition>,
+    /// Collects the indexes of the partitions whose logs have changed.
+    watcher: Watcher,
     /// The number of additional bytes needed. If it is 1, any new data is enough.
-    pub(super) bytes_needed: usize,
-    pub(super) is_read_committed: bool,
-    pub(super) deadline: TimestampMs,
+    bytes_needed: usize,
+    /// The sum of the partitions' `grown_bytes`.
+    grown_bytes: usize,
+    is_read_committed: bool,
+}
+
+struct WatchedPartition {
+    partition: Partition,
+    /// The log's state at the last read.
+    snapshot: LogSnapshot,
+    /// How much the log has grown since then.
+    grown_bytes: usize,
+    watch: Watch,
 }
 
 /// How a change to a partition's log affects the fetch.
@@ -30,105 +37,75 @@ enum LogChange {
     Grown(usize),
 }
 
-impl DelayedFetch<'_> {
+impl DelayedFetch {
+    pub(super) fn new(bytes_needed: usize, is_read_committed: bool) -> Self {
+        Self { partitions: Vec::new(), watcher: Watcher::default(), bytes_needed, grown_bytes: 0, is_read_committed }
+    }
+
+    /// Watches a partition for changes since `snapshot`.
+    pub(super) fn watch(&mut self, partition: Partition, snapshot: LogSnapshot) {
+        let Ok(log) = &partition.log else { return };
+        let watch = log.watch(snapshot.bounds, &self.watcher, self.partitions.len());
+        self.partitions.push(WatchedPartition { partition, snapshot, grown_bytes: 0, watch });
+    }
+
     /// Returns when another read may yield enough data, the deadline passes, or the long poll is interrupted (by memory
     /// contention or shutdown).
-    pub(super) async fn wait(self, context: &Context) {
-        let mut growth = Growth { by_partition: vec![0; self.partitions.len()], bytes_needed: self.bytes_needed };
-        let updates = FuturesUnordered::new();
-        for (index, (partition, snapshot)) in self.partitions.iter().zip(&self.snapshots).enumerate() {
-            let Ok(log) = &partition.log else { continue };
-            let mut receiver = log.subscribe();
-            let current_bounds = *receiver.borrow_and_update();
-            // A change between the read and this subscription causes no wake-up, so check for one here.
-            let has_moved = current_bounds != snapshot.bounds || !is_readable(log, partition);
-            if has_moved && growth.record_change(index, &self.classify(partition, log, snapshot, current_bounds)) {
-                return;
-            }
-            updates.push(next_update(index, current_bounds, receiver));
-        }
+    pub(super) async fn wait(mut self, context: &Context, fetch: &FetchContext, deadline: TimestampMs) {
         tokio::select! {
-            () = self.watch(updates, growth, next_update) => {}
-            () = context.handle().sleep_until(self.deadline) => {}
+            biased;
+            () = self.until_enough(fetch) => {}
+            () = context.handle().sleep_until(deadline) => {}
             () = context.long_poll_end().cancelled() => {}
         }
     }
 
-    async fn watch<F: Future<Output = BoundsUpdate>>(
-        &self,
-        mut updates: FuturesUnordered<F>,
-        mut growth: Growth,
-        next_update: impl Fn(usize, Bounds, watch::Receiver<Bounds>) -> F,
-    ) {
-        while let Some(BoundsUpdate { index, previous_bounds, mut receiver, is_open }) = updates.next().await {
-            let (Some(partition), Some(snapshot)) = (self.partitions.get(index), self.snapshots.get(index)) else {
-                return;
-            };
-            let Ok(log) = &partition.log else { return };
-            let current_bounds = *receiver.borrow_and_update();
-            // A wake-up with unchanged offsets means that the topic was deleted.
-            if !is_open
-                || current_bounds == previous_bounds
-                || growth.record_change(index, &self.classify(partition, log, snapshot, current_bounds))
-            {
-                return;
+    async fn until_enough(&mut self, fetch: &FetchContext) {
+        loop {
+            tokio::select! {
+                biased;
+                () = any_change(&self.watcher) => {}
+                woken = fetch.idle_partitions_changed() => {
+                    let Some(woken) = woken else { return };
+                    for (partition, snapshot) in woken {
+                        self.watch(partition, snapshot);
+                    }
+                }
             }
-            updates.push(next_update(index, current_bounds, receiver));
+            for index in self.watcher.take() {
+                if self.should_read_after_change(index) {
+                    return;
+                }
+            }
         }
-        // No log is being watched, so only the deadline can end the wait.
-        std::future::pending::<()>().await;
     }
 
-    fn classify(
-        &self,
-        partition: &Partition,
-        log: &PartitionLog,
-        snapshot: &LogSnapshot,
-        current_bounds: Bounds,
-    ) -> LogChange {
-        if current_bounds.log_start > partition.params.fetch_offset || !is_readable(log, partition) {
+    /// Records a change to a partition's log, and returns whether the fetch should read again.
+    fn should_read_after_change(&mut self, index: usize) -> bool {
+        let watched = self.partitions.get(index).expect("a token is the index of a partition");
+        let bounds = watched.watch.log().bounds();
+        let LogChange::Grown(bytes) = self.classify(watched, bounds) else { return true };
+        let watched = self.partitions.get_mut(index).expect("a token is the index of a partition");
+        self.grown_bytes = (self.grown_bytes - watched.grown_bytes).saturating_add(bytes);
+        watched.grown_bytes = bytes;
+        watched.watch = watched.watch.log().watch(bounds, &self.watcher, index);
+        self.grown_bytes >= self.bytes_needed
+    }
+
+    fn classify(&self, watched: &WatchedPartition, bounds: Bounds) -> LogChange {
+        let WatchedPartition { partition, snapshot, watch, .. } = watched;
+        if !is_readable(watch.log(), partition) {
             return LogChange::MustRead;
         }
-        let has_grown =
-            current_bounds.readable_end(self.is_read_committed) > snapshot.bounds.readable_end(self.is_read_committed);
-        match has_grown {
-            false => LogChange::Grown(0),
-            true if self.bytes_needed <= 1 => LogChange::MustRead,
-            true => {
-                let bytes = log.size_bytes().saturating_sub(snapshot.size_bytes);
-                LogChange::Grown(usize::try_from(bytes).unwrap_or(usize::MAX).min(partition.params.max_bytes))
-            }
+        if bounds.readable_end(self.is_read_committed) <= snapshot.bounds.readable_end(self.is_read_committed) {
+            return LogChange::Grown(0);
         }
-    }
-}
-
-/// How much each partition has grown since the last read.
-struct Growth {
-    by_partition: Vec<usize>,
-    bytes_needed: usize,
-}
-
-impl Growth {
-    /// Records a partition's change and returns whether the fetch should read again.
-    fn record_change(&mut self, index: usize, change: &LogChange) -> bool {
-        let LogChange::Grown(bytes) = change else { return true };
-        if let Some(partition_growth) = self.by_partition.get_mut(index) {
-            *partition_growth = *bytes;
+        if self.bytes_needed <= 1 {
+            return LogChange::MustRead;
         }
-        self.by_partition.iter().fold(0usize, |sum, bytes| sum.saturating_add(*bytes)) >= self.bytes_needed.max(1)
+        let bytes = watch.log().size_bytes().saturating_sub(snapshot.size_bytes);
+        LogChange::Grown(usize::try_from(bytes).unwrap_or(usize::MAX).min(partition.params.max_bytes))
     }
-}
-
-struct BoundsUpdate {
-    index: usize,
-    previous_bounds: Bounds,
-    receiver: watch::Receiver<Bounds>,
-    is_open: bool,
-}
-
-async fn next_update(index: usize, previous_bounds: Bounds, mut receiver: watch::Receiver<Bounds>) -> BoundsUpdate {
-    let is_open = receiver.changed().await.is_ok();
-    BoundsUpdate { index, previous_bounds, receiver, is_open }
 }
 
 /// Whether a read at the fetch offset would succeed.

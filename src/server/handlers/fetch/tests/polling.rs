@@ -4,7 +4,7 @@ use super::*;
 use crate::server::work::Outcome;
 
 /// A fetch that waits up to ten seconds for `min_bytes`.
-fn poll(partitions: &[(i32, i64)], min_bytes: i32) -> FetchRequest {
+pub(super) fn poll(partitions: &[(i32, i64)], min_bytes: i32) -> FetchRequest {
     let mut request = by_name("orders", partitions);
     request.max_wait_ms = 10_000;
     request.min_bytes = min_bytes;
@@ -12,11 +12,11 @@ fn poll(partitions: &[(i32, i64)], min_bytes: i32) -> FetchRequest {
 }
 
 /// Starts a fetch in the background.
-fn begin(fixture: &Fixture, version: i16, request: FetchRequest) -> tokio::task::JoinHandle<Outcome> {
+pub(super) fn begin(fixture: &Fixture, version: i16, request: FetchRequest) -> tokio::task::JoinHandle<Outcome> {
     tokio::spawn(outcome_of(start(&fixture.context(version), request)))
 }
 
-async fn result(fetch_task: tokio::task::JoinHandle<Outcome>) -> FetchResponse {
+pub(super) async fn result(fetch_task: tokio::task::JoinHandle<Outcome>) -> FetchResponse {
     let outcome =
         tokio::time::timeout(Duration::from_secs(10), fetch_task).await.expect("the fetch completes").unwrap();
     let (Outcome::Response(response) | Outcome::LargeResponse(response, _)) = outcome else { panic!() };
@@ -133,6 +133,21 @@ async fn deleting_the_topic_ends_the_wait() {
     fixture.delete_topic("orders");
     assert_eq!(errors_of(&result(named).await), [(0, 3)]);
     assert_eq!(errors_of(&result(by_id).await), [(1, 100)]);
+}
+
+#[tokio::test]
+async fn fetch_keeps_waiting_for_its_other_topics_after_one_is_deleted() {
+    let (mut fixture, _) = fixture_with_orders(Setup::default());
+    let payments = fixture.topic("payments", 1, &[]);
+    let mut request = poll(&[(0, 4)], 1);
+    request.topics.extend(by_name("payments", &[(0, 0)]).topics);
+    let fetch_task = begin(&fixture, 12, request);
+    settle().await;
+    fixture.delete_topic("orders");
+    settle().await;
+    assert!(!fetch_task.is_finished());
+    fixture.append(partition(payments, 0), &["e"]);
+    assert_eq!(errors_of(&result(fetch_task).await), [(0, 3), (0, 0)]);
 }
 
 #[tokio::test]

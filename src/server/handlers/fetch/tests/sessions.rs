@@ -3,20 +3,19 @@
 use std::collections::BTreeMap;
 
 use super::super::partition::{PartitionKey, PartitionParams, TopicKey};
-use super::super::session::PartitionStatus;
 use super::super::session_cache::{FetchContext, FetchSessionCache, SessionRequest};
 use super::*;
 use crate::server::testing::START;
 use crate::types::Rng;
 
-fn in_session(mut request: FetchRequest, id: i32, epoch: i32) -> FetchRequest {
+pub(super) fn in_session(mut request: FetchRequest, id: i32, epoch: i32) -> FetchRequest {
     request.session_id = id;
     request.session_epoch = epoch;
     request
 }
 
 /// An incremental fetch that changes no partitions.
-fn incremental(id: i32, epoch: i32) -> FetchRequest {
+pub(super) fn incremental(id: i32, epoch: i32) -> FetchRequest {
     let mut request = in_session(by_name("", &[]), id, epoch);
     request.topics.clear();
     request
@@ -151,7 +150,14 @@ fn params_at(fetch_offset: i64) -> PartitionParams {
 }
 
 fn unchanged() -> PartitionStatus {
-    PartitionStatus { has_records: false, has_error: false, is_diverging: false, high_watermark: 0, log_start: 0 }
+    PartitionStatus {
+        has_records: false,
+        has_error: false,
+        is_diverging: false,
+        high_watermark: 0,
+        log_start: 0,
+        idle: None,
+    }
 }
 
 fn full(partitions: i32) -> SessionRequest {
@@ -161,6 +167,8 @@ fn full(partitions: i32) -> SessionRequest {
         uses_topic_ids: true,
         partitions: (0..partitions).map(|index| (key(index), params_at(0))).collect(),
         forgotten: Vec::new(),
+        conditions: ReadConditions::default(),
+        is_continuation: true,
     }
 }
 
@@ -266,7 +274,7 @@ impl ModelClient {
             forgotten.clear();
             self.known_states.clear();
         }
-        SessionRequest { session_id: self.id, session_epoch: self.epoch, uses_topic_ids: true, partitions, forgotten }
+        SessionRequest { session_id: self.id, session_epoch: self.epoch, partitions, forgotten, ..full(0) }
     }
 
     fn apply_response(
@@ -286,7 +294,7 @@ impl ModelClient {
 fn status_of(actual: &BTreeMap<i32, State>, key: &PartitionKey) -> PartitionStatus {
     let (high_watermark, log_start, has_error) = actual[&key.partition];
     let (high_watermark, log_start) = if has_error { (-1, -1) } else { (high_watermark, log_start) };
-    PartitionStatus { has_records: false, has_error, is_diverging: false, high_watermark, log_start }
+    PartitionStatus { has_records: false, has_error, is_diverging: false, high_watermark, log_start, idle: None }
 }
 
 #[test]
