@@ -62,8 +62,5 @@ pub(super) fn runtime() -> io::Result<Runtime> {
     if std::env::var_os(WORKERS_VARIABLE).is_none() {
         builder.worker_threads(cores.min(threads.max(2)));
     }
-    // Tasks overflow into the global queue when hundreds of connections are ready. By default they would wait there ten
-    // times as long as those in a worker's own queue.
-    builder.global_queue_interval(2);
     builder.max_blocking_threads(threads.clamp(6, 512)).enable_all().build()
 }

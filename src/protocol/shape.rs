@@ -236,6 +236,11 @@ impl<'a> Walk<'a> {
         let (elements_before, mut string_bytes) = (self.elements, 0);
         for field in fields {
             if field.tag.is_none() && field.is_in_version(self.layout.version) {
+                // Most fields are of this kind, and need no call.
+                if let Shape::Fixed { bytes } = field.shape {
+                    self.skip(bytes)?;
+                    continue;
+                }
                 let before = self.rest.len();
                 self.value(&field.shape)?;
                 if matches!(field.shape, Shape::String) {

@@ -8,6 +8,7 @@ mod loading;
 pub(crate) mod sample_dir;
 mod scaling;
 mod sim;
+mod stalls;
 mod transactions;
 mod workload;
 

@@ -353,6 +353,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     async fn start(&mut self, received: Received, mut memory: RequestMemory) -> Result<(), WireError> {
         let Received { api, header, mut body, frame_bytes, elements, .. } = received;
         self.context.version = header.version;
+        self.context.frame_bytes = frame_bytes;
         if api == ApiKey::SaslHandshake && self.sasl.is_none() {
             self.context.log_rejection(rejection_log::SASL_NOT_ENABLED);
         }

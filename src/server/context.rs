@@ -22,6 +22,8 @@ pub(super) struct Context {
     pub(super) endpoint: Arc<Endpoint>,
     /// The request's API version.
     pub(super) version: i16,
+    /// The size of the request's frame.
+    pub(super) frame_bytes: usize,
     /// The `client.id` from the request header, or "" if it is null.
     pub(super) client_id: Arc<str>,
     /// The client's address in Kafka's format: `/127.0.0.1`.
@@ -52,6 +54,7 @@ impl Context {
             shared,
             endpoint,
             version: 0,
+            frame_bytes: 0,
             client_id: "".into(),
             client_host,
             principal: Principal::default(),

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use super::context::Context;
 use crate::types::{Offset, TimestampMs, TopicPartition};
 
-/// The maximum number of partition and connection pairs. At the limit, all are forgotten until their next fetch.
+/// The maximum number of partition and connection pairs. A connection that exceeds it forgets its own.
 const ENTRIES_MAX: usize = 200_000;
 
 /// A connection that may fetch. Its fetches are forgotten when the connection drops this value.
@@ -83,11 +83,6 @@ pub(crate) struct RecentFetches {
 /// Records a fetch that has just arrived.
 pub(super) fn record(context: &Context, fetched: Fetched) {
     let all = &context.shared.registry.fetches;
-    if all.entry_count.load(Ordering::Relaxed) > ENTRIES_MAX {
-        for fetcher in all.open_fetchers() {
-            *lock(&fetcher.0) = None;
-        }
-    }
     let client = FetchClient {
         id: Arc::clone(&context.client_id),
         host: Arc::clone(&context.client_host),
@@ -96,15 +91,12 @@ pub(super) fn record(context: &Context, fetched: Fetched) {
     let sequence = all.last_sequence.fetch_add(1, Ordering::AcqRel) + 1;
     let arrival = Arrival { at: context.handle().now(), sequence };
     let mut state = lock(&context.fetcher.0);
-    if state.is_none() && matches!(fetched, Fetched::Changes { .. }) {
-        // The previous fetch has just been forgotten. The next one will list all partitions.
-        return;
-    }
-    let fetches = state.get_or_insert_with(|| Fetches::register(context, client.clone(), arrival));
-    fetches.set_partitions(fetched);
-    fetches.client = client;
-    fetches.latest = arrival;
-    fetches.next_in_session = None;
+    let own = state.get_or_insert_with(|| Fetches::register(context, client.clone(), arrival));
+    own.set_partitions(fetched);
+    own.limit_entries();
+    own.client = client;
+    own.latest = arrival;
+    own.next_in_session = None;
 }
 
 impl Fetcher {
@@ -133,6 +125,12 @@ impl Fetches {
     /// Replaces the partitions of the latest fetch with those of the next one.
     fn set_partitions(&mut self, fetched: Fetched) {
         let arrival = self.latest;
+        let (Fetched::All(updated) | Fetched::Changes { updated, .. }) = &fetched;
+        if !self.earlier.is_empty() {
+            for partition in updated.keys() {
+                self.earlier.remove(partition);
+            }
+        }
         match fetched {
             Fetched::All(partitions) => {
                 let previous = std::mem::replace(&mut self.current, partitions);
@@ -148,12 +146,28 @@ impl Fetches {
                 self.current.extend(updated);
             }
         }
+    }
+
+    /// Forgets the earlier fetches, and then the latest one, while all connections together exceed the limit.
+    fn limit_entries(&mut self) {
+        if self.count_entries() > ENTRIES_MAX {
+            self.earlier.clear();
+            if self.count_entries() > ENTRIES_MAX {
+                self.current.clear();
+                self.count_entries();
+            }
+        }
+    }
+
+    /// Updates this connection's part of the total number of entries, and returns the total.
+    fn count_entries(&mut self) -> usize {
         let count = self.current.len() + self.earlier.len();
         if count != self.counted {
             self.all.entry_count.fetch_add(count, Ordering::Relaxed);
             self.all.entry_count.fetch_sub(self.counted, Ordering::Relaxed);
             self.counted = count;
         }
+        self.all.entry_count.load(Ordering::Relaxed)
     }
 
     fn last_fetch_of(&self, partition: TopicPartition) -> Option<PartitionFetch> {
@@ -196,4 +210,33 @@ impl RecentFetches {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::server::testing::{Fixture, partition};
+    use crate::types::TopicId;
+
+    #[tokio::test]
+    async fn connection_that_exceeds_the_limit_forgets_only_its_own_fetches_and_the_earlier_ones_first() {
+        let fixture = Fixture::new();
+        let recent = &fixture.shared.registry.fetches;
+        let [small, large] = [(); 2].map(|()| Context { fetcher: Arc::default(), ..fixture.context(12) });
+        let fetch = |context: &Context, indexes: std::ops::Range<i32>| {
+            record(context, Fetched::All(indexes.map(|index| (partition(TopicId::ZERO, index), Offset(0))).collect()));
+        };
+        let counts = || [0, 10, 20].map(|index| recent.of(partition(TopicId::ZERO, index)).len());
+        fetch(&small, 0..1);
+        fetch(&large, 10..12);
+        // Other connections leave room for two more entries.
+        recent.entry_count.fetch_add(ENTRIES_MAX - 5, Ordering::Relaxed);
+        fetch(&large, 20..22);
+        fetch(&large, 10..12);
+        assert_eq!(counts(), [1, 1, 1], "a partition counts once");
+        fetch(&large, 20..23);
+        assert_eq!(counts(), [1, 0, 1]);
+        fetch(&large, 20..25);
+        assert_eq!(counts(), [1, 0, 0]);
+    }
 }

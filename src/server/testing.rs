@@ -234,6 +234,7 @@ impl Fixture {
             shared: Arc::clone(&self.shared),
             endpoint: endpoint(),
             version,
+            frame_bytes: 0,
             client_id: "test".into(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),

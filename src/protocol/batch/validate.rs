@@ -10,7 +10,9 @@
 //! - A record must fill its declared length, in a compressed batch as well as in an uncompressed one.
 //! - An invalid compressed stream gets `INVALID_RECORD` instead of `UNKNOWN_SERVER_ERROR`.
 
-use bytes::{Buf, BytesMut};
+use std::borrow::Cow;
+
+use bytes::{Buf, Bytes, BytesMut};
 
 use super::effort::{Effort, Exhausted};
 use super::header::assemble;
@@ -92,6 +94,18 @@ pub struct Invalid {
     pub tells_log_start: bool,
 }
 
+/// Like [`Validated`], but borrows the batch if it needed no change.
+pub(crate) struct Checked<'a> {
+    pub(crate) meta: BatchMeta,
+    pub(crate) batch: Cow<'a, [u8]>,
+}
+
+impl Checked<'_> {
+    fn into_validated(self) -> Validated {
+        Validated { meta: self.meta, batch: Bytes::from(self.batch.into_owned()).into() }
+    }
+}
+
 /// A validation error for a single record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordError {
@@ -114,31 +128,32 @@ pub fn decompressed_bytes_max(max_message_bytes: i32) -> usize {
 /// # Errors
 /// [`Invalid`], which has the fields needed for the error response.
 pub fn validate(records: &[u8], rules: &Rules<'_>) -> Result<Validated, Invalid> {
-    check_and_convert(records, rules, None, &mut Effort::unlimited())
+    check_and_convert(records, rules, None, &mut Effort::unlimited()).map(Checked::into_validated)
 }
 
 /// Like [`validate`], but waits for the memory that the codecs need. Rejects a batch whose decoder needs more memory
 /// than the per-operation limit.
 pub(crate) fn validate_within(records: &[u8], rules: &Rules<'_>, budget: &Budget) -> Result<Validated, Invalid> {
-    validate_with_effort(records, rules, budget, &mut Effort::unlimited())
+    validate_with_effort(records, rules, budget, &mut Effort::unlimited()).map(Checked::into_validated)
 }
 
-/// Like [`validate_within`], but stops at the limit of `effort`. The result is void if [`Effort::is_exhausted`].
-pub(crate) fn validate_with_effort(
-    records: &[u8],
+/// Like [`validate_within`], but copies no batch that it leaves unchanged, and stops at the limit of `effort`. The
+/// result is void if [`Effort::is_exhausted`].
+pub(crate) fn validate_with_effort<'a>(
+    records: &'a [u8],
     rules: &Rules<'_>,
     budget: &Budget,
     effort: &mut Effort,
-) -> Result<Validated, Invalid> {
+) -> Result<Checked<'a>, Invalid> {
     check_and_convert(records, rules, Some(budget), effort)
 }
 
-fn check_and_convert(
-    records: &[u8],
+fn check_and_convert<'a>(
+    records: &'a [u8],
     rules: &Rules<'_>,
     budget: Option<&Budget>,
     effort: &mut Effort,
-) -> Result<Validated, Invalid> {
+) -> Result<Checked<'a>, Invalid> {
     let (header, batch) = single_batch(records, rules)?;
     check_size_and_crc(&header, batch, rules)?;
     let codec = header.attributes.compression()?;
@@ -168,8 +183,8 @@ fn check_and_convert(
     };
 
     let mut batch = match target {
-        Some(target) => recompress(&header, batch, target, output_bytes_max, rules)?,
-        None => BytesMut::from(batch),
+        Some(target) => Cow::Owned(recompress(&header, batch, target, output_bytes_max, rules)?.into()),
+        None => Cow::Borrowed(batch),
     };
     if exceeds(&batch, rules.segment_bytes) {
         return Err(error_without_log_start(
@@ -178,10 +193,10 @@ fn check_and_convert(
         ));
     }
     if (header.attributes.timestamp_type(), header.max_timestamp) != (timestamp_type, max_timestamp) {
-        set_max_timestamp(&mut batch, timestamp_type, max_timestamp)?;
+        set_max_timestamp(batch.to_mut(), timestamp_type, max_timestamp)?;
     }
     let meta = BatchMeta::from(&BatchHeader::parse(&batch)?);
-    Ok(Validated { meta, batch })
+    Ok(Checked { meta, batch })
 }
 
 /// Reserves the memory to decompress `payload`, plus `extra` bytes. A limited effort does not wait for it.

@@ -147,7 +147,7 @@ impl Engine {
                 to: ReplyTo(0),
                 partition: TopicPartition { topic_id, partition },
                 meta: BatchMeta::from(&header),
-                batch,
+                batch: batch.freeze(),
                 has_epoch_per_transaction: false,
             });
             let decision = self.partitions.hard.decide(&mut self.partitions.soft, &mut self.env, append);

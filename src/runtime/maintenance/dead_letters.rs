@@ -87,7 +87,8 @@ async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(
     let build_result = tokio::task::spawn_blocking(move || builder.build_batch(letters)).await;
     let (letters, meta, batch) = build_result.ok().flatten().ok_or(Unavailable::Panicked)?;
     let build_input = |to| {
-        let append = Some(partitions::Append { to, partition, meta, batch, has_epoch_per_transaction: false });
+        let append =
+            Some(partitions::Append { to, partition, meta, batch: batch.freeze(), has_epoch_per_transaction: false });
         Input::CompleteDeadLetters { to, letters, append }
     };
     handle.reserve().await?.submit(build_input).await.map(drop)

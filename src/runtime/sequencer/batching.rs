@@ -4,7 +4,7 @@
 //! Each pass runs the queued inputs through the engine and collects the journal entries and replies in a commit batch.
 //! Replies that depend only on durable changes are sent immediately.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -40,6 +40,7 @@ const RECLAIM_INTERVAL_MS: i64 = 1_000;
 const BACKPRESSURE_FACTOR: usize = 4;
 
 /// The engine, and the state that the sequencer keeps between commit batches.
+#[allow(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Batcher {
     engine: Engine,
     progress: Arc<Progress>,
@@ -52,7 +53,7 @@ pub(crate) struct Batcher {
     /// Whether the disk has become nearly full since the last batch.
     became_nearly_full: bool,
     /// The callers still waiting for a reply. Bounded by the connections' limits on requests in flight.
-    callers: HashMap<ReplyTo, oneshot::Sender<Outcome>>,
+    callers: BTreeMap<ReplyTo, oneshot::Sender<Outcome>>,
     /// Requests that did not fit in earlier batches. The sequencer takes no new requests until this is empty.
     backlog: VecDeque<Submission>,
     /// The size of the current batch's entries so far.
@@ -109,7 +110,7 @@ impl Batcher {
             clock_shift: None,
             is_catching_up: false,
             became_nearly_full: false,
-            callers: HashMap::new(),
+            callers: BTreeMap::new(),
             later: interrupted_deletions.map(Input::Coordinator).into_iter().collect(),
             assignments: Vec::new(),
             dirty_since: (!dirty.is_empty()).then_some(engine.now()),

@@ -5,6 +5,8 @@
 
 pub(super) mod batching;
 
+use std::iter::from_fn;
+
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::{mpsc, watch};
@@ -60,7 +62,12 @@ impl Sequencer {
             let (has_more, has_backlog) = (self.batcher.has_more(), self.batcher.has_backlog());
             tokio::select! {
                 biased;
-                Some(signal) = signal.next() => if signal == Signal::Stop { break },
+                Some(signal) = signal.next() => match signal {
+                    Signal::Stop => break,
+                    Signal::Pass if has_backlog => {}
+                    // After a stall, the queued requests must come before the timers that have expired.
+                    Signal::Pass => requests.extend(from_fn(|| self.inbox.try_recv().ok()).take(BATCH_REQUESTS_MAX)),
+                },
                 count = self.inbox.recv_many(&mut requests, BATCH_REQUESTS_MAX), if !has_backlog => if count == 0 { break },
                 () = std::future::ready(()), if has_more => {}
             }

@@ -106,7 +106,8 @@ impl Model {
         let batch = batch.build().unwrap();
         let meta = BatchMeta::from(&BatchHeader::parse(&batch).unwrap());
         let reply = submit(handle, |to| {
-            let append = partitions::Append { to, partition, meta, batch, has_epoch_per_transaction: true };
+            let append =
+                partitions::Append { to, partition, meta, batch: batch.freeze(), has_epoch_per_transaction: true };
             match txn_write {
                 Some(txn_write) => Input::TransactionalAppend(txn_write, append),
                 None => Input::Partitions(partitions::Input::Append(append)),

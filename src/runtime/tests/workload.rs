@@ -186,7 +186,7 @@ pub(super) fn append(to: ReplyTo, number: u64, partition: TopicPartition, count:
         to,
         partition,
         meta,
-        batch,
+        batch: batch.freeze(),
         has_epoch_per_transaction: false,
     }))
 }

@@ -111,7 +111,11 @@ async fn write_all<S: AsyncWrite + Unpin>(stream: &mut S, output: &mut Segments)
     while !output.is_empty() {
         let mut slices = [IoSlice::new(&[]); SLICES_MAX];
         let count = output.slices(&mut slices);
-        let written = stream.write_vectored(slices.get(..count).unwrap_or_default()).await?;
+        let written = match slices.split_at(count).0 {
+            // A plain write is the cheaper system call.
+            [slice] => stream.write(slice).await?,
+            slices => stream.write_vectored(slices).await?,
+        };
         if written == 0 {
             return Err(std::io::ErrorKind::WriteZero.into());
         }

@@ -35,7 +35,7 @@ use partition::{LogSnapshot, NoLog, Partition, PartitionKey, PartitionParams, To
 use read::{Limits, PartitionResult, ReadPass};
 use session::{PartitionStatus, ReadConditions};
 use session_cache::{FetchContext, NO_SESSION, SessionRequest};
-use wait::DelayedFetch;
+use wait::{DelayedFetch, WaitEnd};
 
 /// First version that identifies topics by id (KIP-516).
 const TOPIC_IDS_SINCE: i16 = 13;
@@ -78,7 +78,9 @@ async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchRespons
         if params.is_complete(context, &fetch, &pass) {
             return params.respond(context, &fetch, &partitions, pass);
         }
-        params.delay(&partitions, pass).wait(context, &fetch, params.deadline).await;
+        if params.delay(&partitions, pass).wait(context, &fetch, params.deadline).await == WaitEnd::Deleted {
+            params.deadline = context.handle().now();
+        }
         if fetch.add_ready_partitions() {
             offload::prepare(cost::of_items(fetch.partitions().len())).await;
             partitions = params.prepare(context, &fetch).await;
@@ -166,8 +168,6 @@ struct FetchParams {
     is_read_committed: bool,
     max_bytes: usize,
     min_bytes: usize,
-    /// Whether the fetch may wait until its partitions have grown by a number of bytes.
-    with_sizes: bool,
     deadline: TimestampMs,
 }
 
@@ -186,7 +186,6 @@ impl FetchParams {
             is_read_committed: request.isolation_level == READ_COMMITTED,
             max_bytes,
             min_bytes,
-            with_sizes: min_bytes > 1 && request.max_wait_ms > 0,
             deadline: context.fetch_deadline(request.max_wait_ms),
         }
     }
@@ -198,7 +197,6 @@ impl FetchParams {
             principal: context.principal.clone(),
             is_replica: self.is_replica,
             is_read_committed: self.is_read_committed,
-            with_sizes: self.with_sizes,
         }
     }
 
@@ -248,7 +246,6 @@ impl FetchParams {
         Limits {
             max_bytes: self.max_bytes,
             is_read_committed: self.is_read_committed,
-            with_sizes: self.with_sizes,
             leader_epoch: context.handle().image().leader_epoch,
         }
     }

@@ -10,7 +10,10 @@
 
 mod rules;
 
-use bytes::BytesMut;
+use std::borrow::Cow;
+use std::ops::RangeInclusive;
+
+use bytes::Bytes;
 
 pub(in crate::server) use rules::RulesCache;
 pub(crate) use rules::TopicRules;
@@ -44,6 +47,12 @@ const ADMIN_CLIENT_ID: &str = "__admin_client";
 /// A request with more bytes than this to decompress or compress is long work without a try on the worker.
 const CODEC_BYTES_MAX: usize = 64 * 1024;
 
+/// The sizes of the batches that may stay in their frame. A smaller frame shares its buffer with others, and a larger
+/// batch must not be copied by the sequencer.
+const IN_FRAME_BYTES: RangeInclusive<usize> = 8 * 1024..=2 * 1024 * 1024;
+/// The rest of such a frame, which no memory pool counts, is at most the batch's size divided by this.
+const FRAME_SLACK_DIVISOR: usize = 32;
+
 /// The maximum number of invalid records that a response lists, over all its partitions.
 const RECORD_ERRORS_MAX: usize = 1_000;
 
@@ -51,7 +60,7 @@ const RECORD_ERRORS_MAX: usize = 1_000;
 struct ValidBatch {
     partition: TopicPartition,
     meta: BatchMeta,
-    batch: BytesMut,
+    batch: Bytes,
 }
 
 /// The part of the response that is known before the runtime replies.
@@ -87,7 +96,7 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     if partitions().any(|partition| partition.records.is_none()) {
         return Work::Done(Outcome::Close("a partition in a Produce request has null records"));
     }
-    let bytes: usize = partitions().filter_map(|partition| partition.records.as_ref()).map(bytes::Bytes::len).sum();
+    let bytes: usize = partitions().filter_map(|partition| partition.records.as_ref()).map(Bytes::len).sum();
     let mut effort = Effort::unlimited();
     if offload::is_on_worker() {
         if bytes > CODEC_BYTES_MAX && needs_codec(context, request) {
@@ -184,7 +193,7 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
             };
             match outcome {
                 Ok(valid) => {
-                    let request_bytes = partition.records.as_ref().map_or(0, bytes::Bytes::len);
+                    let request_bytes = partition.records.as_ref().map_or(0, Bytes::len);
                     growth_allowance = growth_allowance.saturating_sub(valid.batch.len().saturating_sub(request_bytes));
                     validated.push(valid);
                     (index, None)
@@ -254,12 +263,25 @@ impl Validator<'_> {
             let message = Some(format!("{} is an internal topic; clients cannot write to it.", topic.name));
             return Err(BatchError { message, ..ErrorCode::InvalidTopicException.into() });
         }
-        let records = data.records.as_deref().unwrap_or_default();
+        let records = data.records.as_ref().expect("a request with null records has been rejected");
         let rules = rules.of_partition(data.index, self.context.handle().wall(), self.context.version);
         match batch::validate_with_effort(records, &rules, self.context.handle().memory(), effort) {
-            Ok(valid) => Ok(ValidBatch { partition, meta: valid.meta, batch: valid.batch }),
+            Ok(valid) => Ok(ValidBatch { partition, meta: valid.meta, batch: self.take_batch(records, valid.batch) }),
             Err(invalid) if effort.is_exhausted() => Err(invalid.error.into()),
             Err(invalid) => Err(self.batch_error(partition, invalid)),
+        }
+    }
+
+    /// Returns a batch with an allocation of its own. A batch that fills nearly the whole frame takes over the frame's.
+    ///
+    /// The connection drops its references to the frame right after it submits the batch. In the rare case that the
+    /// sequencer is faster, it copies the batch to set its offset.
+    fn take_batch(&self, records: &Bytes, batch: Cow<'_, [u8]>) -> Bytes {
+        let len = batch.len();
+        let fills_frame = (len..=len + len / FRAME_SLACK_DIVISOR).contains(&self.context.frame_bytes);
+        match batch {
+            Cow::Borrowed(batch) if fills_frame && IN_FRAME_BYTES.contains(&len) => records.slice_ref(batch),
+            batch => batch.into_owned().into(),
         }
     }
 

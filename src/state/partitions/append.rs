@@ -1,6 +1,6 @@
 //! Appends batches and advances log start offsets.
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 
 use super::aborted::Backlog;
 use super::producer::{BatchCheck, ProducerState};
@@ -19,7 +19,7 @@ impl PartitionStates {
         to: ReplyTo,
         partition: TopicPartition,
         meta: &BatchMeta,
-        mut batch: BytesMut,
+        batch: Bytes,
         has_epoch_per_transaction: bool,
     ) -> Decision<Self> {
         if !env.image.has_partition(partition) {
@@ -53,6 +53,8 @@ impl PartitionStates {
         if state.log_end_offset.0.checked_add(i64::from(meta.offset_count)).is_none() {
             return reject(env, to, ErrorCode::OffsetOutOfRange, state.log_start_offset, state.lsn);
         }
+        // This copies the batch only if it is shared.
+        let mut batch = BytesMut::from(batch);
         let stamped =
             set_base_offset(&mut batch, state.log_end_offset).and_then(|()| set_leader_epoch(&mut batch, STORED_EPOCH));
         if let Err(error) = stamped {

@@ -24,7 +24,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
 pub(crate) use producer::ProducerDescription;
 use producer::ProducerState;
@@ -102,7 +102,7 @@ pub(crate) struct Append {
     pub(crate) partition: TopicPartition,
     pub(crate) meta: BatchMeta,
     /// The encoded batch. The state machine fills in its base offset.
-    pub(crate) batch: BytesMut,
+    pub(crate) batch: Bytes,
     /// Whether the producer's epoch is bumped for each transaction (KIP-890), so that each transaction starts at
     /// sequence 0.
     pub(crate) has_epoch_per_transaction: bool,

@@ -5,6 +5,8 @@ mod epochs;
 
 use std::sync::Arc;
 
+use bytes::BytesMut;
+
 use super::*;
 use crate::config::Config;
 use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, add_to_sequence};
@@ -89,7 +91,13 @@ impl Fixture {
 }
 
 pub(super) fn append(partition: TopicPartition, meta: BatchMeta) -> Input {
-    Input::Append(Append { to: ReplyTo(1), partition, meta, batch: batch(&meta), has_epoch_per_transaction: true })
+    Input::Append(Append {
+        to: ReplyTo(1),
+        partition,
+        meta,
+        batch: batch(&meta).freeze(),
+        has_epoch_per_transaction: true,
+    })
 }
 
 /// Builds an encoded batch that matches `meta`.

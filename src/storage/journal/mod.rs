@@ -407,8 +407,12 @@ impl Journal {
         }
         let mut bytes = builder.finish();
         assert_eq!(bytes.len() as u64, frame_bytes, "the next frame begins where this one ends");
-        // `resize` would write one byte at a time in a debug build.
-        bytes.extend_from_slice(&vec![0; preallocated_bytes]);
+        if preallocated_bytes > 0 {
+            // `resize` would write one byte at a time in a debug build.
+            let mut padded = vec![0; bytes.len() + preallocated_bytes];
+            padded.split_at_mut(bytes.len()).0.copy_from_slice(&bytes);
+            bytes = padded;
+        }
         file.write(&bytes, file.used)?;
         file.allocated = file.allocated.max(end);
         self.consumed_bytes += frame_bytes;

@@ -35,11 +35,16 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Starts the writes that are due after a batch of this weight was added to a partition's buffer.
-    pub(super) fn schedule_writes(&mut self, partition: TopicPartition, weight: usize) -> Result<(), LogError> {
+    /// Starts writing a partition's buffer if it is large enough.
+    pub(super) fn write_if_due(&mut self, partition: TopicPartition) -> Result<(), LogError> {
         if self.active_segment(partition).is_some_and(|segment| segment.buffer.is_due()) {
             self.flush(partition, Flush::Soon)?;
         }
+        Ok(())
+    }
+
+    /// Counts a batch that has entered a buffer and the tail cache, and starts all writes if the limit is reached.
+    pub(super) fn limit_buffers(&mut self, weight: usize) -> Result<(), LogError> {
         self.buffered_bytes += weight;
         if self.buffered_bytes > self.tail.guaranteed_bytes() / 2 {
             self.start_all_writes()?;

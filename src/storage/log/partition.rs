@@ -56,6 +56,8 @@ pub(crate) struct PartitionLog {
     checkpointed_end: AtomicI64,
     /// The log start offset at the last checkpoint, which is durable regardless of the `durability` setting.
     checkpointed_start: AtomicI64,
+    /// The size of all batches appended since the log was opened.
+    appended_bytes: AtomicU64,
     /// The number of times segments have been replaced by compaction or trimming.
     replacements: AtomicU64,
     /// Held for the duration of a `Replacement`.
@@ -116,6 +118,7 @@ impl PartitionLog {
             epochs: RwLock::default(),
             checkpointed_end: AtomicI64::new(0),
             checkpointed_start: AtomicI64::new(0),
+            appended_bytes: AtomicU64::new(0),
             replacements: AtomicU64::new(0),
             replacing: Mutex::default(),
             is_deleted: AtomicBool::new(false),
@@ -179,6 +182,15 @@ impl PartitionLog {
     /// The size of all segments' batches in bytes.
     pub(crate) fn size_bytes(&self) -> u64 {
         read(&self.segments).iter().map(|segment| segment.info().bytes).sum()
+    }
+
+    /// The size of all batches appended since the log was opened. Unlike the log's size, this never decreases.
+    pub(crate) fn appended_bytes(&self) -> u64 {
+        self.appended_bytes.load(Ordering::Acquire)
+    }
+
+    pub(super) fn count_appended(&self, bytes: u32) {
+        self.appended_bytes.fetch_add(bytes.into(), Ordering::AcqRel);
     }
 
     /// The memory budget for decompressing this log's batches.
@@ -270,7 +282,7 @@ impl PartitionLog {
         Replacement { log: self, _replacing: lock(&self.replacing) }
     }
 
-    pub(super) fn is_deleted(&self) -> bool {
+    pub(crate) fn is_deleted(&self) -> bool {
         self.is_deleted.load(Ordering::Acquire)
     }
 

@@ -1,7 +1,7 @@
 //! The tail cache: keeps the newest batches in memory, so that caught-up consumers cause no file I/O.
 //!
 //! Each partition caches a contiguous suffix of its log, and all partitions share one memory budget. Batches are not
-//! copied into the cache, so a batch must not be a slice of a larger allocation such as a request frame.
+//! copied into the cache, so a batch must not be a slice of a much larger allocation.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -139,12 +139,12 @@ impl LogWriter {
         now: TimestampMs,
     ) -> Result<BatchLocation, LogError> {
         let location = self.append_to_buffer(partition, base_offset, batch, settings, now)?;
-        self.schedule_writes(partition, weight_of(batch))?;
+        self.write_if_due(partition)?;
         Ok(location)
     }
 
-    /// Like [`LogWriter::append`], but starts no background write. The caller must write the buffers or sync the
-    /// partition next.
+    /// Like [`LogWriter::append`], but starts background writes only to free memory. The caller must write the
+    /// buffers or sync the partition next.
     pub(crate) fn append_to_buffer(
         &mut self,
         partition: TopicPartition,
@@ -169,12 +169,14 @@ impl LogWriter {
         segment.note_written(&span, settings.index_interval_bytes);
         let entry = self.partitions.get_mut(&partition).expect("a partition with a segment has an entry");
         self.tail.push(&entry.log, &span, batch);
+        entry.log.count_appended(span.bytes);
         entry.next_offset = span.next_offset;
         self.buffered.insert(partition);
         if span.max_timestamp.0 < 0 {
             // Retention dates a batch without a timestamp by its file's modification time.
             self.flush(partition, Flush::Now)?;
         }
+        self.limit_buffers(weight_of(batch))?;
         let position = u32::try_from(position).expect("a segment rolls before it reaches 2 GiB");
         Ok(BatchLocation { segment: segment.base_offset(), position })
     }

@@ -88,7 +88,7 @@ impl Actor for Producer {
                 to,
                 partition,
                 meta,
-                batch,
+                batch: batch.freeze(),
                 has_epoch_per_transaction: false,
             }))
         });

@@ -187,7 +187,8 @@ impl TxnProducer {
         let txn_write = TxnWrite { transactional_id, producer_id, producer_epoch, if_not_added: IfNotAdded::Add };
         SimRequest::new(move |to| {
             let batch = batch.clone();
-            let append = partitions::Append { to, partition, meta, batch, has_epoch_per_transaction: true };
+            let append =
+                partitions::Append { to, partition, meta, batch: batch.freeze(), has_epoch_per_transaction: true };
             Input::TransactionalAppend(txn_write.clone(), append)
         })
     }

@@ -50,11 +50,11 @@ pub(super) struct Partition {
     pub(super) log: Result<Arc<PartitionLog>, NoLog>,
 }
 
-/// A partition's offsets and size just before it was read.
+/// A partition's offsets and appended bytes just before it was read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct LogSnapshot {
     pub(super) bounds: Bounds,
-    pub(super) size_bytes: u64,
+    pub(super) appended_bytes: u64,
 }
 
 /// Why there is no log to read.

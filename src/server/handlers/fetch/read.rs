@@ -19,8 +19,6 @@ pub(super) struct Limits {
     pub(super) max_bytes: usize,
     /// Read only up to the last stable offset.
     pub(super) is_read_committed: bool,
-    /// Whether to record the log sizes, to measure later how much the logs have grown.
-    pub(super) with_sizes: bool,
     /// The current leader epoch, which is the same for all partitions.
     pub(super) leader_epoch: i32,
 }
@@ -132,10 +130,10 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
             return (Precheck::Done(PartitionResult::Failed(*error)), LogSnapshot::default());
         }
     };
-    let size_bytes = if limits.with_sizes { log.size_bytes() } else { 0 };
+    let appended_bytes = log.appended_bytes();
     let bounds = log.bounds();
     let end = bounds.readable_end(limits.is_read_committed);
-    let snapshot = LogSnapshot { bounds, size_bytes };
+    let snapshot = LogSnapshot { bounds, appended_bytes };
     let done = |result| (Precheck::Done(result), snapshot);
     if let Err(error) = topics::check_leader_epoch(limits.leader_epoch, params.current_leader_epoch) {
         return done(PartitionResult::Failed(error));

@@ -51,19 +51,16 @@ pub(super) struct ReadConditions {
     pub(super) principal: Principal,
     pub(super) is_replica: bool,
     pub(super) is_read_committed: bool,
-    /// Whether log snapshots include the size.
-    pub(super) with_sizes: bool,
 }
 
 impl PartialEq for ReadConditions {
     fn eq(&self, other: &Self) -> bool {
-        let Self { image, access, principal, is_replica, is_read_committed, with_sizes } = self;
+        let Self { image, access, principal, is_replica, is_read_committed } = self;
         image.ptr_eq(&other.image)
             && access.ptr_eq(&other.access)
             && *principal == other.principal
             && *is_replica == other.is_replica
             && *is_read_committed == other.is_read_committed
-            && *with_sizes == other.with_sizes
     }
 }
 

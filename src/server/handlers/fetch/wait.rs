@@ -37,6 +37,14 @@ enum LogChange {
     Grown(usize),
 }
 
+/// Why a wait has ended.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum WaitEnd {
+    ReadAgain,
+    /// A topic has been deleted, so the fetch must respond after its next read.
+    Deleted,
+}
+
 impl DelayedFetch {
     pub(super) fn new(bytes_needed: usize, is_read_committed: bool) -> Self {
         Self { partitions: Vec::new(), watcher: Watcher::default(), bytes_needed, grown_bytes: 0, is_read_committed }
@@ -51,13 +59,15 @@ impl DelayedFetch {
 
     /// Returns when another read may yield enough data, the deadline passes, or the long poll is interrupted (by memory
     /// contention or shutdown).
-    pub(super) async fn wait(mut self, context: &Context, fetch: &FetchContext, deadline: TimestampMs) {
+    pub(super) async fn wait(mut self, context: &Context, fetch: &FetchContext, deadline: TimestampMs) -> WaitEnd {
         tokio::select! {
             biased;
             () = self.until_enough(fetch) => {}
             () = context.handle().sleep_until(deadline) => {}
             () = context.long_poll_end().cancelled() => {}
         }
+        let has_deleted = self.partitions.iter().any(|watched| watched.watch.log().is_deleted());
+        if has_deleted { WaitEnd::Deleted } else { WaitEnd::ReadAgain }
     }
 
     async fn until_enough(&mut self, fetch: &FetchContext) {
@@ -100,10 +110,11 @@ impl DelayedFetch {
         if bounds.readable_end(self.is_read_committed) <= snapshot.bounds.readable_end(self.is_read_committed) {
             return LogChange::Grown(0);
         }
-        if self.bytes_needed <= 1 {
+        let bytes = watch.log().appended_bytes().saturating_sub(snapshot.appended_bytes);
+        // No bytes means that the snapshot already counted the batches that are now readable.
+        if self.bytes_needed <= 1 || bytes == 0 {
             return LogChange::MustRead;
         }
-        let bytes = watch.log().size_bytes().saturating_sub(snapshot.size_bytes);
         LogChange::Grown(usize::try_from(bytes).unwrap_or(usize::MAX).min(partition.params.max_bytes))
     }
 }

@@ -262,3 +262,19 @@ async fn a_response_lists_a_bounded_number_of_invalid_records() {
         partitions_of(work, 9).await.iter().map(|partition| partition.record_errors.len()).collect();
     assert_eq!(error_counts, [600, 400, 0]);
 }
+
+#[tokio::test]
+async fn batch_stays_in_its_frame_only_if_it_is_large_and_fills_the_frame() {
+    let mut fixture = Fixture::new();
+    fixture.topic("orders", 1, &[]);
+    for (value_bytes, other_bytes, stays) in [(64_000, 100, true), (64_000, 64_000, false), (4_000, 100, false)] {
+        let records = batch(&[&"v".repeat(value_bytes)]);
+        let context = Context { frame_bytes: records.len() + other_bytes, ..fixture.context(9) };
+        let request = message!(ProduceRequest { acks: -1, topic_data: vec![topic("orders", &[(0, records.clone())])] });
+        let _work = submit(&context, &request, fixture.shared.handle.reserve().await.unwrap());
+        let submissions = fixture.inbox.next().await;
+        let Input::Partitions(partitions::Input::Append(append)) = submissions[0].input() else { panic!() };
+        assert_eq!(append.batch, records);
+        assert_eq!(append.batch.as_ptr() == records.as_ptr(), stays, "{value_bytes} and {other_bytes} bytes");
+    }
+}

@@ -77,6 +77,18 @@ fn buffers_stay_within_the_tail_cache_if_the_background_thread_stalls() {
 }
 
 #[test]
+fn batches_that_bypass_the_journal_count_toward_the_limit_of_the_buffers() {
+    let mut fixture = Fixture::new();
+    fixture.options.tail_bytes_max = 100_000;
+    fixture.reopen(&[]).unwrap();
+    fixture.append_to_buffer(partition(0), &batch(0, &[1], 1_000));
+    assert_eq!(file_len(&fixture), 0);
+    let large = batch(0, &[1], 90_000);
+    fixture.writer.append_to_buffer(partition(1), Offset(0), &large, &fixture.settings, TimestampMs(0)).unwrap();
+    assert!(file_len(&fixture) > 1_000);
+}
+
+#[test]
 fn one_read_spans_the_file_and_the_buffer() {
     let mut fixture = Fixture::new();
     fixture.write(partition(0), 1);

@@ -50,6 +50,21 @@ async fn min_bytes_counts_the_growth_of_idle_partitions() {
 }
 
 #[tokio::test]
+async fn min_bytes_counts_the_growth_of_a_log_that_has_shrunk() {
+    let mut fixture = Fixture::new();
+    let orders = partition(fixture.topic("orders", 1, &[]), 0);
+    // The second batch starts a new segment.
+    let value = "x".repeat(600_000);
+    fixture.append(orders, &[&value]);
+    fixture.append(orders, &[&value]);
+    let fetch_task = begin(&fixture, 12, poll(&[(0, 2)], 1000));
+    settle().await;
+    fixture.raise_log_start(orders, 1);
+    fixture.append(orders, &[&value[..2000]]);
+    assert_eq!(read(&result(fetch_task).await), [(0, vec![2])]);
+}
+
+#[tokio::test]
 async fn stale_fetch_does_not_take_the_wake_up_of_its_successor() {
     let (mut fixture, orders, id) = fixture_with_idle_session(1).await;
     let stale = begin(&fixture, 12, in_session(poll(&[], 1), id, 1));

@@ -136,17 +136,14 @@ async fn deleting_the_topic_ends_the_wait() {
 }
 
 #[tokio::test]
-async fn fetch_keeps_waiting_for_its_other_topics_after_one_is_deleted() {
+async fn deleting_one_of_several_topics_ends_the_wait() {
     let (mut fixture, _) = fixture_with_orders(Setup::default());
-    let payments = fixture.topic("payments", 1, &[]);
+    fixture.topic("payments", 1, &[]);
     let mut request = poll(&[(0, 4)], 1);
     request.topics.extend(by_name("payments", &[(0, 0)]).topics);
     let fetch_task = begin(&fixture, 12, request);
     settle().await;
     fixture.delete_topic("orders");
-    settle().await;
-    assert!(!fetch_task.is_finished());
-    fixture.append(partition(payments, 0), &["e"]);
     assert_eq!(errors_of(&result(fetch_task).await), [(0, 3), (0, 0)]);
 }
 
