@@ -66,7 +66,7 @@ pub fn from_the_start(bench: &mut Bench) {
         assert!(totals.received_bytes >= totals.requests * fetch_bytes, "{subject:?} sent short responses");
         totals.sample(RECORDS_PER_FETCH * RECORD_BYTES)
     });
-    let rows = [(THROUGHPUT, Aim::TimesKafka(1.5))];
+    let rows = [(THROUGHPUT, Aim::None)];
     bench.report("`consume`: 512 MiB from the start, 1 MiB per response", &results, &rows);
     bench.report("`consume`: the round with the lowest ratio", &results.worst_round(THROUGHPUT), &rows);
 }

@@ -89,6 +89,17 @@ pub fn small_fsync(duration: Duration) -> Sample {
     vec![(P999, Latencies::new(latencies).per_mille(999))]
 }
 
+/// Returns a function that writes the next 4 KiB block of a recycled journal and fsyncs it.
+pub fn block_fsyncs() -> impl FnMut() {
+    let (journal, block) = (recycled_file(), random_bytes(4096));
+    let mut number = 0;
+    move || {
+        overwrite(&journal, &block, number);
+        journal.sync_data().expect("the fsync succeeds");
+        number += 1;
+    }
+}
+
 /// Calls `commit` with 0, 1, 2 and so on for `duration`. Returns each call's latency in ms, and the start time.
 fn repeat(duration: Duration, mut commit: impl FnMut(u64)) -> (Vec<f64>, Instant) {
     sync();

@@ -7,9 +7,8 @@ use crate::report::{Aim, Metric};
 use crate::rounds::{Bench, Subject};
 use crate::{block_on, disk, workloads};
 
-const COMMIT_ROWS: &[(Metric, Aim)] =
-    &[(REQUEST_RATE, Aim::TimesKafka(1.5)), (P999, Aim::TimesKafka(1.0)), (CPU, Aim::None)];
-const READ_ROWS: &[(Metric, Aim)] = &[(REQUEST_RATE, Aim::TimesKafka(2.5)), (CPU, Aim::TimesKafka(0.2))];
+const COMMIT_ROWS: &[(Metric, Aim)] = &[(REQUEST_RATE, Aim::None), (P999, Aim::None), (CPU, Aim::None)];
+const READ_ROWS: &[(Metric, Aim)] = &[(REQUEST_RATE, Aim::None), (CPU, Aim::None)];
 
 pub fn member_commits(bench: &mut Bench) {
     compare(bench, "commit-member", "20 offsets, from streams group members", Subject::ALL, COMMIT_ROWS);

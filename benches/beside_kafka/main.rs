@@ -10,6 +10,7 @@ mod clients;
 mod consume;
 mod disk;
 mod groups;
+mod idle;
 mod latency;
 mod load;
 mod plot;
@@ -34,20 +35,21 @@ use rounds::Bench;
 
 type Workload = (&'static str, fn(&mut Bench));
 
-const WORKLOADS: [Workload; 15] = [
+const WORKLOADS: [Workload; 16] = [
     ("restart", restarts::empty),
+    ("java", clients::java),
+    ("librdkafka", clients::librdkafka),
     ("produce", produce::small_requests),
     ("pipelined", produce::pipelined),
     ("sustained", produce::sustained),
     ("relaxed", produce::without_fsync),
-    ("java", clients::java),
-    ("librdkafka", clients::librdkafka),
     ("latency", latency::end_to_end),
     ("consume", consume::from_the_start),
     ("commit-member", groups::member_commits),
     ("commit-admin", groups::admin_commits),
     ("heartbeats", groups::heartbeats),
     ("fetch-offsets", groups::offset_fetches),
+    ("idle", idle::sessions),
     ("million", restarts::million_offsets),
     ("wear", produce::flash_wear),
 ];
@@ -117,10 +119,10 @@ fn main() -> ExitCode {
         output_of(Command::new(binary).arg("--version"));
     }
     if is_selected("java") {
-        clients::download_java_producer();
+        clients::build_java_client();
     }
     if is_selected("librdkafka") {
-        clients::compile_librdkafka_producer();
+        clients::build_librdkafka_client();
     }
     let (mut bench, mut failed, started) = (Bench::new(options), Vec::new(), Instant::now());
     for (name, workload) in selected {

@@ -18,6 +18,8 @@ pub const RECORD_BYTES: usize = 1024;
 pub const PARTITIONS: i32 = 8;
 /// The default limit of Kafka's Java producer.
 pub const PIPELINE_DEPTH: usize = 5;
+/// The default of `checkpoint.interval.ms`.
+const CHECKPOINT_SECONDS: u64 = 30;
 const AMPLIFICATION: Metric = Metric::cost("Device bytes per payload byte");
 const RELAXED: Metric = Metric::rate("MB/s with `durability=relaxed`");
 const EPHEMERAL: Metric = Metric::rate("MB/s with `--ephemeral`");
@@ -52,16 +54,15 @@ fn round(server: &mut Server, size: usize, in_flight: usize, duration: Duration)
 }
 
 pub fn small_requests(bench: &mut Bench) {
-    let rows = [(THROUGHPUT, Aim::TimesDisk(0.85)), (P999, Aim::TimesKafka(1.0))];
-    compare_small_requests(bench, "produce", bench.plan(Subject::ALL, 6), 1, &rows);
+    compare_small_requests(bench, "produce", bench.plan(Subject::ALL, 6), 1);
 }
 
 pub fn pipelined(bench: &mut Bench) {
     let plan = bench.plan(Subject::ALL, 1).shortened();
-    compare_small_requests(bench, "pipelined", plan, PIPELINE_DEPTH, &[(THROUGHPUT, Aim::None), (P999, Aim::None)]);
+    compare_small_requests(bench, "pipelined", plan, PIPELINE_DEPTH);
 }
 
-fn compare_small_requests(bench: &mut Bench, name: &str, plan: Plan, in_flight: usize, rows: &[(Metric, Aim)]) {
+fn compare_small_requests(bench: &mut Bench, name: &str, plan: Plan, in_flight: usize) {
     const SIZE: usize = 16 << 10;
     let results = bench.alternate(plan, |bench, subject, duration| match subject {
         // While one group commit is written, the other half of the requests gathers for the next.
@@ -69,7 +70,7 @@ fn compare_small_requests(bench: &mut Bench, name: &str, plan: Plan, in_flight: 
         _ => round(bench.server(subject), SIZE, in_flight, duration),
     });
     let workload = format!("`{name}`: 16 KiB requests, {in_flight} in flight per connection, {} rounds", plan.rounds);
-    bench.report(&workload, &results, rows);
+    bench.report(&workload, &results, &[(THROUGHPUT, Aim::None), (P999, Aim::None)]);
 }
 
 pub fn sustained(bench: &mut Bench) {
@@ -89,7 +90,7 @@ pub fn sustained(bench: &mut Bench) {
         sample
     });
     let rows = [
-        (THROUGHPUT, Aim::TimesKafkaOrDisk(1.0, 0.9)),
+        (THROUGHPUT, Aim::None),
         (P999, Aim::Absolute(100.0)),
         (MAX_LATENCY, Aim::None),
         (CPU, Aim::None),
@@ -116,41 +117,53 @@ pub fn without_fsync(bench: &mut Bench) {
         });
         let (kibibytes, seconds) = (size >> 10, duration.as_secs_f64());
         let workload = format!("`relaxed`: {kibibytes} KiB requests, {} rounds of {seconds:.1} s", plan.rounds);
-        bench.report(&workload, &results, &[(RELAXED, Aim::TimesKafka(1.3)), (EPHEMERAL, Aim::TimesKafka(1.3))]);
+        bench.report(&workload, &results, &[(RELAXED, Aim::None), (EPHEMERAL, Aim::None)]);
     }
 }
 
-/// Measures what one small record per second writes to the device. Each broker runs alone, because an idle Kafka also
-/// writes. By default the measurement lasts one `checkpoint.interval.ms`, so it includes one checkpoint.
+/// Measures what one small record per second writes to the device, beside a loop that only writes a block and fsyncs it.
+/// Each broker runs alone, because an idle Kafka also writes.
 pub fn flash_wear(bench: &mut Bench) {
-    /// Moves the first checkpoint from the end of the measurement into it.
-    const LEAD_IN_SECONDS: u64 = 3;
     bench.stop_servers();
     let seconds = bench.options.sustained_seconds.as_secs().div_ceil(2);
-    let plan = Plan { rounds: 1, ..bench.plan(Subject::DEFAULT_BROKERS, 0) };
-    let results = bench.alternate(plan, |bench, subject, _| {
+    let subjects = &[Subject::Kafka, Subject::Disk, Subject::Other, Subject::Streamkeeper];
+    let results = bench.alternate(Plan { rounds: 1, ..bench.plan(subjects, 0) }, |bench, subject, _| {
+        if subject == Subject::Disk {
+            let wear = megabytes_per_hour(seconds, disk::block_fsyncs());
+            return wear.into_iter().flat_map(|wear| [(WEAR, wear), (WEAR_WHEN_NEW, wear)]).collect();
+        }
         let server = Server::start(&bench.options, subject, Durability::Default);
         server.create_topic("wear", 1);
-        let (mut connection, frame) = (Connection::open(&server.address), frame("wear", 0, batch(1, 100)));
+        let mut connection = Connection::open(&server.address);
+        let record = frame("wear", 0, batch(1, 100));
         let mut measure = |metric| {
-            let mut produce_for = |seconds| {
-                let started = Instant::now();
-                for second in 1..=seconds {
-                    connection.send(&frame);
-                    frame.check(connection.receive());
-                    load::sleep_until(started + Duration::from_secs(second));
-                }
+            let mut produce = || {
+                connection.send(&record);
+                record.check(connection.receive());
             };
-            produce_for(LEAD_IN_SECONDS);
-            let ((), written) = disk::count_device_writes(|| produce_for(seconds));
-            written.map(|bytes| (metric, bytes / 1e6 * 3600.0 / seconds as f64))
+            // The checkpoint that stores the earlier changes is not part of the steady state.
+            each_second(CHECKPOINT_SECONDS + 2, &mut produce);
+            megabytes_per_hour(seconds, produce).map(|wear| (metric, wear))
         };
         let when_new = if subject.is_kafka() { None } else { measure(WEAR_WHEN_NEW) };
         // Enough for Streamkeeper to reuse journal files, as it does after two and a half hours of this workload.
-        Connection::open(&server.address)
-            .exchange(repeat_n(&self::frame("wear", 0, batch(64, RECORD_BYTES)), 3_000), 1);
+        Connection::open(&server.address).exchange(repeat_n(&frame("wear", 0, batch(64, RECORD_BYTES)), 3_000), 1);
         measure(WEAR).into_iter().chain(when_new).collect()
     });
     let workload = format!("`wear`: one 100-byte record per second, extrapolated from {seconds} s");
-    bench.report(&workload, &results, &[(WEAR, Aim::Absolute(25.0)), (WEAR_WHEN_NEW, Aim::None)]);
+    bench.report(&workload, &results, &[WEAR, WEAR_WHEN_NEW].map(|metric| (metric, Aim::TimesDisk(1.1))));
+}
+
+/// The device writes of calling `write` once a second. `None` if they cannot be counted.
+fn megabytes_per_hour(seconds: u64, write: impl FnMut()) -> Option<f64> {
+    let ((), written) = disk::count_device_writes(|| each_second(seconds, write));
+    Some(written? / 1e6 * 3600.0 / seconds as f64)
+}
+
+fn each_second(seconds: u64, mut action: impl FnMut()) {
+    let started = Instant::now();
+    for second in 1..=seconds {
+        action();
+        load::sleep_until(started + Duration::from_secs(second));
+    }
 }

@@ -33,7 +33,6 @@ pub enum Aim {
     Absolute(f64),
     TimesKafka(f64),
     TimesDisk(f64),
-    TimesKafkaOrDisk(f64, f64),
 }
 
 pub struct Row {
@@ -57,9 +56,6 @@ impl Row {
             Aim::Absolute(bound) => Some(bound),
             Aim::TimesKafka(factor) => times(factor, Subject::Kafka),
             Aim::TimesDisk(factor) => times(factor, Subject::Disk),
-            Aim::TimesKafkaOrDisk(kafka, disk) => {
-                times(kafka, Subject::Kafka).into_iter().chain(times(disk, Subject::Disk)).reduce(f64::min)
-            }
         }
     }
 
@@ -78,7 +74,6 @@ impl Row {
             Aim::Absolute(bound) => format!("{sign} {bound}"),
             Aim::TimesKafka(factor) => format!("{sign} {factor} × Kafka"),
             Aim::TimesDisk(factor) => format!("{sign} {factor} × disk"),
-            Aim::TimesKafkaOrDisk(kafka, disk) => format!("{sign} {kafka} × Kafka or {disk} × disk"),
         };
         if self.misses_aim() { format!("**{text}**") } else { text }
     }

@@ -57,11 +57,11 @@ async fn member_whose_heartbeat_is_queued_survives_a_stall() {
     let member = async {
         let (_, epoch) = result_of(queue_heartbeat(&handle, 0).await).await;
         let queued = queue_heartbeat(&handle, epoch).await;
-        clock.advance(Duration::from_secs(60));
+        clock.advance(Duration::from_mins(1));
         let (error, epoch) = result_of(queued).await;
         assert_eq!(error, 0);
 
-        clock.advance(Duration::from_secs(60));
+        clock.advance(Duration::from_mins(1));
         tokio::task::yield_now().await;
         let (error, _) = result_of(queue_heartbeat(&handle, epoch).await).await;
         assert_eq!(error, ErrorCode::UnknownMemberId.code(), "without a queued heartbeat, the session expires");
