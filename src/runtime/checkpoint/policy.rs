@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 
 use crate::config::Config;
 use crate::memory::Purpose;
+use crate::runtime::Durability;
 use crate::runtime::commit::Progress;
 use crate::storage::journal;
 use crate::types::Lsn;
@@ -48,8 +49,8 @@ pub(crate) struct CheckpointPolicy {
     pub(crate) batch_bytes: usize,
     /// Checkpoint at most this long after the first change since the previous checkpoint.
     pub(crate) interval_ms: i64,
-    /// The same limit while there is little to store and nothing waits for the checkpoint.
-    pub(crate) quiet_interval_ms: i64,
+    /// How much later the checkpoint may start while there is little to store and nothing waits for it.
+    pub(crate) postponable_ms: i64,
 }
 
 impl CheckpointPolicy {
@@ -61,7 +62,8 @@ impl CheckpointPolicy {
         let is_default_interval = config.explicit_text("checkpoint.interval.ms").is_none()
             && interval_ms == Config::default().checkpoint_interval_ms;
         // With relaxed durability the interval bounds the loss, and dumps are written after checkpoints.
-        let may_postpone = is_default_interval && config.durability == "synced" && config.dump_interval_ms == 0;
+        let may_postpone =
+            is_default_interval && Durability::configured(config) == Durability::Synced && config.dump_interval_ms == 0;
         Self {
             dirty_bytes: (config.memory_budget().pool(Purpose::LogCache).capacity() / 2).clamp(MIB, 8 * MIB),
             // Recycling files early makes syncs cheaper, because writing to a recycled file does not change its length.
@@ -71,7 +73,7 @@ impl CheckpointPolicy {
             disk_bytes_max: if config.dump_interval_ms > 0 { max_bytes.saturating_mul(2) } else { max_bytes },
             batch_bytes: usize::try_from(file_bytes / 4).unwrap_or(usize::MAX).clamp(1, BATCH_BYTES_MAX),
             interval_ms,
-            quiet_interval_ms: if may_postpone { QUIET_INTERVAL_MS } else { interval_ms },
+            postponable_ms: if may_postpone { QUIET_INTERVAL_MS - interval_ms } else { 0 },
         }
     }
 }

@@ -56,7 +56,7 @@ impl Appender {
             let header = *batch.first_chunk().expect("the log accepts only batches with a header");
             *item = Item::Reference(Box::new(Reference { partition, segment, position, header, is_synced }));
         }
-        if self.durability == Durability::Synced {
+        if !is_relaxed {
             return Ok(self.writer.begin_syncs(&to_sync));
         }
         // A referenced batch must survive a kill of the process.

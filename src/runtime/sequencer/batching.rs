@@ -114,7 +114,7 @@ impl Batcher {
             later: interrupted_deletions.map(Input::Coordinator).into_iter().collect(),
             assignments: Vec::new(),
             dirty_since: (!dirty.is_empty()).then_some(engine.now()),
-            postponable_ms: policy.quiet_interval_ms - policy.interval_ms,
+            postponable_ms: policy.postponable_ms,
             dirty,
             has_store: true,
             deleted_topics: 0,
@@ -262,7 +262,7 @@ impl Batcher {
         let mut dirty = std::mem::take(&mut self.dirty);
         self.dirty_since = None;
         self.deleted_topics = 0;
-        self.postponable_ms = self.policy.quiet_interval_ms - self.policy.interval_ms;
+        self.postponable_ms = self.policy.postponable_ms;
         let lsn = dirty.last_lsn();
         assert_eq!(lsn, self.engine.last_lsn(), "a checkpoint stores the state as of its own LSN");
         self.running_checkpoint = Some(lsn);

@@ -24,7 +24,6 @@ use batching::Batcher;
 const BATCH_REQUESTS_MAX: usize = 256;
 
 /// What the sequencer must do next, if no request is the cause.
-#[derive(Clone, Copy, PartialEq, Eq)]
 enum Signal {
     Stop,
     /// Run a pass, which may find nothing to do.

@@ -179,13 +179,12 @@ impl FetchParams {
             if version >= REPLICA_STATE_SINCE { request.replica_state.replica_id } else { request.replica_id };
         let bytes = |number: i32| usize::try_from(number).unwrap_or(0);
         let max_bytes = bytes(request.max_bytes.min(config.fetch_max_bytes)).min(throttle::fetch_bytes_max(context));
-        let min_bytes = bytes(request.min_bytes).min(max_bytes);
         Self {
             version,
             is_replica: replica_id >= 0,
             is_read_committed: request.isolation_level == READ_COMMITTED,
             max_bytes,
-            min_bytes,
+            min_bytes: bytes(request.min_bytes).min(max_bytes),
             deadline: context.fetch_deadline(request.max_wait_ms),
         }
     }

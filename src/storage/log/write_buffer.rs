@@ -33,6 +33,12 @@ struct Buffered {
     error: Option<io::Error>,
 }
 
+impl Buffered {
+    fn is_queued(&self) -> bool {
+        self.position < self.queued_end
+    }
+}
+
 /// The batches that a buffer held at some moment. Writing them never includes later batches, because whoever took this
 /// value has only arranged for these to be synced.
 #[derive(Clone)]
@@ -138,7 +144,7 @@ impl WriteBuffer {
     /// Whether enough is buffered for a large write, and no background write is queued.
     pub(super) fn is_due(&self) -> bool {
         let buffered = lock(&self.buffered);
-        buffered.bytes >= WRITEBACK_BYTES && buffered.position >= buffered.queued_end
+        buffered.bytes >= WRITEBACK_BYTES && !buffered.is_queued()
     }
 
     /// The batches that are buffered now, if there are any.
@@ -149,8 +155,7 @@ impl WriteBuffer {
 
     /// Whether a background write has been queued and has not succeeded yet.
     pub(super) fn is_queued(&self) -> bool {
-        let buffered = lock(&self.buffered);
-        buffered.position < buffered.queued_end
+        lock(&self.buffered).is_queued()
     }
 
     /// Fills the part of `out` that is buffered, where `out` starts at file position `start`. Returns the length of the

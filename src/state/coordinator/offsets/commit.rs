@@ -80,9 +80,11 @@ impl<'a> CommitHandler<'a> {
         topic: &OffsetCommitRequestTopic,
         partition: &OffsetCommitRequestPartition,
     ) -> Result<&'a TopicImage, ErrorCode> {
-        let topic_image = self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id))?;
-        check_partition(topic_image, partition.partition_index)?;
-        Ok(topic_image)
+        with_partition(self.look_up(topic), partition)
+    }
+
+    fn look_up(&self, topic: &OffsetCommitRequestTopic) -> Result<&'a TopicImage, ErrorCode> {
+        self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id)).map(|image| &**image)
     }
 
     /// Whether the request names at least one existing partition. If not, the transaction is not verified, as in Kafka.
@@ -151,16 +153,13 @@ impl<'a> CommitHandler<'a> {
     ) -> OffsetCommitResponse {
         let mut topics = Vec::with_capacity(self.request.topics.len());
         for topic in &self.request.topics {
-            let found = self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id));
+            let found = self.look_up(topic);
             // As in Kafka, a topic without partitions appears in the response only if it is unknown.
             if found.is_ok() && topic.partitions.is_empty() {
                 continue;
             }
-            topics.push(topic_response(topic, |partition| match found {
-                Ok(image) => match check_partition(image, partition.partition_index) {
-                    Ok(()) => commit_partition(image, partition),
-                    Err(code) => code,
-                },
+            topics.push(topic_response(topic, |partition| match with_partition(found, partition) {
+                Ok(image) => commit_partition(image, partition),
                 Err(code) => code,
             }));
         }
@@ -180,6 +179,16 @@ impl<'a> CommitHandler<'a> {
             sent: None,
         }
     }
+}
+
+/// Returns the topic if it was found and has the partition, otherwise the partition's error code.
+fn with_partition<'a>(
+    found: Result<&'a TopicImage, ErrorCode>,
+    partition: &OffsetCommitRequestPartition,
+) -> Result<&'a TopicImage, ErrorCode> {
+    let topic = found?;
+    check_partition(topic, partition.partition_index)?;
+    Ok(topic)
 }
 
 /// Builds a topic's part of the response, with one result per requested partition, in request order.
