@@ -1,5 +1,5 @@
-//! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring, dead-letter topics and
-//! `__consumer_offsets`, and schedules the first two.
+//! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring, dead-letter topics,
+//! `__consumer_offsets` and unused read buffers, and schedules the first two.
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
@@ -25,6 +25,8 @@ use retention::RetentionTask;
 /// these limits, a task pauses for as long as its last pass took.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// A read buffer is freed after one to two such periods without use.
+const READ_BUFFER_PERIOD: Duration = Duration::from_secs(10);
 
 /// Requests an immediate retention or compaction pass.
 pub(super) type Trigger = mpsc::Sender<PassRequest>;
@@ -106,9 +108,17 @@ pub(super) async fn run(
             run_compaction(&handle, compaction_schedule, cleaner, &space),
             poll_periodically(&handle, Arc::clone(&space)),
             dead_letters::run(&handle),
-            offsets_topic::run(&handle, offsets_topic_readers)
+            offsets_topic::run(&handle, offsets_topic_readers),
+            free_unused_read_buffers(&handle)
         )
     };
     stop.run_until_cancelled(tasks).await;
     retention.finish().await;
+}
+
+async fn free_unused_read_buffers(handle: &Handle) {
+    loop {
+        tokio::time::sleep(READ_BUFFER_PERIOD).await;
+        handle.logs().free_unused_read_buffers();
+    }
 }

@@ -151,7 +151,7 @@ impl Shared {
             dir: options.dir.clone(),
             files: Lru::new(files_max),
             indexes: Lru::of_bytes(options.index_bytes_max, options.memory.pool(Purpose::LogCache)),
-            read_buffers: ReadBuffers::new(options.memory.pool(Purpose::Fetch).capacity() / 8),
+            read_buffers: ReadBuffers::new(options.memory.pool(Purpose::Fetch).clone()),
             memory: options.memory.clone(),
             last_id: AtomicU64::new(0),
             failures: Mutex::default(),
@@ -201,6 +201,11 @@ impl Logs {
         let mut partitions = write(&self.partitions);
         let log = partitions.entry(partition);
         Arc::clone(log.or_insert_with(|| Arc::new(PartitionLog::empty(partition, Arc::clone(&self.shared)))))
+    }
+
+    /// Frees the read buffers that no read has used since the previous call.
+    pub(crate) fn free_unused_read_buffers(&self) {
+        self.shared.read_buffers.free_unused();
     }
 
     /// Advances the high watermark and the last stable offset.

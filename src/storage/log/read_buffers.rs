@@ -9,14 +9,31 @@ use bytes::Bytes;
 
 use super::error::{LogError, try_alloc_buffer};
 use super::lock;
+use crate::memory::Pool;
 
 /// Smaller buffers are cheap to allocate.
 const POOLED_BYTES_MIN: usize = 128 * 1024;
 
-/// The buffers that are not in use, oldest first.
+/// Keeps the buffers of sent responses for later reads.
 pub(super) struct ReadBuffers {
-    idle: Mutex<VecDeque<Vec<u8>>>,
-    idle_bytes_max: usize,
+    idle: Mutex<IdleBuffers>,
+    /// The pool that responses are charged to. Idle buffers are not charged, but they shrink as it fills.
+    fetch_pool: Pool,
+}
+
+/// The buffers that are not in use.
+#[derive(Default)]
+struct IdleBuffers {
+    /// Oldest first.
+    buffers: VecDeque<IdleBuffer>,
+    /// Their total capacity.
+    bytes: usize,
+}
+
+struct IdleBuffer {
+    buffer: Vec<u8>,
+    /// Whether the buffer was already idle at the last [`ReadBuffers::free_unused`].
+    is_stale: bool,
 }
 
 /// A buffer that returns to its pool when the last `Bytes` that shares it is dropped.
@@ -26,17 +43,17 @@ struct Lease {
 }
 
 impl ReadBuffers {
-    pub(super) fn new(idle_bytes_max: usize) -> Arc<Self> {
-        Arc::new(Self { idle: Mutex::default(), idle_bytes_max })
+    pub(super) fn new(fetch_pool: Pool) -> Arc<Self> {
+        Arc::new(Self { idle: Mutex::default(), fetch_pool })
     }
 
     /// Returns a buffer of `len` bytes with arbitrary contents, for reading the file at `path`.
     pub(super) fn take(&self, len: usize, path: &Path) -> Result<Vec<u8>, LogError> {
-        let mut idle = lock(&self.idle);
-        let index = idle.iter().rposition(|buffer| (len..=len + len / 4).contains(&buffer.capacity()));
-        let reused = index.and_then(|index| idle.remove(index));
-        drop(idle);
-        let Some(mut buffer) = reused else { return try_alloc_buffer(len, path) };
+        let reused = lock(&self.idle).remove_fitting(len);
+        let Some(mut buffer) = reused else {
+            self.shrink_to_limit();
+            return try_alloc_buffer(len, path);
+        };
         buffer.resize(len, 0);
         Ok(buffer)
     }
@@ -45,11 +62,56 @@ impl ReadBuffers {
     /// stay queued for a long time.
     pub(super) fn freeze(self: &Arc<Self>, buffer: Vec<u8>, used: usize) -> Bytes {
         let is_mostly_unused = used < buffer.len() / 2;
-        let is_pooled = (POOLED_BYTES_MIN..=self.idle_bytes_max).contains(&buffer.capacity());
+        let is_pooled = buffer.capacity() >= POOLED_BYTES_MIN;
         let mut bytes =
             if is_pooled { Bytes::from_owner(Lease { buffer, pool: Arc::clone(self) }) } else { buffer.into() };
         bytes.truncate(used);
         if is_mostly_unused { Bytes::copy_from_slice(&bytes) } else { bytes }
+    }
+
+    /// Frees the buffers that no read has used since the previous call.
+    pub(super) fn free_unused(&self) {
+        let mut idle = lock(&self.idle);
+        while idle.buffers.front().is_some_and(|oldest| oldest.is_stale) {
+            idle.remove(0);
+        }
+        for entry in &mut idle.buffers {
+            entry.is_stale = true;
+        }
+    }
+
+    /// Frees the oldest idle buffers until the rest fit into the free part of the fetch pool.
+    ///
+    /// The limit is at most half of the pool, which holds the largest response. It is at least an eighth, so that a
+    /// full pool still reuses buffers.
+    fn shrink_to_limit(&self) {
+        let usage = self.fetch_pool.usage();
+        let free_bytes = usage.capacity.saturating_sub(usage.used);
+        let limit = free_bytes.clamp(usage.capacity / 8, usage.capacity / 2);
+        let mut idle = lock(&self.idle);
+        while idle.bytes > limit {
+            idle.remove(0);
+        }
+    }
+}
+
+impl IdleBuffers {
+    fn push(&mut self, buffer: Vec<u8>) {
+        self.bytes += buffer.capacity();
+        self.buffers.push_back(IdleBuffer { buffer, is_stale: false });
+    }
+
+    fn remove(&mut self, index: usize) -> Option<Vec<u8>> {
+        let buffer = self.buffers.remove(index)?.buffer;
+        self.bytes -= buffer.capacity();
+        Some(buffer)
+    }
+
+    /// Removes the newest buffer that holds `len` bytes and wastes at most a quarter of that.
+    fn remove_fitting(&mut self, len: usize) -> Option<Vec<u8>> {
+        let capacities = len..=len + len / 4;
+        let index = self.buffers.iter().rposition(|entry| capacities.contains(&entry.buffer.capacity()))?;
+        self.remove(index)
     }
 }
 
@@ -61,11 +123,8 @@ impl AsRef<[u8]> for Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        let mut idle = lock(&self.pool.idle);
-        idle.push_back(std::mem::take(&mut self.buffer));
-        while idle.iter().map(Vec::capacity).sum::<usize>() > self.pool.idle_bytes_max {
-            idle.pop_front();
-        }
+        lock(&self.pool.idle).push(std::mem::take(&mut self.buffer));
+        self.pool.shrink_to_limit();
     }
 }
 
@@ -73,15 +132,56 @@ impl Drop for Lease {
 mod tests {
     use super::*;
 
+    const LEN: usize = POOLED_BYTES_MIN;
+
+    /// Returns buffers to `buffers`, each filled with one of `markers`.
+    fn release(buffers: &Arc<ReadBuffers>, markers: impl IntoIterator<Item = u8>) {
+        for marker in markers {
+            drop(buffers.freeze(vec![marker; LEN], LEN));
+        }
+    }
+
+    /// The marker of the buffer that a read gets, or 0 if the buffer is new.
+    fn take(buffers: &ReadBuffers, len: usize) -> u8 {
+        buffers.take(len, Path::new("segment")).unwrap()[0]
+    }
+
+    fn take_all(buffers: &ReadBuffers) -> Vec<u8> {
+        std::iter::repeat_with(|| take(buffers, LEN)).take_while(|marker| *marker != 0).collect()
+    }
+
     #[test]
-    fn released_buffers_are_reused_up_to_the_limit() {
-        const LEN: usize = POOLED_BYTES_MIN;
-        let pool = ReadBuffers::new(2 * LEN);
-        let take = |len| pool.take(len, Path::new("segment")).unwrap();
-        let responses = [1, 2, 3].map(|byte| pool.freeze(vec![byte; LEN], LEN));
-        assert_eq!(take(LEN)[0], 0, "buffers in use are not handed out");
+    fn released_buffers_are_reused_up_to_half_of_the_fetch_pool() {
+        let buffers = ReadBuffers::new(Pool::new(4 * LEN));
+        let responses = [1, 2, 3].map(|marker| buffers.freeze(vec![marker; LEN], LEN));
+        assert_eq!(take(&buffers, LEN), 0, "buffers in use are not handed out");
         drop(responses);
-        assert_eq!(take(LEN / 2)[0], 0, "a much larger buffer is not handed out");
-        assert_eq!([take(LEN)[0], take(LEN - 1)[0], take(LEN)[0]], [3, 2, 0]);
+        assert_eq!(take(&buffers, LEN / 2), 0, "a much larger buffer is not handed out");
+        assert_eq!([take(&buffers, LEN), take(&buffers, LEN - 1), take(&buffers, LEN)], [3, 2, 0]);
+    }
+
+    #[test]
+    fn idle_buffers_shrink_to_an_eighth_as_the_fetch_pool_fills() {
+        let pool = Pool::new(8 * LEN);
+        let buffers = ReadBuffers::new(pool.clone());
+        let mut responses = pool.charge(5 * LEN);
+        release(&buffers, 1..=4);
+        assert_eq!(take_all(&buffers), [4, 3, 2]);
+
+        release(&buffers, 1..=3);
+        responses.resize(8 * LEN);
+        assert_eq!(take(&buffers, 2 * LEN), 0, "an allocation frees idle buffers first");
+        assert_eq!(take_all(&buffers), [3]);
+    }
+
+    #[test]
+    fn a_buffer_is_freed_after_a_whole_period_without_use() {
+        let buffers = ReadBuffers::new(Pool::new(8 * LEN));
+        release(&buffers, [1, 2]);
+        buffers.free_unused();
+        assert_eq!(take(&buffers, LEN), 2);
+        release(&buffers, [2]);
+        buffers.free_unused();
+        assert_eq!(take_all(&buffers), [2]);
     }
 }
