@@ -370,7 +370,7 @@ fn client_packages_have_the_crate_version() {
 
 #[test]
 fn tests_named_in_the_docs_exist() {
-    let page = fs::read_to_string(root().join("docs/crash-testing.md")).expect("the page exists");
+    let page = fs::read_to_string(root().join("tests/integration/crash/README.md")).expect("the page exists");
     let is_name = |word: &&str| {
         word.matches('_').count() > 2 && word.chars().all(|c| c == '_' || c.is_ascii_lowercase() || c.is_ascii_digit())
     };
@@ -382,7 +382,7 @@ fn tests_named_in_the_docs_exist() {
     let texts: Vec<String> = paths.iter().map(|path| fs::read_to_string(path).expect("a source is text")).collect();
     let is_missing = |name: &&&str| !texts.iter().any(|text| text.contains(&format!("fn {name}(")));
     let violations: Vec<String> = named.iter().filter(is_missing).map(ToString::to_string).collect();
-    fail_if_any("docs/crash-testing.md names tests that do not exist", &violations);
+    fail_if_any("tests/integration/crash/README.md names tests that do not exist", &violations);
     assert!(named.len() > 20, "the tests are found");
 }
 

@@ -4,7 +4,7 @@
 //! `kafka-get-offsets`, `kafka-delete-records` and `kafka-streams-application-reset`. The native commands
 //! (`streamkeeper groups`, `topics`, `produce` and `consume`) share their implementation.
 //!
-//! Options, columns and messages match Kafka 4.4.0. `docs/tools.md` lists the differences and their reasons. A command
+//! Options, columns and messages match Kafka 4.4.0. `docs/tools.md` lists the main differences. A command
 //! parses and validates its options, sends requests through [`crate::client::admin`], and prints its buffered output on
 //! exit.
 

@@ -1,4 +1,4 @@
-//! The limits on the memory and the work of the registry's requests. `docs/schema-registry.md` lists them.
+//! The limits on the memory and the work of the registry's requests. `docs/limits.md` lists them.
 //!
 //! Large bodies are reserved in the budget's `registry` pool. A request releases its own body before it reserves its
 //! response, so it never waits while it holds memory of the pool. Parsed schemas take fixed shares of the memory limit.

@@ -103,7 +103,7 @@ impl From<SubjectConfigValueV1> for SubjectConfigValue {
     }
 }
 
-/// The fields of `/config`. `docs/schema-registry.md` describes them.
+/// The fields of `/config`. `src/schema/README.md` describes them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Settings {

@@ -1,4 +1,4 @@
-//! The history checker, which docs/history-checker.md describes. Real clients send, poll and transact unique values
+//! The history checker, which README.md beside this file describes. Real clients send, poll and transact unique values
 //! under faults, and `check` searches what they saw for anomalies.
 
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]

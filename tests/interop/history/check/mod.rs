@@ -1,4 +1,4 @@
-//! Finds anomalies in a history. docs/history-checker.md defines them.
+//! Finds anomalies in a history. tests/interop/history/README.md defines them.
 //!
 //! The checker reads the history twice. The first pass builds an index of the writes, the transactions and the final
 //! read, and the second compares each read with that index, so the polls are never held in memory.
