@@ -17,7 +17,7 @@ parser.add_argument("--bug", action="store_true", help="run the version with the
 parser.add_argument("--group-protocol", choices=["classic", "consumer"], default="classic")
 options = parser.parse_args()
 
-# The second setting works around a hang in librdkafka. See "Known bugs in clients and Kafka" in docs/chaos.md.
+# The second setting works around a hang in librdkafka. See "Client problems" in docs/chaos.md.
 CONNECTION = {"bootstrap.servers": options.bootstrap, "metadata.recovery.strategy": "none"}
 
 stopping = threading.Event()

@@ -13,10 +13,11 @@ use crate::support::{Launcher, Process, http};
 
 const PAGES: &[&str] = &[
     "README.md",
+    "docs/chaos.md",
     "docs/draft-dialect.md",
     "docs/groups.md",
     "docs/operations.md",
-    "docs/crash-testing.md",
+    "docs/durability.md",
     "docs/quickstart.md",
     "docs/schema-registry.md",
     "docs/settings.md",

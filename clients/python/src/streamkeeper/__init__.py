@@ -367,7 +367,7 @@ class Streamkeeper:
         self._request("POST", "/test/v1/chaos/resume")
 
     def chaos_report(self) -> dict[str, Any]:
-        """Return the chaos seed and the faults that were injected, as described in docs/chaos.md."""
+        """Return the chaos seed and the faults that were injected, as described in docs/test-control.md."""
         return self._request("GET", "/test/v1/chaos")
 
     def _attach(self) -> None:

@@ -1,5 +1,5 @@
 //! The list of deliberate differences from Kafka. It has one entry for each item in the sections of
-//! `docs/differences.md` about groups, and a test checks that the two agree.
+//! `docs/compatibility.md` about groups, and a test checks that the two agree.
 
 mod case;
 mod members;
@@ -118,7 +118,7 @@ pub fn judge(case: &Case<'_>) -> (Verdict, Vec<&'static str>) {
 
 #[test]
 fn the_docs_list_the_same_differences() {
-    let page = include_str!("../../../../docs/differences.md");
+    let page = include_str!("../../../../docs/compatibility.md");
     let is_about_groups = |section: &&str| section.lines().next().is_some_and(|title| title.ends_with(" groups"));
     let sections = page.split("\n## ").filter(is_about_groups);
     let items = sections.flat_map(|section| section.split("\n- ").skip(1));
@@ -126,7 +126,7 @@ fn the_docs_list_the_same_differences() {
     for (statement, _) in DIFFERENCES {
         let position = unmatched.iter().position(|item| item.starts_with(statement));
         unmatched
-            .remove(position.unwrap_or_else(|| panic!("no item in docs/differences.md starts with {statement:?}")));
+            .remove(position.unwrap_or_else(|| panic!("no item in docs/compatibility.md starts with {statement:?}")));
     }
-    assert!(unmatched.is_empty(), "add these items of docs/differences.md to DIFFERENCES: {unmatched:#?}");
+    assert!(unmatched.is_empty(), "add these items of docs/compatibility.md to DIFFERENCES: {unmatched:#?}");
 }

@@ -568,7 +568,7 @@ public class Streamkeeper implements AutoCloseable {
     /**
      * Returns the chaos seed and the faults that were injected.
      *
-     * @return the JSON report of docs/chaos.md as maps, lists, strings and longs
+     * @return the JSON report of docs/test-control.md as maps, lists, strings and longs
      */
     public Map<String, Object> chaosReport() {
         return get("/test/v1/chaos");
