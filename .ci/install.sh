@@ -52,3 +52,8 @@ install_actionlint() {
   command -v actionlint >/dev/null || install_conda actionlint=1.7.12 ||
     GOBIN=$tools/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 }
+
+install_mdbook() {
+  command -v mdbook >/dev/null || install_conda mdbook=0.5.2 ||
+    cargo install --quiet --locked --debug --root "$tools" mdbook@0.5.2
+}

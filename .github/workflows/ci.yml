@@ -1,4 +1,4 @@
-# Runs the stages that gate a change. docs/development.md describes them.
+# Runs the stages that gate a change. CONTRIBUTING.md describes them.
 name: CI
 
 on:

@@ -83,9 +83,23 @@ jobs:
           rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
           cargo test --locked --no-fail-fast
 
+  site:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    env:
+      STREAMKEEPER_REPOSITORY: ${{ github.server_url }}/${{ github.repository }}
+    steps:
+      - uses: actions/checkout@v6
+        with: { persist-credentials: false }
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: .ci/run site
+      - run: tar -czf streamkeeper-manual.tar.gz -C target site
+      - uses: actions/upload-artifact@v6
+        with: { name: site, path: streamkeeper-manual.tar.gz, if-no-files-found: error }
+
   publish:
     if: github.ref_type == 'tag'
-    needs: [ci, test]
+    needs: [ci, test, site]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -93,6 +107,8 @@ jobs:
     steps:
       - uses: actions/download-artifact@v7
         with: { name: release, path: release }
+      - uses: actions/download-artifact@v7
+        with: { name: site, path: release }
       - name: Check that the tag is the crate's version
         run: ls "release/streamkeeper-${GITHUB_REF_NAME#v}.crate"
       - run: gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes "See CHANGELOG.md."
