@@ -17,7 +17,7 @@ use support::Process;
 use support::kafka::connect;
 
 /// The limit for each workload: at least 25% above the count of a release build on x86-64.
-const LIMITS: [usize; workloads::ALL.len()] = [55_000, 63_000, 220_000, 220_000, 1_850_000, 205_000];
+const LIMITS: [usize; workloads::ALL.len()] = [35_000, 59_000, 130_000, 140_000, 840_000, 145_000];
 /// The minimum over this many rounds is used, because some rounds include a metrics sample or a checkpoint.
 const ROUNDS: usize = 7;
 
