@@ -56,12 +56,15 @@ mod gateway;
 mod http;
 mod memory;
 mod metrics;
+mod offline;
 mod platform;
 mod runtime;
 mod security;
 mod server;
 mod state;
+mod stdout;
 mod storage;
+mod tools;
 
 pub use config::{Config, NewTopic};
 pub use embed::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState, FaultError};

@@ -14,7 +14,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("types", 0),
     ("memory", 0),
     ("platform", 0),
-    ("cli::stdout", 0),
+    ("stdout", 0),
     ("config", 1),
     ("metrics", 1),
     ("protocol", 1),
@@ -37,19 +37,18 @@ const LAYERS: &[(&str, u8)] = &[
     ("assignor", 4),
     ("runtime", 4),
     ("backup", 5),
-    ("cli::offline", 5),
-    ("cli::tools", 5),
+    ("offline", 5),
+    ("tools", 5),
     ("server", 5),
     ("http", 6),
     ("embed", 7),
     ("gateway", 7),
     ("torture", 7),
     ("cli", 8),
-    ("cli::offline::command", 9),
 ];
 
 /// The only modules that may import from `state`. Storage and the client, for example, must not.
-const STATE_USERS: &[&str] = &["state", "assignor", "runtime", "server", "http", "embed", "gateway", "cli"];
+const STATE_USERS: &[&str] = &["state", "assignor", "runtime", "server", "http", "embed", "gateway", "offline", "cli"];
 
 /// State machines have no I/O, clock or tasks, and no iteration order that depends on a hash.
 const FORBIDDEN_IN_STATE: &[&str] =
@@ -57,18 +56,7 @@ const FORBIDDEN_IN_STATE: &[&str] =
 
 /// The modules that may contain async code.
 const ASYNC_MODULES: &[&str] = &[
-    "memory",
-    "runtime",
-    "server",
-    "http",
-    "client",
-    "torture",
-    "embed",
-    "gateway",
-    "cli",
-    "cli::tools",
-    "bin",
-    "platform",
+    "memory", "runtime", "server", "http", "client", "torture", "embed", "gateway", "cli", "tools", "bin", "platform",
 ];
 
 /// Crates that only one module may use, so that they can be replaced.

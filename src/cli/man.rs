@@ -6,7 +6,7 @@ use std::io;
 use clap::{Arg, Command};
 use roff::{Inline, Roff, bold, italic, roman};
 
-use super::tools::{Actions, with_tools};
+use crate::tools::{Actions, with_tools};
 
 const DESCRIPTION: &str = "The serve command runs a broker. The commands for topics, records and groups work with any \
 Kafka cluster, and connect to 127.0.0.1:9092 by default.

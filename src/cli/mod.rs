@@ -18,8 +18,6 @@ mod offline;
 mod serve;
 mod signals;
 mod small_memory;
-mod stdout;
-mod tools;
 mod top;
 mod topics;
 mod torture;
@@ -31,8 +29,9 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, Parser, Subcommand};
 
-use self::stdout::print;
 use crate::config::{Setting, environment_settings};
+use crate::stdout::{self, print};
+use crate::tools;
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
 /// A durable single-node Kafka broker in one binary, with no JVM, for tests, development and small deployments.
@@ -109,7 +108,7 @@ enum Command {
     /// Back up a running broker, incrementally to a directory or in full to a tar stream.
     Backup(backup::BackupArguments),
     #[command(flatten)]
-    Offline(offline::command::OfflineCommand),
+    Offline(offline::OfflineCommand),
     /// Crash a broker repeatedly and verify that it loses no acknowledged data.
     Torture(torture::TortureArguments),
     /// Print the completion script for a shell.
@@ -147,7 +146,7 @@ fn run() -> ExitCode {
         Command::Top(arguments) => top::run(arguments).map_err(|error| error.to_string()),
         Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),
         Command::Backup(arguments) => backup::run(&arguments).map_err(|error| error.to_string()),
-        Command::Offline(command) => offline::command::run(&command).map_err(|error| error.to_string()),
+        Command::Offline(command) => offline::run(&command).map_err(|error| error.to_string()),
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
         Command::Completions(arguments) => {
             completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())

@@ -11,6 +11,7 @@ mod error_messages;
 pub mod errors;
 mod exchange;
 mod fetch_frame;
+pub(crate) mod member_epoch;
 pub mod messages;
 #[cfg(test)]
 pub(crate) mod mutations;

@@ -5,7 +5,7 @@
 mod support;
 
 /// A sample request for every API and version, shared with the unit tests.
-#[path = "../../src/protocol/samples.rs"]
+#[path = "../../src/protocol/samples/mod.rs"]
 #[allow(dead_code, reason = "some samples are used only by the unit tests")]
 mod samples;
 

@@ -8,7 +8,7 @@
 mod support;
 
 /// A sample request for every version of every API, shared with the unit tests.
-#[path = "../../src/protocol/samples.rs"]
+#[path = "../../src/protocol/samples/mod.rs"]
 #[allow(dead_code, reason = "only the unit tests use the remaining items")]
 mod samples;
 

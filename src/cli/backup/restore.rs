@@ -6,7 +6,7 @@ use std::path::Path;
 use super::progress::ProgressBar;
 use super::{describe, print_text, rejected};
 use crate::backup::{self, BackupError, Loss, RestoreOptions, StoredBackup};
-use crate::cli::offline::format_offsets;
+use crate::offline::format_offsets;
 use crate::storage::store::retention_hold;
 use crate::types::printable::printable;
 

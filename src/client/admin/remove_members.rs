@@ -2,13 +2,11 @@
 
 use super::error::{Subject, check};
 use super::{Admin, AdminError, CoordinatorRoute, GroupDetails, GroupType};
+use crate::protocol::member_epoch::LEAVE_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::{LeaveGroupRequest, StreamsGroupHeartbeatRequest};
 use crate::types::ErrorCode;
-
-/// The member epoch with which a member leaves a streams group.
-const LEAVE_EPOCH: i32 = -1;
 
 impl Admin {
     /// Removes the described members from a classic, consumer or streams group. A member that has already left is not

@@ -4,14 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::client::admin::{Admin, AdminError, CommittedOffset, TopicPartition, all};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::types::{ErrorCode, TopicId};
 
-/// The member epochs that request a join and a leave.
-const JOIN_EPOCH: i32 = 0;
-const LEAVE_EPOCH: i32 = -1;
 /// The maximum time that the coordinator waits for the member to revoke partitions.
 const REBALANCE_TIMEOUT_MS: i32 = 60_000;
 

@@ -3,12 +3,10 @@
 use std::collections::BTreeSet;
 
 use super::{Groups, HandlerResult, Session};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupTopologyDescriptionUpdateRequest};
 use crate::state::coordinator::streams::all_topic_names;
 use crate::types::TopicName;
-
-/// The member epoch of a join. Negative epochs mean a leave.
-const JOIN_EPOCH: i32 = 0;
 
 impl Session<'_> {
     pub(super) async fn heartbeat(&mut self, request: &StreamsGroupHeartbeatRequest) -> HandlerResult {

@@ -1,4 +1,4 @@
-//! The web UI's static files, embedded from `page/`.
+//! The web UI's static files, embedded from `web-ui/`.
 
 use bytes::Bytes;
 
@@ -6,7 +6,7 @@ use crate::http::responses::{HttpResponse, with_content_type};
 
 macro_rules! embedded {
     ($path:literal) => {
-        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/page/", $path))
+        include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/web-ui/", $path))
     };
 }
 

@@ -1,14 +1,12 @@
 //! `StreamsGroupHeartbeat`: lets the coordinator hold the response to a join
 //! (`state/coordinator/streams/held_joins.rs`).
 
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::runtime::{Input, Slot};
 use crate::server::context::Context;
 use crate::server::work::Work;
 use crate::state::coordinator::Input as Coordinator;
-
-/// The epoch with which a member joins.
-const JOIN_EPOCH: i32 = 0;
 
 pub(in crate::server) fn submit(
     context: &Context,

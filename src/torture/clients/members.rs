@@ -11,15 +11,12 @@ use super::offsets::{Committer, Offsets};
 use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
 use crate::protocol::Exchange;
+use crate::protocol::member_epoch::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
 use crate::types::ErrorCode;
 
 const MEMBERS_MIN: usize = 2;
 const MEMBERS_MAX: usize = 4;
-/// The member epoch that leaves the group.
-const LEAVE_EPOCH: i32 = -1;
-/// The member epoch with which a static member leaves and keeps its assignment.
-const STATIC_LEAVE_EPOCH: i32 = -2;
 /// The errors for the leave of a member that is not in the group.
 const ABSENT_MEMBER_ERRORS: [i16; 3] =
     [ErrorCode::UnknownMemberId.code(), ErrorCode::FencedInstanceId.code(), ErrorCode::GroupIdNotFound.code()];
@@ -120,7 +117,7 @@ impl<D: GroupProtocol> Group<D> {
         } else if self.members.len() > MEMBERS_MIN && self.rng.one_in(60) {
             return self.leave(broker, LEAVE_EPOCH).await;
         } else if self.has_static_members && self.rng.one_in(60) {
-            return self.leave(broker, STATIC_LEAVE_EPOCH).await;
+            return self.leave(broker, LEAVE_STATIC_EPOCH).await;
         }
         let Some((id, member)) = self.members.iter().nth(self.next_member % self.members.len()) else { return Ok(()) };
         let (id, epoch) = (id.clone(), member.epoch);
@@ -183,13 +180,13 @@ impl<D: GroupProtocol> Group<D> {
         Ok(())
     }
 
-    /// Lets a member leave. After [`STATIC_LEAVE_EPOCH`], its instance returns with a new member id.
+    /// Lets a member leave. After [`LEAVE_STATIC_EPOCH`], its instance returns with a new member id.
     async fn leave(&mut self, broker: &mut Client, epoch: i32) -> Result<(), WorkerError> {
         let Some((id, member)) = self.members.extract_if(.., |_, member| member.epoch > 0).next() else {
             return Ok(());
         };
         self.mark_unstable();
-        if epoch == STATIC_LEAVE_EPOCH {
+        if epoch == LEAVE_STATIC_EPOCH {
             self.add_member(member.with_epoch(0));
         }
         self.leaving = Some(id.clone());

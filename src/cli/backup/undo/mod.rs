@@ -15,9 +15,9 @@ use clap::{ArgGroup, Args};
 use super::progress::ProgressBar;
 use super::rejected;
 use crate::backup::{BackupDir, BackupError, CommittedRecords, Manifest, RestoreOptions};
-use crate::cli::tools;
 use crate::client::admin::{Admin, AdminError, TopicDescription};
 use crate::runtime::{BackupContents, StoredTopic};
+use crate::tools;
 use crate::types::ErrorCode;
 
 /// The arguments of `restore` for a running broker.

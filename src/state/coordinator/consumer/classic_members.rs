@@ -18,13 +18,13 @@ use super::records::{
 use super::subscription::SubscribedTopics;
 use super::{AssignedPartitions, ConsumerGroup, Partitions, leave, target};
 use crate::protocol::consumer::{assignment_for, subscription};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::message;
 use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse,
 };
 use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::epochs::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::{static_members, timers};
 use crate::state::coordinator::{Coordinator, Record, Soft};

@@ -1,7 +1,7 @@
 //! Derives a consumer group's history entries from the records of each decision (see [`super::explain`]).
 
 use super::ConsumerGroup;
-use crate::state::coordinator::members::epochs::LEAVE_STATIC_EPOCH;
+use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_cause, truncated_id};
 use crate::state::coordinator::{Coordinator, GroupKind, GroupType, Record, Soft};
 use crate::types::TimestampMs;

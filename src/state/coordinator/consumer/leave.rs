@@ -11,9 +11,10 @@ use super::records::{
 };
 use super::subscription::SubscribedTopics;
 use super::{AssignedPartitions, ConsumerGroup};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::message;
 use crate::protocol::messages::ConsumerGroupHeartbeatResponse;
-use crate::state::coordinator::members::epochs::{JOIN_EPOCH, LEAVE_STATIC_EPOCH, unknown_member};
+use crate::state::coordinator::members::epochs::unknown_member;
 use crate::state::coordinator::members::{static_members, timers};
 use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
 use crate::state::{Decision, Env};

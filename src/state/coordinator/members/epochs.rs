@@ -1,16 +1,11 @@
 //! The special member epochs, and the check that fences a member with an invalid epoch.
 
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::state::coordinator::GroupError;
 use crate::types::ErrorCode;
 
 /// The initial epoch of a new group and of its empty target assignment (KAFKA-20268).
 pub(in crate::state::coordinator) const FIRST_EPOCH: i32 = 1;
-/// The epoch that a member sends to join.
-pub(in crate::state::coordinator) const JOIN_EPOCH: i32 = 0;
-/// The epoch that a member sends to leave permanently.
-pub(in crate::state::coordinator) const LEAVE_EPOCH: i32 = -1;
-/// The epoch that a static member sends to leave temporarily.
-pub(in crate::state::coordinator) const LEAVE_STATIC_EPOCH: i32 = -2;
 
 /// Validates the member epoch of a request, and fences the member with `FENCED_MEMBER_EPOCH` if it is invalid.
 ///

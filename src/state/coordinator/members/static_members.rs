@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::epochs::LEAVE_STATIC_EPOCH;
+use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::GroupError;
 use crate::types::{ErrorCode, InstanceId, MemberId};
 

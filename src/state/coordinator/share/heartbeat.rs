@@ -7,11 +7,12 @@ use super::records::{
     ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
 };
 use super::{Partitions, ShareGroup, SoftGroup, assignor, find, find_existing, leave, offsets};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use crate::protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use crate::protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use crate::protocol::{is_share_member_id, message, wire_uuid};
 use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::epochs::{self, JOIN_EPOCH, LEAVE_EPOCH, unknown_member};
+use crate::state::coordinator::members::epochs::{self, unknown_member};
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;

@@ -3,8 +3,8 @@
 use super::StreamsGroup;
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::StreamsGroupMetadataValue;
+use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::coordinator::members::epochs::LEAVE_STATIC_EPOCH;
 pub(crate) use crate::state::coordinator::members::history::{Cause, History, HistoryEntry};
 use crate::state::coordinator::members::history::{Trigger, truncated_id};
 use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, members};

@@ -10,9 +10,9 @@ use super::records::{
 };
 use super::tasks::{ActiveTasks, TaskSet};
 use super::{StreamsGroup, group, response, timers};
+use crate::protocol::member_epoch::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::state::Decision;
-use crate::state::coordinator::members::epochs::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::state::coordinator::{Coordinator, GroupError, Record, Soft, TimerKey};
 use crate::types::{GroupId, MemberId, TimestampMs};
 

@@ -1,4 +1,4 @@
-//! Access control and the JSON API of the web UI. The browser tests are in `page/check`.
+//! Access control and the JSON API of the web UI. The browser tests are in `web-ui/check`.
 
 #![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
 

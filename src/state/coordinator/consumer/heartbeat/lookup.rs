@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 
 use super::HeartbeatView;
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::consumer::group::initial_assignment;
 use crate::state::coordinator::consumer::member::{self, MemberRequest};
@@ -11,7 +12,7 @@ use crate::state::coordinator::consumer::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
 };
 use crate::state::coordinator::consumer::{ConsumerGroup, Partitions};
-use crate::state::coordinator::members::epochs::{self, JOIN_EPOCH, unknown_member};
+use crate::state::coordinator::members::epochs::{self, unknown_member};
 use crate::state::coordinator::members::static_members;
 use crate::types::MemberId;
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::HeartbeatView;
 use super::lookup::{self, ResolvedMember};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::consumer::assignor::{self, Assignment};
 use crate::state::coordinator::consumer::group::initial_metadata;
@@ -18,7 +19,6 @@ use crate::state::coordinator::consumer::subscription::SubscribedTopics;
 use crate::state::coordinator::consumer::subscription_regex::{self, ResolvedRegex};
 use crate::state::coordinator::consumer::target::{self, Candidate};
 use crate::state::coordinator::consumer::{ConsumerGroup, Partitions};
-use crate::state::coordinator::members::epochs::JOIN_EPOCH;
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::types::MemberId;
 

@@ -1,11 +1,11 @@
 //! Stateless validation of a heartbeat request, mainly of the fields that each member epoch requires (Kafka's
 //! `GroupCoordinatorService`). The checks run in Kafka's order, and the first failure is returned.
 
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::state::RequestContext;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::consumer::member::NO_REBALANCE_TIMEOUT;
-use crate::state::coordinator::members::epochs::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::types::ErrorCode;
 
 /// The first version in which the client generates its own member id (KIP-1082).

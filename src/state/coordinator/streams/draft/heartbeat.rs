@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use super::initializer::Initializer;
 use super::{invalid, translate};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::draft::Status;
 use crate::protocol::messages::{
     DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse, StreamsGroupHeartbeatResponse,
 };
-use crate::state::coordinator::members::epochs::JOIN_EPOCH;
 use crate::state::coordinator::streams::heartbeat::request::is_blank;
 use crate::state::coordinator::streams::response::NO_ENDPOINT_EPOCH;
 use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, heartbeat};

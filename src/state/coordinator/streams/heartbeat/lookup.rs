@@ -4,9 +4,10 @@
 use std::borrow::Cow;
 
 use super::HeartbeatView;
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::convert::can_create;
-use crate::state::coordinator::members::epochs::{self, JOIN_EPOCH, LEAVE_STATIC_EPOCH, unknown_member};
+use crate::state::coordinator::members::epochs::{self, unknown_member};
 use crate::state::coordinator::members::static_members;
 use crate::state::coordinator::streams::group::initial_assignment;
 use crate::state::coordinator::streams::records::{

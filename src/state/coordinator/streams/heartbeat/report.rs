@@ -1,11 +1,11 @@
 //! Validates the owned tasks and reads the task offsets that a member reports.
 
 use super::lookup::ResolvedMember;
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::TaskIds;
 use crate::state::RequestContext;
 use crate::state::coordinator::GroupError;
-use crate::state::coordinator::members::epochs::JOIN_EPOCH;
 use crate::state::coordinator::streams::assignor::{self, TaskOffsets};
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
 use crate::state::coordinator::streams::response::FIRST_VERSION_WITH_LAG;

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
 use crate::state::coordinator::GroupError;
-use crate::state::coordinator::members::epochs::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::state::coordinator::streams::member::NO_REBALANCE_TIMEOUT;
 use crate::state::coordinator::streams::topology;
 use crate::types::{ErrorCode, topic_names};

@@ -1,0 +1,211 @@
+//! Argument definitions and dispatch for the offline commands.
+
+use std::error::Error;
+use std::path::{Path, PathBuf};
+
+use clap::{Subcommand, ValueEnum};
+
+use crate::backup::{BackupDir, BackupError, RestoreOptions, StoredBackup};
+use crate::cli::backup::{self, UndoArguments};
+use crate::cli::serve::{parse_key_value, read_settings};
+use crate::cli::small_memory::tune_allocator;
+use crate::config::Config;
+use crate::offline::OwnerKeeper;
+use crate::offline::{InspectOptions, OfflineError, compact, dump, give_up, inspect, repair, restore, verify};
+use crate::stdout::{self, print};
+
+/// The offline subcommands and their arguments.
+#[derive(Debug, Subcommand)]
+pub(crate) enum OfflineCommand {
+    /// Check a data directory or a backup for corruption and report how to recover. Does not modify the data.
+    Verify {
+        /// The data directory, a backup directory, a backup archive, or - for an archive on stdin.
+        #[arg(default_value = "./data")]
+        dir: PathBuf,
+    },
+    /// Print the state stored in a data directory: topics, groups, offsets and producers.
+    Inspect {
+        /// The data directory.
+        #[arg(default_value = "./data")]
+        dir: PathBuf,
+        /// Show only the state of this group.
+        #[arg(long)]
+        group: Option<String>,
+        /// Show only the state of this topic.
+        #[arg(long)]
+        topic: Option<String>,
+        /// Output format: human-readable text, or one line of JSON per record.
+        #[arg(long, value_enum, default_value_t = Output::Text)]
+        output: Output,
+    },
+    /// Write the contents of a data directory to stdout as text, to read, compare or pass to `restore`.
+    Dump {
+        /// The data directory.
+        #[arg(default_value = "./data")]
+        dir: PathBuf,
+        /// Omit the record batches.
+        #[arg(long)]
+        state_only: bool,
+    },
+    /// Create a data directory from a backup or a dump, or bring one topic or group back into a running broker.
+    Restore {
+        /// A backup directory, a backup archive, - for an archive on stdin, or a file written by `dump`.
+        #[arg(value_name = "SOURCE")]
+        file: PathBuf,
+        /// The data directory to create. It must be empty or not exist.
+        #[arg(required_unless_present = "part", conflicts_with = "part")]
+        dir: Option<PathBuf>,
+        /// Restore this backup of a backup directory instead of the newest. `backup --list` shows the numbers.
+        #[arg(long, value_name = "N")]
+        number: Option<u64>,
+        /// Discard the unreadable records of a corrupt backup, print their offsets, and restore everything else.
+        #[arg(long)]
+        give_up: bool,
+        /// For a dump: the broker's properties file. Its `log.segment.bytes` and `log.roll.ms` apply to topics that do
+        /// not set their own.
+        #[arg(long, value_name = "FILE.properties", conflicts_with = "part")]
+        config: Option<PathBuf>,
+        /// For a dump: override a setting from the properties file. May be repeated.
+        #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_key_value, conflicts_with = "part")]
+        overrides: Vec<(String, String)>,
+        #[command(flatten)]
+        undo: UndoArguments,
+    },
+    /// Shrink a data directory by rewriting its KV store and deleting obsolete journal files.
+    Compact {
+        /// The data directory.
+        #[arg(default_value = "./data")]
+        dir: PathBuf,
+    },
+    /// Rebuild a corrupt KV store from the newest dump and the journal, or discard the unreadable records of a
+    /// partition.
+    Repair {
+        /// The data directory.
+        #[arg(default_value = "./data")]
+        dir: PathBuf,
+        /// Use this dump instead of the newest one. It must come from the same data directory.
+        #[arg(long, value_name = "FILE")]
+        from: Option<PathBuf>,
+        /// Discard the unreadable records of this partition so that it can be used again. Does not rebuild the KV
+        /// store.
+        #[arg(long, value_name = "TOPIC-PARTITION", conflicts_with = "from")]
+        give_up: Option<String>,
+    },
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(crate) enum Output {
+    Text,
+    Json,
+}
+
+/// Runs an offline command. Corruption found by `verify` is also returned as an error.
+pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
+    tune_allocator();
+    let dir = match command {
+        OfflineCommand::Restore { dir: None, file, number, give_up, undo, .. } => {
+            let options = RestoreOptions { number: *number, gives_up: *give_up };
+            return backup::undo(file, options, undo).map_err(|error| OfflineError::Rejected(error.to_string()));
+        }
+        OfflineCommand::Verify { dir }
+        | OfflineCommand::Inspect { dir, .. }
+        | OfflineCommand::Dump { dir, .. }
+        | OfflineCommand::Restore { dir: Some(dir), .. }
+        | OfflineCommand::Compact { dir }
+        | OfflineCommand::Repair { dir, .. } => dir,
+    };
+    let owner = OwnerKeeper::new(dir);
+    let outcome = match run_on_backup(command, dir) {
+        Ok(true) => Ok(()),
+        Ok(false) => execute(command, dir),
+        Err(error) => Err(OfflineError::Rejected(error.to_string())),
+    };
+    // A command that failed may have created files too.
+    match command {
+        OfflineCommand::Verify { .. } | OfflineCommand::Inspect { .. } | OfflineCommand::Dump { .. } => {
+            owner.after_read();
+        }
+        OfflineCommand::Compact { .. } | OfflineCommand::Repair { .. } => owner.after_write(),
+        OfflineCommand::Restore { file, .. } => owner.after_restore(file),
+    }
+    outcome
+}
+
+/// Runs `verify` or `restore` if its argument is a backup. Returns `false` if there is anything else to do.
+fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupError> {
+    let rejected = |reason: String| Err(BackupError::Rejected(reason));
+    match command {
+        OfflineCommand::Verify { .. } => {
+            StoredBackup::open(dir)?.map_or(Ok(false), |stored| backup::verify(stored, dir).map(|()| true))
+        }
+        OfflineCommand::Restore { file, number, give_up, config, overrides, .. } => match StoredBackup::open(file)? {
+            Some(_) if config.is_some() || !overrides.is_empty() => rejected(
+                "--config and --override apply only to a dump; a backup keeps its segments as they are".to_owned(),
+            ),
+            Some(stored) => {
+                backup::restore(stored, RestoreOptions { number: *number, gives_up: *give_up }, dir).map(|()| true)
+            }
+            // Opening it reports why the directory is not a backup directory.
+            None if file.is_dir() => BackupDir::open(file).map(|_| false),
+            None if number.is_some() && file.exists() => {
+                rejected(format!("--number applies only to a backup directory, and {} is a file", file.display()))
+            }
+            None if *give_up && file.exists() => {
+                rejected(format!("--give-up applies only to a backup, and {} is not one", file.display()))
+            }
+            None => Ok(false),
+        },
+        _ => Ok(false),
+    }
+}
+
+fn broker_config(file: Option<&Path>, overrides: &[(String, String)]) -> Result<Config, Box<dyn Error>> {
+    let (config, warnings) = Config::from_sources(&read_settings(file)?, overrides)?;
+    for warning in warnings {
+        tracing::warn!("{warning}");
+    }
+    Ok(config)
+}
+
+fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
+    match command {
+        OfflineCommand::Verify { .. } => {
+            // The report is collected first, so that a closed pipe cannot end the check before it finds corruption.
+            let mut report = Vec::new();
+            let corruption_count = verify(dir, &mut report);
+            stdout::write(&report)?;
+            if corruption_count? > 0 {
+                return Err(OfflineError::Rejected(format!("{} is corrupt", dir.display())));
+            }
+        }
+        OfflineCommand::Inspect { group, topic, output, .. } => {
+            let is_json = matches!(output, Output::Json);
+            let options = InspectOptions { group: group.clone(), topic: topic.clone(), is_json };
+            stdout::stream(|out| inspect(dir, &options, out))?;
+        }
+        OfflineCommand::Dump { state_only, .. } => stdout::stream(|out| dump(dir, !state_only, out).map(drop))?,
+        OfflineCommand::Restore { file, config, overrides, .. } => {
+            let config = broker_config(config.as_deref(), overrides);
+            let trailer = restore(file, dir, config.map_err(|error| OfflineError::Rejected(error.to_string()))?)?;
+            print(format_args!(
+                "restored {} records and {} batches to {}\n",
+                trailer.records,
+                trailer.batches,
+                dir.display()
+            ))?;
+            backup::note_retention_hold();
+        }
+        OfflineCommand::Compact { .. } => print(compact(dir)? + "\n")?,
+        OfflineCommand::Repair { give_up: Some(partition), .. } => print(give_up(dir, partition)? + "\n")?,
+        OfflineCommand::Repair { from, give_up: None, .. } => {
+            let (dump, lsn) = repair(dir, from.as_deref())?;
+            print(format_args!(
+                "rebuilt the KV store of {} from {} (LSN {lsn}); the next startup replays later changes from the \
+                 journal. The corrupt store is kept next to the new one\n",
+                dir.display(),
+                dump.display()
+            ))?;
+        }
+    }
+    Ok(())
+}

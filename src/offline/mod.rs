@@ -1,0 +1,65 @@
+//! Offline commands, which work on a data directory that no broker has open: `verify`, `inspect`, `dump`, `restore`,
+//! `compact` and `repair`.
+//!
+//! Each command locks the directory while it runs. The read-only commands do not modify the data: sled opens a copy of
+//! the KV store in the system's temporary directory.
+
+mod compact;
+mod give_up;
+mod inspect;
+mod owner;
+mod repair;
+mod restore;
+#[cfg(test)]
+mod tests;
+mod verify;
+
+use std::io::{self, Write};
+use std::path::Path;
+
+pub(crate) use compact::compact;
+pub(crate) use give_up::{format_offsets, give_up};
+pub(crate) use inspect::{InspectOptions, inspect};
+pub(crate) use owner::OwnerKeeper;
+pub(crate) use repair::repair;
+pub(crate) use restore::restore;
+pub(crate) use verify::verify;
+
+use crate::runtime::dump::{DumpError, DumpTrailer};
+use crate::runtime::{OpenError, ReadOnlyDataDir};
+use crate::storage::log::LogError;
+use crate::storage::store::StoreError;
+
+/// An error from an offline command. The message tells the user what to do.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum OfflineError {
+    /// The directory cannot be opened.
+    #[error(transparent)]
+    Open(#[from] OpenError),
+    /// The dump cannot be written or read.
+    #[error(transparent)]
+    Dump(#[from] DumpError),
+    #[error(transparent)]
+    Write(#[from] io::Error),
+    /// The command cannot be carried out, for the reason given in the message.
+    #[error("{0}")]
+    Rejected(String),
+}
+
+impl From<StoreError> for OfflineError {
+    fn from(error: StoreError) -> Self {
+        Self::Open(error.into())
+    }
+}
+
+impl From<LogError> for OfflineError {
+    fn from(error: LogError) -> Self {
+        Self::Open(error.into())
+    }
+}
+
+/// Writes the complete state as text, with the record batches if `include_batches` is set.
+pub(crate) fn dump(dir: &Path, include_batches: bool, out: impl Write) -> Result<DumpTrailer, OfflineError> {
+    let (_, trailer) = ReadOnlyDataDir::open(dir)?.dump(io::BufWriter::with_capacity(1 << 20, out), include_batches)?;
+    Ok(trailer)
+}

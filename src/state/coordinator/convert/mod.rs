@@ -1,0 +1,204 @@
+//! Converts groups from one type to another, and routes each classic protocol request by the type of its group.
+//!
+//! A group id has one type at a time. An empty classic group can be replaced by a consumer or streams group, and an
+//! empty consumer or streams group by a classic group. Committed offsets are kept. A share group neither replaces
+//! another group nor can be replaced.
+
+mod migration;
+#[cfg(test)]
+mod tests;
+
+pub(super) use migration::downgrade;
+
+use self::migration::MigrationPolicy;
+use super::consumer::{self, ConsumerGroup, classic_members};
+use super::group::GroupType;
+use super::{Coordinator, GroupError, GroupKind, Record, Soft, classic, streams};
+use crate::protocol::member_epoch::JOIN_EPOCH;
+use crate::protocol::message;
+use crate::protocol::messages::{
+    ConsumerGroupHeartbeatRequest, HeartbeatRequest, HeartbeatResponse, JoinGroupRequest, LeaveGroupRequest,
+    SyncGroupRequest, SyncGroupResponse,
+};
+use crate::state::{Decision, Env, RequestContext};
+use crate::types::{ErrorCode, GroupId};
+
+/// Whether a group of this type may be created under the id, replacing any existing group.
+pub(super) fn can_create(coordinator: &Coordinator, soft: &Soft, group_id: &str, group_type: GroupType) -> bool {
+    let Some(group) = coordinator.groups.get(group_id) else { return true };
+    match &group.kind {
+        GroupKind::Simple => true,
+        GroupKind::Share(_) => false,
+        GroupKind::Classic(_) => soft.is_group_empty(group_id, group),
+        GroupKind::Consumer(_) | GroupKind::Streams(_) => {
+            group_type == GroupType::Classic && soft.is_group_empty(group_id, group)
+        }
+    }
+}
+
+/// If the records create a group under the id of an empty group of another type, prepends the tombstones of the old
+/// group.
+pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, records: &mut Vec<Record>) {
+    let creates_group = |record: &&Record| record.group_type().is_some() && !record.is_tombstone();
+    let Some(first_record) = records.iter().find(creates_group) else { return };
+    let group_id = first_record.group().clone();
+    let Some(group) = coordinator.groups.get(&group_id) else { return };
+    if Some(group.kind.group_type()) == first_record.group_type() || !soft.is_group_empty(&group_id, group) {
+        return;
+    }
+    let tombstones = match &group.kind {
+        GroupKind::Simple | GroupKind::Share(_) => return,
+        GroupKind::Classic(_) => {
+            classic::groups::unload(soft, &group_id);
+            vec![Record::GroupMetadata { group: group_id, value: None }]
+        }
+        GroupKind::Consumer(group) => {
+            soft.consumers.remove(&group_id);
+            group.tombstones(&group_id)
+        }
+        GroupKind::Streams(_) => {
+            streams::timers::clear_group(soft, &group_id);
+            streams_tombstones(group_id)
+        }
+    };
+    if records.iter().all(|record| record.group_type() != Some(group.kind.group_type())) {
+        records.splice(0..0, tombstones);
+    }
+}
+
+/// The tombstones for all records of a streams group that has no members.
+fn streams_tombstones(group: GroupId) -> Vec<Record> {
+    vec![
+        Record::StreamsGroupTopologyDescription { group: group.clone(), value: None },
+        Record::StreamsGroupTopology { group: group.clone(), value: None },
+        Record::StreamsGroupTargetAssignmentMetadata { group: group.clone(), value: None },
+        Record::StreamsGroupMetadata { group, value: None },
+    ]
+}
+
+/// Routes `JoinGroup` by group type.
+pub(super) fn join_group(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &mut Env,
+    context: &RequestContext<JoinGroupRequest>,
+) -> Decision<Coordinator> {
+    let request = &context.request;
+    if let Err(code) = classic::join::check(request, &env.config) {
+        return classic::join::reject(coordinator, context, code);
+    }
+    if let Some(group) = non_empty_consumer_group(coordinator, &request.group_id) {
+        return join_consumer_group(coordinator, soft, env, context, group);
+    }
+    let is_classic = match coordinator.find(soft, &request.group_id).map(|group| &group.kind) {
+        Some(GroupKind::Simple | GroupKind::Classic(_)) => true,
+        Some(GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_)) | None => false,
+    };
+    if !is_classic && !can_create(coordinator, soft, &request.group_id, GroupType::Classic) {
+        return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
+    }
+    if !is_classic && !request.member_id.is_empty() {
+        return classic::join::reject(coordinator, context, ErrorCode::UnknownMemberId);
+    }
+    classic::join::decide(coordinator, soft, env, context)
+}
+
+/// Returns the group if it is a non-empty consumer group, which may have members that use the classic protocol.
+fn non_empty_consumer_group<'a>(coordinator: &'a Coordinator, group_id: &str) -> Option<&'a ConsumerGroup> {
+    match coordinator.groups.get(group_id).map(|group| &group.kind) {
+        Some(GroupKind::Consumer(group)) if !group.is_empty() => Some(group),
+        _ => None,
+    }
+}
+
+fn join_consumer_group(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &mut Env,
+    context: &RequestContext<JoinGroupRequest>,
+    group: &ConsumerGroup,
+) -> Decision<Coordinator> {
+    if !MigrationPolicy::of(&env.config).allows_mixed_groups() {
+        return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
+    }
+    let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
+    match classic_members::join(group, soft, env, context) {
+        (_, Ok((response, records))) => Decision { records, ..Decision::respond(context, response, required_lsn) },
+        (member_id, Err(code)) => classic::join::reject_with_member_id(coordinator, context, &member_id, code),
+    }
+}
+
+/// Routes `SyncGroup` by group type.
+pub(super) fn sync_group(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &mut Env,
+    context: &RequestContext<SyncGroupRequest>,
+) -> Decision<Coordinator> {
+    let Some(group) = non_empty_consumer_group(coordinator, &context.request.group_id) else {
+        return classic::sync::decide(coordinator, soft, env, context);
+    };
+    let error_response = |code: ErrorCode| {
+        message!(SyncGroupResponse { error_code: code.code(), protocol_type: None, protocol_name: None })
+    };
+    let response = if classic::sync::lacks_protocol(context) {
+        error_response(ErrorCode::InconsistentGroupProtocol)
+    } else {
+        classic_members::sync(group, soft, env, &context.request).unwrap_or_else(error_response)
+    };
+    let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
+    Decision::respond(context, response, required_lsn)
+}
+
+/// Routes `Heartbeat` by group type.
+pub(super) fn heartbeat(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &Env,
+    context: &RequestContext<HeartbeatRequest>,
+) -> Decision<Coordinator> {
+    let Some(group) = non_empty_consumer_group(coordinator, &context.request.group_id) else {
+        return classic::heartbeat::decide(coordinator, soft, env, context);
+    };
+    let code = classic_members::heartbeat(group, soft, env, &context.request).err().unwrap_or(ErrorCode::None);
+    let response = message!(HeartbeatResponse { error_code: code.code() });
+    Decision::respond(context, response, coordinator.lsn_of(&context.request.group_id))
+}
+
+/// Routes `LeaveGroup` by group type.
+pub(super) fn leave_group(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &mut Env,
+    context: &RequestContext<LeaveGroupRequest>,
+) -> Decision<Coordinator> {
+    let Some(group) = non_empty_consumer_group(coordinator, &context.request.group_id) else {
+        return classic::leave::decide(coordinator, soft, env, context);
+    };
+    let identities = classic::leave::leaving_members(context);
+    let group_id = GroupId::from(&*context.request.group_id);
+    let (codes, mut decision) = classic_members::leave(group, soft, env, &group_id, &identities);
+    decision.replies.push(context.reply(classic::leave::build_response(context.version, &identities, &codes)));
+    decision.required_lsn = coordinator.lsn_of(&group_id);
+    decision
+}
+
+/// Routes `ConsumerGroupHeartbeat` by group type. A join may upgrade a classic group to a consumer group.
+pub(super) fn consumer_heartbeat(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &mut Env,
+    context: &RequestContext<ConsumerGroupHeartbeatRequest>,
+) -> Decision<Coordinator> {
+    let group_id = &*context.request.group_id;
+    let is_join = context.request.member_epoch == JOIN_EPOCH;
+    let not_found = |text: String| Err(GroupError::new(ErrorCode::GroupIdNotFound, text));
+    let found = match coordinator.groups.get(group_id).map(|group| &group.kind) {
+        Some(GroupKind::Consumer(group)) => Ok(Some(&**group)),
+        _ if is_join && can_create(coordinator, soft, group_id, GroupType::Consumer) => Ok(None),
+        Some(GroupKind::Classic(_)) if is_join => return migration::upgrade(coordinator, soft, env, context),
+        Some(_) => not_found(format!("Group {group_id} is not a consumer group.")),
+        None => not_found(format!("Consumer group {group_id} not found.")),
+    };
+    consumer::heartbeat::decide(coordinator, soft, env, context, found)
+}

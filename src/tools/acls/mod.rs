@@ -1,0 +1,191 @@
+//! `kafka-acls` and `streamkeeper acls`. Kafka's counterpart is `AclCommand`.
+
+mod text;
+mod usage;
+
+use std::collections::BTreeSet;
+use std::io::{self, BufRead, Read, Write};
+use std::process::ExitCode;
+
+use self::usage::{Acls, Action};
+use super::ToolError;
+use super::admin_command::{prints_table, reject_if, runner};
+use super::command::{self, no_positional};
+use super::options::Options;
+use super::specs::admin as specs;
+use super::topics::Style;
+use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
+use crate::stdout;
+use crate::types::access::{CLUSTER_NAME, WILDCARD};
+use crate::types::printable::printable;
+
+type Session = command::Session<Style>;
+
+/// The maximum length of a reply to the confirmation prompt.
+const REPLY_BYTES_MAX: u64 = 4096;
+
+/// Runs the command with the given arguments.
+pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
+    let runner = match style {
+        Style::Kafka => runner("kafka-acls", &specs::KAFKA_ACLS, only_cluster_name),
+        Style::Native => runner("streamkeeper-acls", &specs::ACLS, short_form),
+    };
+    runner.run(arguments, |options, mut output| {
+        let (mut output, result) = match usage::check(style, &options, &mut output) {
+            Ok(action) => runner.with_admin(style, options, output, async |session| execute(session, &action).await)?,
+            Err(ToolError::Failed(error)) => (output, Err(error)),
+            Err(usage) => return Err(usage),
+        };
+        match (result, style) {
+            (Ok(()), _) => {}
+            (Err(error), Style::Native) => output.stderr_error(format_args!("Error: {error}")),
+            (Err(error), Style::Kafka) => output.error(format_args!("Error while executing ACL command: {error}")),
+        }
+        Ok(output)
+    })
+}
+
+/// Rejects positional arguments, except in `--cluster kafka-cluster` and `--cluster '*'`, which many scripts use
+/// although the option takes no value.
+fn only_cluster_name(options: &mut Options) -> Result<(), ToolError> {
+    if options.has("cluster") && (options.positional == [CLUSTER_NAME] || options.positional == [WILDCARD]) {
+        return Ok(());
+    }
+    no_positional(options)
+}
+
+/// Interprets `list [PRINCIPAL…]`, `allow PRINCIPAL…`, `deny PRINCIPAL…`, `add` and `remove`. The default is `list`.
+fn short_form(options: &mut Options) -> Result<(), ToolError> {
+    if usage::ACTIONS.iter().any(|action| options.has(action)) {
+        return only_cluster_name(options);
+    }
+    let word = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
+    let (action, principal_option) = match word.as_str() {
+        "list" => ("list", Some("principal")),
+        "allow" => ("add", Some("allow-principal")),
+        "deny" => ("add", Some("deny-principal")),
+        "add" => ("add", None),
+        "remove" => ("remove", None),
+        _ => return Err(ToolError::Usage(format!("'{word}' is not a valid action; use list, allow, deny or remove"))),
+    };
+    options.add(action, []);
+    let principals = std::mem::take(&mut options.positional);
+    match principal_option {
+        Some(option) if !principals.is_empty() => options.add(option, principals),
+        _ => {
+            let text = format!("'{word}' takes principals as --allow-principal or --deny-principal");
+            reject_if(!principals.is_empty(), &text)?;
+            reject_if(word != action, &format!("'{word}' must be followed by a principal"))?;
+        }
+    }
+    Ok(())
+}
+
+async fn execute(session: &mut Session, action: &Action) -> Result<(), ToolError> {
+    match action {
+        Action::List { resources, principals } => list(session, resources, principals).await,
+        Action::Add(acls) => add(session, acls).await,
+        Action::Remove(acls) => remove(session, acls).await,
+    }
+}
+
+fn by_resource(acls: impl IntoIterator<Item = (ResourcePattern, AclEntry)>) -> Acls {
+    let mut grouped = Acls::new();
+    for (resource, entry) in acls {
+        grouped.entry(resource).or_default().insert(entry);
+    }
+    grouped
+}
+
+async fn list(
+    session: &mut Session,
+    resources: &BTreeSet<ResourcePattern>,
+    principals: &BTreeSet<String>,
+) -> Result<(), ToolError> {
+    let mut found = Vec::new();
+    for resource in resources.iter().map(Some).chain(resources.is_empty().then_some(None)) {
+        found.extend(session.admin.describe_acls(resource).await?);
+    }
+    found.retain(|(_, entry)| principals.is_empty() || principals.contains(&entry.principal));
+    if prints_table(session) {
+        session.output.table(&text::table(&by_resource(found)));
+        return Ok(());
+    }
+    for principal in principals {
+        session.output.notice(format_args!("ACLs for principal `{principal}`"));
+        let own = found.extract_if(.., |(_, entry)| entry.principal == *principal);
+        session.output.data(&text::listing(&by_resource(own)));
+    }
+    session.output.data(&text::listing(&by_resource(found)));
+    Ok(())
+}
+
+async fn add(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
+    for (resource, entries) in acls {
+        if prints_table(session) {
+            session.admin.create_acls(resource, &entries.iter().collect::<Vec<_>>()).await?;
+            continue;
+        }
+        let existing =
+            by_resource(session.admin.describe_acls(Some(resource)).await?).remove(resource).unwrap_or_default();
+        let pattern = text::pattern(resource);
+        for entry in entries.intersection(&existing) {
+            session
+                .output
+                .notice(format_args!("Acl (pattern={pattern}, entry={}) already exists.", text::entry(entry)));
+        }
+        let new: Vec<&AclEntry> = entries.difference(&existing).collect();
+        if !new.is_empty() {
+            let lines = text::lines(new.iter().copied());
+            session.output.data(&format!("Adding ACLs for resource `{pattern}`: \n {lines}\n"));
+            session.admin.create_acls(resource, &new).await?;
+        }
+    }
+    if prints_table(session) {
+        session.output.table(&text::table(acls));
+    }
+    Ok(())
+}
+
+/// Asks about every resource before it removes anything, so that an interrupted dialog changes nothing.
+async fn remove(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
+    let mut filters = Vec::new();
+    for (resource, entries) in acls {
+        if session.options.has("force") || confirm(session, &text::removal_question(resource, entries))? {
+            let entries = entries.iter().map(Some).chain(entries.is_empty().then_some(None));
+            filters.extend(entries.map(|entry| AclFilter { resource: Some(resource), entry }));
+        }
+    }
+    if filters.is_empty() {
+        return Ok(());
+    }
+    let removed = by_resource(session.admin.delete_acls(&filters).await?);
+    if prints_table(session) {
+        session.output.table(&text::table(&removed));
+        if removed.is_empty() {
+            session
+                .output
+                .warning("WARN No ACL matches. The principal, host, operation and pattern type must be equal.");
+        }
+    }
+    Ok(())
+}
+
+/// Prints a question immediately, and returns whether the next line of stdin is `y`.
+fn confirm(session: &Session, question: &str) -> Result<bool, ToolError> {
+    let asked = if prints_table(session) {
+        writeln!(io::stderr(), "{question}")
+    } else {
+        stdout::print(format_args!("{question}\n"))
+    };
+    let mut reply = String::new();
+    let read = asked.and_then(|()| io::stdin().lock().take(REPLY_BYTES_MAX).read_line(&mut reply));
+    let reason = match read {
+        Ok(0) => "stdin is at its end".to_owned(),
+        Ok(_) => return Ok(reply.trim().eq_ignore_ascii_case("y")),
+        Err(error) => printable(&error.to_string()),
+    };
+    Err(ToolError::Failed(format!(
+        "Cannot read the confirmation: {reason}. Use --force to remove ACLs without a prompt."
+    )))
+}

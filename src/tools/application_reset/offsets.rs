@@ -1,0 +1,178 @@
+//! Computes and commits the new offsets of an application's input and intermediate topics.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::json;
+
+use super::usage::ResetRequest;
+use crate::client::admin::{Isolation, TopicDescription, TopicPartition};
+use crate::client::records::earliest_and_latest_offsets;
+use crate::tools::ToolError;
+use crate::tools::command::Session;
+use crate::tools::csv::GroupOffsets;
+use crate::tools::reset::set_offsets;
+use crate::tools::reset_plan::{PartitionOffsets, ResetTarget, plan};
+use crate::tools::reset_scope::OffsetsByPartition;
+
+/// The new offsets, and the lines that Kafka's tool prints for them.
+pub(super) struct OffsetPlan {
+    group: GroupOffsets,
+    report: Vec<String>,
+}
+
+impl OffsetPlan {
+    /// Computes the new offsets. Changes nothing.
+    pub(super) async fn new(
+        session: &mut Session,
+        request: &ResetRequest,
+        existing: &BTreeMap<String, TopicDescription>,
+    ) -> Result<Self, ToolError> {
+        let ResetRequest { application_id, input_topics, intermediate_topics, .. } = request;
+        let inputs = partitions("input", input_topics, existing)?;
+        let intermediates = &partitions("intermediate", intermediate_topics, existing)? - &inputs;
+        let (inputs, intermediates) =
+            (log_offsets(session, request, &inputs).await?, log_offsets(session, request, &intermediates).await?);
+        let (mut offsets, mut report) = (BTreeMap::new(), Vec::new());
+        if !intermediate_topics.is_empty() {
+            report
+                .push("WARN: `--intermediate-topics` is deprecated and will be removed in a future release".to_owned());
+        }
+        if !input_topics.is_empty() {
+            report.push(format!("Reset-offsets for input topics [{}]", input_topics.join(", ")));
+        }
+        if !intermediate_topics.is_empty() {
+            report.push(format!("Seek-to-end for intermediate topics [{}]", intermediate_topics.join(", ")));
+        }
+        if !inputs.is_empty() {
+            report
+                .push(format!("Following input topics offsets will be reset to (for consumer group {application_id})"));
+            if let Some((path, rows)) = &request.file
+                && let Some((partition, row)) = rows.iter().find(|(partition, _)| !inputs.contains_key(partition))
+            {
+                let reason = format!("{partition} is not a partition of the topics in --input-topics");
+                return Err(ToolError::Failed(format!("{path}, line {}: {reason}", row.line)));
+            }
+            for (partition, log) in inputs {
+                let target = target(request, &partition, log)?;
+                let offset = plan(target, &partition, log)?.offset;
+                report.extend(notice(target, &partition, log));
+                offsets.insert(partition, offset);
+            }
+            for (TopicPartition { topic, partition }, offset) in &offsets {
+                report.push(format!("Topic: {topic} Partition: {partition} Offset: {offset}"));
+            }
+        }
+        if !intermediates.is_empty() {
+            report.push(format!(
+                "Following intermediate topics offsets will be reset to end (for consumer group {application_id})"
+            ));
+            for (partition, log) in intermediates {
+                report.push(format!("Topic: {}", partition.topic));
+                offsets.insert(partition, log.latest);
+            }
+        }
+        Ok(Self { group: GroupOffsets { group_id: application_id.clone(), offsets }, report })
+    }
+
+    /// Prints the new offsets and, unless this is a dry run, commits them.
+    pub(super) async fn apply(self, session: &mut Session, is_dry_run: bool) -> Result<(), ToolError> {
+        if self.group.offsets.is_empty() {
+            session.output.notice("No input or intermediate topics specified. Skipping seek.");
+            return Ok(());
+        }
+        for line in self.report {
+            session.output.notice(line);
+        }
+        if !is_dry_run {
+            set_offsets(session, &self.group).await?;
+        }
+        for (TopicPartition { topic, partition }, offset) in self.group.offsets {
+            session
+                .output
+                .object(json!({ "action": "reset", "topic": topic, "partition": partition, "offset": offset }));
+        }
+        session.output.notice("Done.");
+        Ok(())
+    }
+}
+
+/// Returns all partitions of the topics. Fails if a topic does not exist.
+fn partitions(
+    kind: &str,
+    topics: &[String],
+    existing: &BTreeMap<String, TopicDescription>,
+) -> Result<BTreeSet<TopicPartition>, ToolError> {
+    let mut partitions = BTreeSet::new();
+    for name in topics {
+        let missing = || ToolError::Failed(format!("The {kind} topic '{name}' was not found. Nothing was changed."));
+        let indexes = existing.get(name).ok_or_else(missing)?.partitions.keys();
+        partitions.extend(indexes.map(|index| TopicPartition::new(name, *index)));
+    }
+    Ok(partitions)
+}
+
+/// Fetches the offsets that the reset is computed from.
+async fn log_offsets(
+    session: &mut Session,
+    request: &ResetRequest,
+    partitions: &BTreeSet<TopicPartition>,
+) -> Result<OffsetsByPartition, ToolError> {
+    let is_shift = matches!(request.target, ResetTarget::ShiftBy(_));
+    let lookup = if is_shift { request.initial_position } else { Some(request.target) };
+    let mut logs = session.partition_offsets(partitions, lookup).await?;
+    if let Some(partition) = partitions.iter().find(|partition| !logs.contains_key(*partition)) {
+        return Err(ToolError::Failed(format!("The partition {partition} no longer exists. Nothing was changed.")));
+    }
+    if request.isolation == Isolation::ReadCommitted {
+        let partitions = partitions.iter().cloned().collect::<Vec<_>>();
+        let [_, stable] = earliest_and_latest_offsets(&mut session.admin, &partitions, request.isolation).await?;
+        for (partition, log) in &mut logs {
+            log.latest = stable.get(partition).map_or(log.latest, |stable| log.latest.min(*stable));
+            log.at_time = log.at_time.filter(|offset| *offset < log.latest);
+        }
+    }
+    if is_shift && !logs.is_empty() {
+        let committed = session.current_offsets_of(&request.application_id).await?;
+        for (partition, log) in &mut logs {
+            log.committed = committed.get(partition).copied().flatten();
+        }
+    }
+    Ok(logs)
+}
+
+/// Returns the target of one partition. A shift and a row of the file both become an absolute offset.
+fn target(request: &ResetRequest, partition: &TopicPartition, log: PartitionOffsets) -> Result<ResetTarget, ToolError> {
+    if let Some((path, rows)) = &request.file {
+        let missing = || ToolError::Failed(format!("{path} has no row for the input partition {partition}"));
+        return Ok(ResetTarget::Offset(rows.get(partition).ok_or_else(missing)?.offset));
+    }
+    let ResetTarget::ShiftBy(shift) = request.target else { return Ok(request.target) };
+    let position = match (log.committed, request.initial_position) {
+        (Some(committed), _) => committed,
+        (None, Some(initial)) => plan(initial, partition, log)?.offset,
+        (None, None) => {
+            return Err(ToolError::Failed(format!(
+                "{partition} has no committed offset, and auto.offset.reset is none"
+            )));
+        }
+    };
+    Ok(ResetTarget::Offset(position.saturating_add(shift)))
+}
+
+/// Returns the notice for a target outside the log. Kafka's tool also prints it for a target at either end of the log.
+fn notice(target: ResetTarget, partition: &TopicPartition, log: PartitionOffsets) -> Option<String> {
+    let TopicPartition { topic, partition } = partition;
+    match target {
+        ResetTarget::Offset(offset) if offset >= log.latest => {
+            Some(format!("New offset ({offset}) is higher than latest offset. Value will be set to {}", log.latest))
+        }
+        ResetTarget::Offset(offset) if offset <= log.earliest => {
+            Some(format!("New offset ({offset}) is lower than earliest offset. Value will be set to {}", log.earliest))
+        }
+        ResetTarget::Time(_) if log.at_time.is_none() => Some(format!(
+            "Partition {partition} from topic {topic} is empty, without a committed record. Falling back to latest \
+             known offset."
+        )),
+        _ => None,
+    }
+}

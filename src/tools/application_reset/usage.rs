@@ -1,0 +1,114 @@
+//! Validates the options of an application reset. The messages match Kafka's.
+
+use std::collections::BTreeMap;
+
+use crate::client::admin::{Isolation, TopicPartition};
+use crate::config::OffsetReset;
+use crate::tools::ToolError;
+use crate::tools::csv::{Row, read_offsets};
+use crate::tools::options::Options;
+use crate::tools::output::Output;
+use crate::tools::reset::read_file;
+use crate::tools::reset_plan::ResetTarget;
+use crate::tools::topics::Style;
+use crate::types::TimestampMs;
+
+/// The mutually exclusive targets, in the order in which conflicts are reported.
+const TARGETS: [&str; 7] =
+    ["to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"];
+/// Unlike Kafka's other tools, this one has a default address.
+const KAFKA_DEFAULT_BOOTSTRAP: &str = "localhost:9092";
+
+/// The reset that the command line requests.
+pub(super) struct ResetRequest {
+    pub(super) application_id: String,
+    pub(super) input_topics: Vec<String>,
+    pub(super) intermediate_topics: Vec<String>,
+    /// Empty means all internal topics.
+    pub(super) internal_topics: Vec<String>,
+    pub(super) target: ResetTarget,
+    /// The path and rows of `--from-file`, which replaces `target`.
+    pub(super) file: Option<(String, BTreeMap<TopicPartition, Row>)>,
+    /// Where `--shift-by` starts in a partition without a committed offset (`auto.offset.reset`).
+    pub(super) initial_position: Option<ResetTarget>,
+    pub(super) isolation: Isolation,
+}
+
+/// Validates the options, and completes the connection options.
+pub(super) fn read(
+    style: Style,
+    options: &mut Options,
+    output: &mut Output,
+    now: TimestampMs,
+) -> Result<ResetRequest, ToolError> {
+    let Some(application_id) = options.value("application-id").filter(|id| !id.is_empty()).map(str::to_owned) else {
+        return Err(ToolError::Usage("Missing required option(s) [application-id]".to_owned()));
+    };
+    for names in [&TARGETS[..], &["config-file", "command-config"]] {
+        if let [first, second, ..] = names.iter().filter(|name| options.has(name)).collect::<Vec<_>>()[..] {
+            return Err(ToolError::Usage(format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
+        }
+    }
+    let input_topics = topic_list(options, "input-topics")?;
+    let intermediate_topics = topic_list(options, "intermediate-topics")?;
+    let internal_topics = topic_list(options, "internal-topics")?;
+    if let Some(name) = TARGETS.iter().find(|name| options.has(name) && input_topics.is_empty()) {
+        output.warning(format_args!("WARN --{name} has no effect without --input-topics."));
+    }
+    if let Some(path) = options.value("config-file").map(str::to_owned) {
+        output.notice(
+            "Option --config-file has been deprecated and will be removed in a future version. Use --command-config \
+             instead.",
+        );
+        options.add("command-config", [path]);
+    }
+    let has_address = options.has("bootstrap-server") || options.client()?.text("bootstrap.servers").is_some();
+    if style == Style::Kafka && !has_address {
+        options.add("bootstrap-server", [KAFKA_DEFAULT_BOOTSTRAP.to_owned()]);
+    }
+    let mut file = None;
+    if let Some(path) = options.value("from-file") {
+        let mut rows = read_offsets(path, &read_file(path)?, std::slice::from_ref(&application_id))?;
+        file = Some((path.to_owned(), rows.remove(&application_id).unwrap_or_default()));
+    }
+    let target = ResetTarget::read(options, now)?.unwrap_or(ResetTarget::Earliest);
+    let (initial_position, isolation) = consumer_properties(options, now)?;
+    Ok(ResetRequest {
+        application_id,
+        input_topics,
+        intermediate_topics,
+        internal_topics,
+        target,
+        file,
+        initial_position,
+        isolation,
+    })
+}
+
+/// Splits the values of a list option. An empty list is rejected: in `--internal-topics`, it would select all topics.
+fn topic_list(options: &Options, name: &str) -> Result<Vec<String>, ToolError> {
+    let topics = options.values(name).iter().flat_map(|list| list.split(',')).map(str::trim);
+    let topics: Vec<String> = topics.filter(|topic| !topic.is_empty()).map(str::to_owned).collect();
+    if topics.is_empty() && options.has(name) {
+        return Err(ToolError::Usage(format!("Option {name} requires at least one topic")));
+    }
+    Ok(topics)
+}
+
+/// Reads the properties that affect the new offsets, because Kafka's tool computes those with a consumer.
+fn consumer_properties(options: &Options, now: TimestampMs) -> Result<(Option<ResetTarget>, Isolation), ToolError> {
+    let client = options.client()?;
+    let expected = "earliest, latest, none or a duration such as by_duration:PT1H";
+    let position = client.parse("auto.offset.reset", expected, |value| match OffsetReset::parse(value) {
+        Some(OffsetReset::Earliest) => Some(Some(ResetTarget::Earliest)),
+        Some(OffsetReset::Latest) => Some(Some(ResetTarget::Latest)),
+        Some(OffsetReset::ByDuration(ms)) => Some(Some(ResetTarget::Time(now.0.saturating_sub(ms)))),
+        None => (value == "none").then_some(None),
+    })?;
+    let isolation = client.parse("isolation.level", "read_committed or read_uncommitted", |value| match value {
+        "read_committed" => Some(Isolation::ReadCommitted),
+        "read_uncommitted" => Some(Isolation::ReadUncommitted),
+        _ => None,
+    })?;
+    Ok((position.unwrap_or(Some(ResetTarget::Latest)), isolation.unwrap_or_default()))
+}

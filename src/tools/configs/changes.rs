@@ -1,0 +1,186 @@
+//! Parses and validates the changes of `--alter`. Values may be secrets, so errors quote only names and quotas.
+
+use std::collections::BTreeMap;
+
+use super::entity::{IPS, Kind, Target};
+use crate::client::admin::{ConfigResourceType, NewCredential};
+use crate::tools::ToolError;
+use crate::tools::admin_command::reject_if;
+use crate::tools::client_properties::from_file;
+use crate::tools::options::Options;
+use crate::tools::output::Output;
+use crate::types::ScramMechanism;
+use crate::types::access::EntityName;
+
+const CLIENT_QUOTAS: [&str; 4] =
+    ["producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"];
+const IP_QUOTA: &str = "connection_creation_rate";
+
+/// A config's name and its new value, or `None` to delete it.
+type Change = (String, Option<String>);
+
+/// The changes to one entity, by the API that applies them. A value of `None` is a deletion.
+pub(super) enum Changes {
+    Configs(ConfigResourceType, Vec<Change>),
+    Quotas(Vec<(String, Option<f64>)>),
+    Credentials(Vec<(ScramMechanism, Option<NewCredential>)>),
+}
+
+impl Changes {
+    pub(super) fn parse(options: &Options, entity: &Target, output: &mut Output) -> Result<Self, ToolError> {
+        let changes = read(options)?;
+        if let Kind::Resource(resource_type) = entity.entity_type.kind {
+            return Ok(Self::Configs(resource_type, changes));
+        }
+        check_names(entity, &changes)?;
+        let mut credentials = Vec::new();
+        for (name, value) in &changes {
+            if let Some(mechanism) = ScramMechanism::from_name(name) {
+                credentials.push((mechanism, value.as_deref().map(|text| credential(name, text, output)).transpose()?));
+            }
+        }
+        if credentials.is_empty() {
+            return changes.into_iter().map(quota).collect::<Result<_, _>>().map(Self::Quotas);
+        }
+        reject_if(
+            entity.name == Some(EntityName::Default),
+            "The use of --entity-default or --user-defaults is not allowed with User SCRAM Credentials using \
+             --bootstrap-server.",
+        )?;
+        reject_if(
+            credentials.len() < changes.len(),
+            "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.",
+        )?;
+        Ok(Self::Credentials(credentials))
+    }
+
+    /// Whether the values may contain a password or a key.
+    pub(super) fn may_be_secret(&self) -> bool {
+        matches!(self, Self::Credentials(_) | Self::Configs(ConfigResourceType::Broker, _))
+    }
+}
+
+/// Collects the deletions, followed by the configs to set. The last value of a name wins.
+fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
+    reject_if(
+        options.has("add-config") && options.has("add-config-file"),
+        "Only one of --add-config or --add-config-file must be specified",
+    )?;
+    reject_if(
+        options.positional.is_empty()
+            && !["add-config", "add-config-file", "delete-config"].iter().any(|name| options.has(name)),
+        "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter",
+    )?;
+    let file = from_file(options, "add-config-file")?;
+    let mut pairs: BTreeMap<&str, &str> = file.iter().map(|setting| (&*setting.key, &*setting.value)).collect();
+    pairs.extend(options.value("add-config").map(parse_list).transpose()?.unwrap_or_default());
+    for (pair, number) in options.positional.iter().zip(1..) {
+        let invalid =
+            || ToolError::Usage(format!("Config {number} is not KEY=VALUE; quote values that contain spaces"));
+        let (name, value) = pair.split_once('=').ok_or_else(invalid)?;
+        pairs.insert(name, without_brackets(value));
+    }
+    let is_valid = |char: char| char.is_ascii_alphanumeric() || "$._-".contains(char);
+    if let Some(name) = pairs.keys().find(|name| !name.chars().all(is_valid)) {
+        // If a separator was mistyped, as in `SCRAM-SHA-256:[password=…]`, the value is part of the name.
+        let shown = name.split_inclusive(['[', '=', ':']).next().unwrap_or(name);
+        return Err(ToolError::Usage(format!("Invalid character found for config key: {shown}")));
+    }
+    let deleted =
+        options.values("delete-config").iter().flat_map(|list| list.split(',')).filter(|name| !name.is_empty());
+    let set = pairs.into_iter().map(|(name, value)| (name.to_owned(), Some(value.to_owned())));
+    Ok(deleted.map(|name| (name.trim().to_owned(), None)).chain(set).collect())
+}
+
+/// Parses `a=1,b=[2,3]`.
+fn parse_list(list: &str) -> Result<Vec<(&str, &str)>, ToolError> {
+    let mut pairs = Vec::new();
+    for pair in split_outside_brackets(list.trim_end_matches(','), ',') {
+        let [name, value] = split_outside_brackets(pair, '=')[..] else {
+            return Err(ToolError::Usage(
+                "Invalid entity config: all configs to be added must be in the format \"key=val\" or  \
+                 \"key=[val1,val2]\" to group values which contain commas."
+                    .to_owned(),
+            ));
+        };
+        let value = without_brackets(value.trim()).trim();
+        // Kafka's tool drops such brackets, and so stores a different password or regex.
+        reject_if(
+            value.contains(['[', ']']),
+            "A value in --add-config cannot contain brackets, except for one pair around it; use --add-config-file",
+        )?;
+        pairs.push((name.trim(), value));
+    }
+    Ok(pairs)
+}
+
+fn split_outside_brackets(text: &str, separator: char) -> Vec<&str> {
+    let mut is_inside = false;
+    let parts = text.split(|char| {
+        is_inside = char == '[' || (is_inside && char != ']');
+        char == separator && !is_inside
+    });
+    parts.collect()
+}
+
+fn without_brackets(value: &str) -> &str {
+    value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(value)
+}
+
+/// Rejects the names that a user, client or IP address cannot have.
+fn check_names(entity: &Target, changes: &[Change]) -> Result<(), ToolError> {
+    let (configs, plural, is_allowed): (_, _, fn(&str) -> bool) = if entity.entity_type == IPS {
+        ("connection quota", "ips", |name| name == IP_QUOTA)
+    } else if entity.has_client() {
+        ("quota", "clients", |name| CLIENT_QUOTAS.contains(&name))
+    } else {
+        ("quota and SCRAM credential", "users", |name| {
+            CLIENT_QUOTAS.contains(&name) || ScramMechanism::from_name(name).is_some()
+        })
+    };
+    for (verb, has_value) in [("added", true), ("deleted", false)] {
+        let unexpected = changes.iter().filter(|(name, value)| value.is_some() == has_value && !is_allowed(name));
+        let names: Vec<&str> = unexpected.map(|(name, _)| name.as_str()).collect();
+        if !names.is_empty() {
+            return Err(ToolError::Usage(format!(
+                "Only {configs} configs can be {verb} for '{plural}' using --bootstrap-server. Unexpected config \
+                 names: {}",
+                names.join(",")
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn quota((name, value): Change) -> Result<(String, Option<f64>), ToolError> {
+    let parse = |text: String| {
+        let number = text.trim().parse().ok().filter(|number: &f64| number.is_finite());
+        number.ok_or_else(|| ToolError::Usage(format!("Cannot parse quota configuration value for {name}: {text}")))
+    };
+    let value = value.map(parse).transpose()?;
+    Ok((name, value))
+}
+
+/// Parses `password=…` or `iterations=…,password=…`. The password is the rest of the text.
+fn credential(mechanism: &str, text: &str, output: &mut Output) -> Result<NewCredential, ToolError> {
+    let invalid = || {
+        let expected = "expected [password=PASSWORD] or [iterations=COUNT,password=PASSWORD]";
+        ToolError::Usage(format!("Invalid credential property {mechanism}: {expected}"))
+    };
+    let minimum = *NewCredential::ITERATIONS.start();
+    let (iterations, rest) = match text.strip_prefix("iterations=").and_then(|rest| rest.split_once(',')) {
+        Some(("-1", rest)) => (minimum, rest),
+        Some((count, rest)) => (count.parse().map_err(|_| invalid())?, rest),
+        None => (minimum, text),
+    };
+    let password = rest.strip_prefix("password=").ok_or_else(invalid)?;
+    reject_if(
+        iterations < minimum,
+        &format!("Iterations {iterations} is less than the minimum {minimum} required for {mechanism}"),
+    )?;
+    if password.contains(",iterations=") {
+        output
+            .warning(format_args!("WARN {mechanism}: all text after password= is the password; put iterations first"));
+    }
+    Ok(NewCredential { password: password.to_owned(), iterations })
+}

@@ -1,0 +1,183 @@
+//! The configs of topics, groups, brokers, broker loggers and client metrics subscriptions.
+
+use std::collections::BTreeSet;
+
+use super::Session;
+use super::entity::{EntityType, Target};
+use crate::client::admin::{AdminError, ConfigResourceType, ListGroupsOptions};
+use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
+use crate::tools::ToolError;
+use crate::tools::admin_command::{fitted_table, prints_table};
+use crate::tools::table::Cell;
+use crate::tools::topics::Style;
+use crate::types::ErrorCode;
+
+/// The names of the config sources, indexed by wire value.
+const SOURCES: [&str; 9] = [
+    "UNKNOWN",
+    "DYNAMIC_TOPIC_CONFIG",
+    "DYNAMIC_BROKER_CONFIG",
+    "DYNAMIC_DEFAULT_BROKER_CONFIG",
+    "STATIC_BROKER_CONFIG",
+    "DEFAULT_CONFIG",
+    "DYNAMIC_BROKER_LOGGER_CONFIG",
+    "DYNAMIC_CLIENT_METRICS_CONFIG",
+    "DYNAMIC_GROUP_CONFIG",
+];
+
+fn source_name(code: i8) -> &'static str {
+    usize::try_from(code).ok().and_then(|index| SOURCES.get(index)).unwrap_or(&"UNKNOWN")
+}
+
+/// Whether the config is set on the resource itself, as opposed to inherited.
+fn is_set_on(resource_type: ConfigResourceType, name: &str, config: &DescribeConfigsResourceResult) -> bool {
+    let own_source = match resource_type {
+        ConfigResourceType::Topic => "DYNAMIC_TOPIC_CONFIG",
+        ConfigResourceType::Broker if name.is_empty() => "DYNAMIC_DEFAULT_BROKER_CONFIG",
+        ConfigResourceType::Broker => "DYNAMIC_BROKER_CONFIG",
+        ConfigResourceType::BrokerLogger => return true,
+        ConfigResourceType::ClientMetrics => "DYNAMIC_CLIENT_METRICS_CONFIG",
+        ConfigResourceType::Group => "DYNAMIC_GROUP_CONFIG",
+    };
+    source_name(config.config_source) == own_source
+}
+
+/// Prints the configs of the entity, or of all entities of its type.
+pub(super) async fn describe(
+    session: &mut Session,
+    entity: &Target,
+    resource_type: ConfigResourceType,
+) -> Result<(), ToolError> {
+    let (shows_all, singular) = (session.options.has("all"), entity.entity_type.singular());
+    // A gateway does not list a group that has configs but does not exist yet.
+    let skips_lookup = shows_all || (session.tool == Style::Native && resource_type == ConfigResourceType::Group);
+    let names = match entity.name.as_ref().map(|name| name.text().unwrap_or_default()) {
+        None => list(session, resource_type).await?.0,
+        Some(name) if skips_lookup || name.is_empty() || may_exist(session, resource_type, name).await? => {
+            check_broker(session, resource_type, name)?;
+            vec![name.to_owned()]
+        }
+        Some(name) if session.tool == Style::Native => {
+            return Err(ToolError::Failed(format!(
+                "The {singular} '{name}' does not exist, or you may not describe it."
+            )));
+        }
+        Some(name) => {
+            session
+                .output
+                .notice(format_args!("The {singular} '{name}' doesn't exist and doesn't have dynamic config."));
+            return Ok(());
+        }
+    };
+    let mut described = session.admin.describe_configs(resource_type, &names).await?;
+    let mut table = fitted_table(&["TYPE", "NAME", "CONFIG", "SOURCE", "VALUE"]);
+    for (name, configs) in names.iter().filter_map(|name| described.remove_entry(name)) {
+        if !prints_table(session) {
+            session.output.notice(heading(entity.entity_type, &name, shows_all));
+        }
+        let mut configs = configs?;
+        configs.retain(|config| shows_all || is_set_on(resource_type, &name, config));
+        configs.sort_by_cached_key(|config| config.name.to_string());
+        for config in &configs {
+            if prints_table(session) {
+                table.row(row(singular, &name, config));
+            } else {
+                session.output.notice(line(config));
+            }
+        }
+    }
+    if prints_table(session) {
+        session.output.table(&table);
+    }
+    Ok(())
+}
+
+fn heading(entity_type: EntityType, name: &str, shows_all: bool) -> String {
+    if name.is_empty() {
+        return format!("Default configs for {} in the cluster are:", entity_type.plural);
+    }
+    format!("{} configs for {} {name} are:", if shows_all { "All" } else { "Dynamic" }, entity_type.singular())
+}
+
+fn line(config: &DescribeConfigsResourceResult) -> String {
+    let synonym = |synonym: &DescribeConfigsSynonym| {
+        format!("{}:{}={}", source_name(synonym.source), synonym.name, synonym.value.as_deref().unwrap_or("null"))
+    };
+    let synonyms = config.synonyms.iter().map(synonym).collect::<Vec<_>>().join(", ");
+    let value = config.value.as_deref().unwrap_or("null");
+    format!("  {}={value} sensitive={} synonyms={{{synonyms}}}", config.name, config.is_sensitive)
+}
+
+fn row(entity_type: &str, name: &str, config: &DescribeConfigsResourceResult) -> [Cell; 5] {
+    let name = if name.is_empty() { "<default>" } else { name };
+    let value = if config.is_sensitive { Some("<hidden>") } else { config.value.as_deref() };
+    [
+        entity_type.into(),
+        name.into(),
+        config.name.to_string().into(),
+        source_name(config.config_source).into(),
+        value.into(),
+    ]
+}
+
+/// Returns the names of all resources of a type, and whether that list is known to be complete.
+async fn list(session: &mut Session, resource_type: ConfigResourceType) -> Result<(Vec<String>, bool), AdminError> {
+    let admin = &mut session.admin;
+    let mut is_complete = true;
+    let names = match resource_type {
+        ConfigResourceType::Topic => admin.list_topics().await?.into_keys().collect(),
+        ConfigResourceType::Broker | ConfigResourceType::BrokerLogger => {
+            admin.nodes().keys().map(ToString::to_string).chain([String::new()]).collect()
+        }
+        ConfigResourceType::ClientMetrics => admin.list_config_resources(resource_type).await?.into_iter().collect(),
+        ConfigResourceType::Group => {
+            let groups = admin.list_groups(&ListGroupsOptions::default()).await?;
+            let mut names: BTreeSet<String> = groups.into_iter().map(|group| group.group_id).collect();
+            // A group can have configs before it exists. Listing those needs Kafka 4.1 and a permission on the cluster.
+            match admin.list_config_resources(resource_type).await {
+                Ok(configured) => names.extend(configured),
+                Err(AdminError::UnsupportedVersion { .. }) => is_complete = false,
+                Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => is_complete = false,
+                Err(error) => return Err(error),
+            }
+            names.into_iter().collect()
+        }
+    };
+    Ok((names, is_complete))
+}
+
+async fn may_exist(session: &mut Session, resource_type: ConfigResourceType, name: &str) -> Result<bool, AdminError> {
+    let (names, is_complete) = list(session, resource_type).await?;
+    Ok(!is_complete || names.iter().any(|listed| listed == name))
+}
+
+/// Rejects a broker id that is not in the cluster, for which a request would wait until it times out.
+fn check_broker(session: &Session, resource_type: ConfigResourceType, name: &str) -> Result<(), ToolError> {
+    let brokers = session.admin.nodes();
+    if resource_type.is_per_broker() && name.parse::<i32>().is_ok_and(|id| !brokers.contains_key(&id)) {
+        let ids = brokers.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        return Err(ToolError::Failed(format!("Broker {name} is not in the cluster. The live brokers are: {ids}")));
+    }
+    Ok(())
+}
+
+/// Applies the changes, or returns the reason why they were not sent.
+pub(super) async fn alter(
+    session: &mut Session,
+    resource_type: ConfigResourceType,
+    name: &str,
+    changes: &[(String, Option<String>)],
+) -> Result<Option<String>, ToolError> {
+    check_broker(session, resource_type, name)?;
+    if resource_type == ConfigResourceType::BrokerLogger {
+        let mut described = session.admin.describe_configs(resource_type, &[name.to_owned()]).await?;
+        let loggers = described.remove(name).transpose()?.unwrap_or_default();
+        let names = changes.iter().map(|(logger, _)| logger.as_str());
+        let unknown: Vec<&str> = names.filter(|name| !loggers.iter().any(|logger| *logger.name == **name)).collect();
+        if !unknown.is_empty() {
+            return Ok(Some(format!("Invalid broker logger(s): {}", unknown.join(","))));
+        }
+    }
+    session.admin.alter_configs(resource_type, name, changes).await?;
+    Ok(None)
+}

@@ -1,0 +1,126 @@
+//! Decodes keys and values to JSON with the schemas in a registry.
+//!
+//! Records are formatted in a callback that cannot wait. A record whose schema is not cached is therefore deferred, and
+//! read again after [`Decoder::load_missing`].
+
+use std::collections::BTreeMap;
+
+use crate::client::records::FetchedRecord;
+use crate::client::registry::{RegistryClient, RegistryConfig, RegistryError};
+use crate::schema::wire::{self, SchemaKey};
+use crate::tools::json_record::Decoded;
+use crate::tools::registry::{Part, Parts};
+
+/// Which keys or values are decoded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Decoding {
+    Never,
+    /// Those that name a schema.
+    IfFramed,
+    /// All. One that does not name a schema is an error.
+    Always,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct DecodePlan {
+    pub(super) registry: RegistryConfig,
+    pub(super) parts: Parts<Decoding>,
+}
+
+#[derive(Debug)]
+pub(super) enum FormatError {
+    /// The record can be formatted after [`Decoder::load_missing`].
+    Deferred,
+    Invalid(String),
+}
+
+/// A lookup that a deferred record needs.
+enum Missing {
+    Schema(SchemaKey),
+    KeySubject { topic: String },
+}
+
+pub(super) struct Decoder {
+    client: RegistryClient,
+    parts: Parts<Decoding>,
+    /// Whether the subject `TOPIC-key` exists, by topic.
+    has_key_subject: BTreeMap<String, bool>,
+    /// The next lookup, and the location of the record that needs it.
+    missing: Option<(Missing, String)>,
+    suggests_options: bool,
+}
+
+impl Decoder {
+    /// With `suggests_options`, errors name the option of `streamkeeper consume` that turns decoding off.
+    pub(super) fn new(plan: DecodePlan, suggests_options: bool) -> Self {
+        let DecodePlan { registry, parts } = plan;
+        let client = RegistryClient::new(registry);
+        Self { client, parts, has_key_subject: BTreeMap::new(), missing: None, suggests_options }
+    }
+
+    /// Decodes the key and the value. Returns `None` for one that is null or has no schema.
+    pub(super) fn decode(&mut self, fetched: &FetchedRecord<'_>) -> Result<Parts<Option<Decoded>>, FormatError> {
+        Parts::try_from_fn(|part| self.decode_part(fetched, part))
+    }
+
+    fn decode_part(&mut self, fetched: &FetchedRecord<'_>, part: Part) -> Result<Option<Decoded>, FormatError> {
+        let decoding = *self.parts.get(part);
+        let data = if part == Part::Key { fetched.record.key } else { fetched.record.value };
+        let Some(data) = data.filter(|_| decoding != Decoding::Never) else { return Ok(None) };
+        let location = || format!("{part} of {}, offset {}", fetched.partition, fetched.offset);
+        let header = fetched.record.headers.clone().filter(|(name, _)| *name == part.header()).last();
+        let header = header.and_then(|(_, value)| value);
+        let (key, payload) = match (wire::split(data, header), decoding) {
+            (None, Decoding::Always) => {
+                return Err(FormatError::Invalid(format!("{}: it does not start with a schema id", location())));
+            }
+            // Ids start at 1, so this is other data, such as a small long.
+            (None, _) | (Some((SchemaKey::Id(..=0), _)), Decoding::IfFramed) => return Ok(None),
+            (Some(framed), _) => framed,
+        };
+        // A large long, such as a timestamp, looks like a schema id followed by three bytes.
+        if part == Part::Key && decoding == Decoding::IfFramed && header.is_none() && data.len() == size_of::<i64>() {
+            let topic = &fetched.partition.topic;
+            match self.has_key_subject.get(topic) {
+                None => return Err(self.defer(Missing::KeySubject { topic: topic.clone() }, location())),
+                Some(false) => return Ok(None),
+                Some(true) => {}
+            }
+        }
+        let reason = match self.client.cached(key) {
+            None => return Err(self.defer(Missing::Schema(key), location())),
+            Some(Err(error)) => error.to_string(),
+            Some(Ok(registered)) => match registered.schema.decode(&payload) {
+                Ok(json) => return Ok(Some(Decoded { json, key, message: registered.schema.message_name(&payload) })),
+                Err(error) => format!("cannot decode it with schema {key}: {error}"),
+            },
+        };
+        let advice = if self.suggests_options && decoding == Decoding::IfFramed {
+            format!(" (if the {part}s have no schema, use --{part}-as long or --{part}-as bytes)")
+        } else {
+            String::new()
+        };
+        Err(FormatError::Invalid(format!("{}: {reason}{advice}", location())))
+    }
+
+    fn defer(&mut self, missing: Missing, location: String) -> FormatError {
+        self.missing = Some((missing, location));
+        FormatError::Deferred
+    }
+
+    /// Does the lookup that the last deferred record needs. Returns whether there was one.
+    pub(super) async fn load_missing(&mut self) -> Result<bool, String> {
+        let Some((missing, location)) = self.missing.take() else { return Ok(false) };
+        let result = match missing {
+            Missing::Schema(key) => self.client.schema(key).await.map(drop),
+            Missing::KeySubject { topic } => self.client.has_subject(&Part::Key.subject(&topic)).await.map(|exists| {
+                self.has_key_subject.insert(topic, exists);
+            }),
+        };
+        match result {
+            Err(RegistryError::Failed(reason)) => Err(format!("{location}: {reason}")),
+            // Other errors are cached, and reported when the record is read again.
+            _ => Ok(true),
+        }
+    }
+}

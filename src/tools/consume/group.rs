@@ -1,0 +1,124 @@
+//! Consuming as a group member: follows assignment changes and commits the offsets of printed records.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::usage::ConsumePlan;
+use super::{admin_error, start};
+use crate::client::admin::{Admin, AdminError, TopicPartition, all};
+use crate::client::records::{HeartbeatOutcome, Member, RecordReader};
+use crate::runtime::Clock;
+use crate::tools::ToolError;
+use crate::types::TimestampMs;
+
+/// The group membership and its commit progress.
+pub(super) struct GroupConsumer {
+    id: String,
+    member: Member,
+    /// A separate client for heartbeats and commits, because a broker stops reading from a connection while it
+    /// throttles fetches.
+    admin: Admin,
+    /// `None` if auto-commit is disabled.
+    commit_interval: Option<Duration>,
+    next_heartbeat: TimestampMs,
+    next_commit: TimestampMs,
+    /// The offsets to commit: for each partition, the offset after the last printed record.
+    printed: BTreeMap<TopicPartition, i64>,
+    committed: BTreeMap<TopicPartition, i64>,
+}
+
+impl GroupConsumer {
+    pub(super) fn new(id: &str, member: Member, admin: Admin, plan: &ConsumePlan, now: TimestampMs) -> Self {
+        let (printed, committed) = (BTreeMap::new(), BTreeMap::new());
+        Self {
+            id: id.to_owned(),
+            member,
+            admin,
+            commit_interval: plan.consumer.commit_interval,
+            next_heartbeat: now,
+            next_commit: now,
+            printed,
+            committed,
+        }
+    }
+
+    /// Records that everything before the reader's positions has been printed and can be committed.
+    pub(super) fn mark_printed(&mut self, reader: &RecordReader) {
+        if self.commit_interval.is_some() {
+            self.printed.clone_from(&reader.positions);
+        }
+    }
+
+    /// Sends any heartbeat or commit that is due, and applies assignment changes to the reader.
+    pub(super) async fn poll(
+        &mut self,
+        clock: &Clock,
+        plan: &ConsumePlan,
+        reader: &mut RecordReader,
+    ) -> Result<(), ToolError> {
+        if let Some(interval) = self.commit_interval.filter(|_| clock.now() >= self.next_commit) {
+            self.commit().await.map_err(admin_error)?;
+            self.next_commit = deadline_after(clock.now(), interval);
+        }
+        while clock.now() >= self.next_heartbeat {
+            match self.member.send_heartbeat(&mut self.admin).await.map_err(admin_error)? {
+                HeartbeatOutcome::Unchanged => {
+                    self.next_heartbeat = deadline_after(clock.now(), self.member.heartbeat_interval());
+                }
+                HeartbeatOutcome::Fenced => {
+                    reader.positions.clear();
+                    self.printed.clear();
+                    self.committed.clear();
+                }
+                HeartbeatOutcome::Assigned(partitions) => {
+                    if reader.positions.keys().any(|partition| !partitions.contains(partition)) {
+                        self.commit().await.map_err(admin_error)?;
+                    }
+                    reader.positions.retain(|partition, _| partitions.contains(partition));
+                    self.printed.retain(|partition, _| partitions.contains(partition));
+                    self.committed.retain(|partition, _| partitions.contains(partition));
+                    let added: Vec<_> = partitions
+                        .iter()
+                        .filter(|partition| !reader.positions.contains_key(*partition))
+                        .cloned()
+                        .collect();
+                    let committed = self
+                        .admin
+                        .committed_offsets(&[&self.id], Some(&added))
+                        .await
+                        .and_then(all)
+                        .map_err(admin_error)?;
+                    let offsets =
+                        committed.into_values().flatten().map(|(partition, committed)| (partition, committed.offset));
+                    start::assign(&mut self.admin, plan, &added, &offsets.collect(), reader).await?;
+                    // The next iteration acknowledges the assignment immediately, because other members may be waiting
+                    // for revoked partitions.
+                    self.member.set_owned(partitions);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn commit(&mut self) -> Result<(), AdminError> {
+        if self.printed != self.committed {
+            self.member.commit(&mut self.admin, &self.printed).await?;
+            self.committed.clone_from(&self.printed);
+        }
+        Ok(())
+    }
+
+    /// Commits the final offsets and leaves the group.
+    pub(super) async fn finish(mut self) -> Result<(), AdminError> {
+        if self.printed != self.committed {
+            // A commit is only accepted with the current member epoch, so refresh it first.
+            self.member.send_heartbeat(&mut self.admin).await?;
+            self.commit().await?;
+        }
+        self.member.leave(&mut self.admin).await
+    }
+}
+
+fn deadline_after(now: TimestampMs, duration: Duration) -> TimestampMs {
+    TimestampMs(now.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
+}

@@ -1,0 +1,98 @@
+//! Writes formatted records to stdout through a buffer.
+
+use std::io::{self, IsTerminal};
+use std::ops::ControlFlow;
+
+use super::format::{Formatted, RecordFormatter};
+use super::usage::ConsumePlan;
+use crate::client::records::{FetchedRecord, Visit};
+use crate::stdout::{self, Pipe};
+use crate::types::printable::{printable_json, printable_lines};
+
+/// The buffer size that triggers a flush.
+const BUFFER_BYTES: usize = 64 * 1024;
+
+/// The reason the printer stopped.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum StopReason {
+    /// `--max-messages` records have been printed.
+    LimitReached,
+    /// The process reading stdout closed the pipe, as `head` does.
+    Closed,
+    Failed(String),
+}
+
+/// A buffered writer of records to stdout.
+pub(super) struct Printer {
+    pub(super) formatter: RecordFormatter,
+    count_max: Option<u64>,
+    buffer: Vec<u8>,
+    /// Whether stdout is a terminal, in which case records are escaped. A pipe or file gets their exact bytes.
+    is_terminal: bool,
+    /// The number of records printed.
+    pub(super) count: u64,
+    pub(super) stopped: Option<StopReason>,
+}
+
+impl Printer {
+    pub(super) fn new(plan: &ConsumePlan) -> Self {
+        Self {
+            formatter: RecordFormatter::new(plan),
+            count_max: plan.max_records,
+            buffer: Vec::new(),
+            is_terminal: io::stdout().is_terminal(),
+            count: 0,
+            stopped: (plan.max_records == Some(0)).then_some(StopReason::LimitReached),
+        }
+    }
+
+    pub(super) fn print(&mut self, record: &FetchedRecord<'_>) -> Visit {
+        match self.formatter.format(record, &mut self.buffer) {
+            Ok(Formatted::Written) => self.count_record().into(),
+            Ok(Formatted::Skipped) => Visit::Continue,
+            Ok(Formatted::Deferred) => Visit::Defer,
+            Err(error) => self.stop(StopReason::Failed(error)).into(),
+        }
+    }
+
+    /// Prints a record that is already formatted.
+    pub(super) fn print_formatted(&mut self, formatted: &[u8]) -> ControlFlow<()> {
+        if self.stopped.is_some() {
+            return ControlFlow::Break(());
+        }
+        self.buffer.extend_from_slice(formatted);
+        self.count_record()
+    }
+
+    fn count_record(&mut self) -> ControlFlow<()> {
+        self.count += 1;
+        if self.buffer.len() >= BUFFER_BYTES {
+            self.flush();
+        }
+        match self.stopped {
+            Some(_) => ControlFlow::Break(()),
+            None if self.count_max == Some(self.count) => self.stop(StopReason::LimitReached),
+            None => ControlFlow::Continue(()),
+        }
+    }
+
+    fn stop(&mut self, reason: StopReason) -> ControlFlow<()> {
+        self.stopped = Some(reason);
+        ControlFlow::Break(())
+    }
+
+    /// Writes the buffer to stdout. Returns `false` if the printer has stopped because of an error or a closed pipe.
+    pub(super) fn flush(&mut self) -> bool {
+        if self.is_terminal {
+            let escape = if self.formatter.is_json() { printable_json } else { printable_lines };
+            self.buffer = escape(&String::from_utf8_lossy(&self.buffer)).into_bytes();
+        }
+        match stdout::write(&self.buffer) {
+            Ok(Pipe::Open) => {}
+            Ok(Pipe::Closed) => self.stopped = Some(StopReason::Closed),
+            Err(error) => self.stopped = Some(StopReason::Failed(error.to_string())),
+        }
+        self.buffer.clear();
+        !matches!(self.stopped, Some(StopReason::Closed | StopReason::Failed(_)))
+    }
+}

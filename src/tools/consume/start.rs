@@ -1,0 +1,167 @@
+//! Selects the partitions to read and resolves their start and end offsets.
+
+use std::collections::BTreeMap;
+
+use super::admin_error;
+use super::usage::{ConsumePlan, StartPosition};
+use crate::client::admin::{
+    Admin, AdminError, Isolation, ListedOffset, OffsetSpec, TopicDescription, TopicPartition, all,
+};
+use crate::client::records::{RecordReader, Subscription, earliest_and_latest_offsets};
+use crate::tools::scope::whole_name_regex;
+use crate::tools::{ToolError, output};
+use crate::types::ErrorCode;
+
+/// Returns the partitions to read when not in a group.
+pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<TopicPartition>, ToolError> {
+    let mut topics = Vec::new();
+    match &plan.subscription {
+        Subscription::Topics(names) => {
+            for name in names {
+                // A consumer that waits for new records may start before the topic exists.
+                let described = if plan.follows && plan.consumer.creates_topics {
+                    admin.open_topic(name).await.map(|topic| vec![topic])
+                } else {
+                    admin
+                        .describe_topics(&[name])
+                        .await
+                        .and_then(all)
+                        .map(|descriptions| descriptions.into_values().collect())
+                };
+                match described {
+                    Err(error) if is_unknown_topic(&error) && plan.follows && !plan.consumer.creates_topics => {
+                        output::eprint_now(format_args!("WARN Topic {name} does not exist; waiting for it"));
+                    }
+                    described => topics.extend(described.map_err(admin_error)?),
+                }
+            }
+        }
+        Subscription::Pattern(_) => topics = existing_topics(admin, plan).await?,
+    }
+    let has_partition =
+        |topic: &&TopicDescription| plan.partition.is_none_or(|index| topic.partitions.contains_key(&index));
+    if let Some((topic, partition)) = topics.iter().find(|topic| !has_partition(topic)).zip(plan.partition) {
+        let count = topic.partitions.len();
+        let text = format!("{} has no partition {partition}; it has {count} partition(s), numbered from 0", topic.name);
+        return Err(ToolError::Failed(text));
+    }
+    Ok(selected_partitions(&topics, plan))
+}
+
+/// Starts reading newly created partitions and topics. Used only when not in a group.
+pub(super) async fn refresh(admin: &mut Admin, plan: &ConsumePlan, reader: &mut RecordReader) -> Result<(), ToolError> {
+    let mut partitions = selected_partitions(&existing_topics(admin, plan).await?, plan);
+    partitions.retain(|partition| !reader.positions.contains_key(partition));
+    if partitions.is_empty() {
+        return Ok(());
+    }
+    // These partitions were created after the command started, so read them from the beginning.
+    let start = match plan.start {
+        StartPosition::End | StartPosition::Last(_) => StartPosition::Beginning,
+        StartPosition::Offset(_) if plan.partition.is_none() => StartPosition::Beginning,
+        start => start,
+    };
+    assign(admin, &ConsumePlan { start, ..plan.clone() }, &partitions, &BTreeMap::new(), reader).await
+}
+
+/// Stops reading the partitions of deleted topics.
+pub(super) async fn drop_deleted(
+    admin: &mut Admin,
+    plan: &ConsumePlan,
+    reader: &mut RecordReader,
+) -> Result<(), ToolError> {
+    let topics = existing_topics(admin, plan).await?;
+    reader.positions.retain(|partition, _| topics.iter().any(|topic| topic.name == partition.topic));
+    Ok(())
+}
+
+pub(super) fn is_unknown_topic(error: &AdminError) -> bool {
+    error.code() == Some(ErrorCode::UnknownTopicOrPartition)
+}
+
+/// Returns the subscribed topics that currently exist.
+async fn existing_topics(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<TopicDescription>, ToolError> {
+    match &plan.subscription {
+        Subscription::Topics(names) => {
+            let names: Vec<&str> = names.iter().map(String::as_str).collect();
+            let described = admin.describe_topics(&names).await.map_err(admin_error)?.into_values();
+            described
+                .filter(|topic| !topic.as_ref().is_err_and(is_unknown_topic))
+                .map(|topic| topic.map_err(admin_error))
+                .collect()
+        }
+        Subscription::Pattern(pattern) => {
+            let pattern = whole_name_regex(pattern)
+                .map_err(|_| ToolError::Failed(format!("{pattern} is not a valid regular expression")))?;
+            let topics = admin.list_topics().await.map_err(admin_error)?.into_values();
+            let visible = topics.filter(|topic| !(topic.is_internal && plan.consumer.excludes_internal));
+            Ok(visible.filter(|topic| pattern.is_match(&topic.name)).collect())
+        }
+    }
+}
+
+fn selected_partitions(topics: &[TopicDescription], plan: &ConsumePlan) -> Vec<TopicPartition> {
+    let all =
+        topics.iter().flat_map(|topic| topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)));
+    all.filter(|partition| plan.partition.is_none_or(|index| index == partition.partition)).collect()
+}
+
+/// The error for a missing or invalid offset with `auto.offset.reset=none`.
+pub(super) fn no_reset_policy(partition: &TopicPartition) -> ToolError {
+    ToolError::Failed(format!("{partition} has no valid committed offset, and auto.offset.reset is none"))
+}
+
+/// Adds partitions to the reader. Each starts at its offset in `committed`, or at the plan's start position if it has
+/// none.
+pub(super) async fn assign(
+    admin: &mut Admin,
+    plan: &ConsumePlan,
+    partitions: &[TopicPartition],
+    committed: &BTreeMap<TopicPartition, i64>,
+    reader: &mut RecordReader,
+) -> Result<(), ToolError> {
+    let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
+    // With `read_committed`, `end` is the last stable offset. A committed offset beyond it is still valid, and starting
+    // before that offset would rewind the group.
+    let mut log_ends = BTreeMap::new();
+    if plan.isolation == Isolation::ReadCommitted && !plan.follows && !committed.is_empty() {
+        [_, log_ends] =
+            earliest_and_latest_offsets(admin, partitions, Isolation::ReadUncommitted).await.map_err(admin_error)?;
+    }
+    let mut offsets_for_time = BTreeMap::new();
+    if let StartPosition::Time(ms) = plan.start {
+        let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect();
+        offsets_for_time = admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)?;
+    }
+    for partition in partitions {
+        let (Some(first), Some(end)) = (first.get(partition), end.get(partition)) else { continue };
+        let requested = match (committed.get(partition), plan.start) {
+            (Some(offset), StartPosition::Committed) if offset >= first => *offset,
+            (_, StartPosition::Committed) => return Err(no_reset_policy(partition)),
+            (Some(offset), _) => *offset,
+            (None, StartPosition::Beginning) => *first,
+            (None, StartPosition::End | StartPosition::Last(_)) => *end,
+            (None, StartPosition::Offset(offset)) => offset,
+            (None, StartPosition::Time(_)) => {
+                offsets_for_time.get(partition).and_then(ListedOffset::found).unwrap_or(*end)
+            }
+        };
+        // When following the log, the first fetch detects an offset that is beyond the log end.
+        let is_in_log = plan.follows || log_ends.get(partition).is_some_and(|log_end| requested <= *log_end);
+        let position = if committed.contains_key(partition) && is_in_log {
+            requested.max(*first)
+        } else {
+            requested.clamp(*first, (*end).max(*first))
+        };
+        if position != requested {
+            output::eprint_now(format_args!(
+                "{partition} has offsets {first} to {end}; starting at {position} instead of {requested}"
+            ));
+        }
+        reader.positions.insert(partition.clone(), position);
+        if !plan.follows {
+            reader.ends.insert(partition.clone(), *end);
+        }
+    }
+    Ok(())
+}

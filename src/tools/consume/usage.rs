@@ -1,0 +1,416 @@
+//! Builds a consume plan from the options of `streamkeeper consume` or `kafka-console-consumer`.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use super::decode::{DecodePlan, Decoding};
+use super::text::{Deserializer, TextFormatter};
+use crate::client::admin::Isolation;
+use crate::client::records::Subscription;
+use crate::client::registry::RegistryConfig;
+use crate::config::OffsetReset;
+use crate::tools::client_properties::ClientProperties;
+use crate::tools::command::properties;
+use crate::tools::options::Options;
+use crate::tools::registry::{self, Parts};
+use crate::tools::time::{parse_datetime, parse_duration};
+use crate::tools::{ToolError, output};
+use crate::types::TimestampMs;
+
+/// Maximum value of `--last`. It is limited because the records are held in memory.
+const LAST_MAX: usize = 1_000_000;
+/// The default idle timeout with `--group` but without `--follow`. It bounds the wait for an assignment.
+const GROUP_IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Kafka's default for `auto.commit.interval.ms`.
+const COMMIT_INTERVAL: Duration = Duration::from_secs(5);
+/// The default for `metadata.max.age.ms`. Kafka's five minutes are too long for interactive use.
+const METADATA_MAX_AGE: Duration = Duration::from_secs(5);
+
+/// The records to consume and how to print them.
+#[derive(Clone, Debug)]
+pub(super) struct ConsumePlan {
+    pub(super) subscription: Subscription,
+    pub(super) partition: Option<i32>,
+    /// The start position. In a group, it applies only to partitions without a committed offset.
+    pub(super) start: StartPosition,
+    /// Whether to keep waiting for new records after reaching the end.
+    pub(super) follows: bool,
+    pub(super) max_records: Option<u64>,
+    /// How long to wait for the next record before exiting.
+    pub(super) idle_timeout: Option<Duration>,
+    pub(super) isolation: Isolation,
+    pub(super) group: Option<String>,
+    pub(super) format: RecordFormat,
+    /// `None` without a schema registry.
+    pub(super) decoding: Option<DecodePlan>,
+    /// Whether to skip records that cannot be formatted.
+    pub(super) skips_errors: bool,
+    /// Whether to exit like Kafka's console consumer, which prints a record count and does not treat a timeout as an
+    /// error.
+    pub(super) is_console: bool,
+    pub(super) consumer: ConsumerConfig,
+}
+
+/// The consumer properties that have no command-line option.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ConsumerConfig {
+    /// `None` with `enable.auto.commit=false`.
+    pub(super) commit_interval: Option<Duration>,
+    /// How often to check for new topics and partitions.
+    pub(super) metadata_max_age: Duration,
+    pub(super) creates_topics: bool,
+    /// Whether a regex subscription skips internal topics.
+    pub(super) excludes_internal: bool,
+}
+
+impl ConsumerConfig {
+    fn read(client: &ClientProperties) -> Result<Self, ToolError> {
+        let commit_interval = client.millis("auto.commit.interval.ms")?.unwrap_or(COMMIT_INTERVAL);
+        Ok(Self {
+            commit_interval: client.boolean("enable.auto.commit")?.unwrap_or(true).then_some(commit_interval),
+            metadata_max_age: client.millis("metadata.max.age.ms")?.unwrap_or(METADATA_MAX_AGE),
+            creates_topics: client.boolean("allow.auto.create.topics")?.unwrap_or(true),
+            excludes_internal: client.boolean("exclude.internal.topics")?.unwrap_or(true),
+        })
+    }
+}
+
+/// The position at which to start reading.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StartPosition {
+    Beginning,
+    End,
+    Offset(i64),
+    /// The first record at or after this timestamp.
+    Time(i64),
+    /// The last N records across all partitions.
+    Last(usize),
+    /// `auto.offset.reset=none`: start only from a committed offset. A missing or invalid offset is an error.
+    Committed,
+}
+
+/// The output format of records.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum RecordFormat {
+    Json,
+    Text(TextFormatter),
+    /// Records are counted but not printed.
+    NoOp,
+}
+
+/// Builds the plan for `streamkeeper consume`.
+pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
+    let topics = options.values("topic").to_vec();
+    if topics.is_empty() {
+        return Err(usage_error("Missing topic. Example: streamkeeper consume orders"));
+    }
+    for (first, second) in [
+        ("from", "last"),
+        ("from-beginning", "from"),
+        ("from-beginning", "last"),
+        ("group", "partition"),
+        ("group", "last"),
+        ("json", "key-separator"),
+    ] {
+        if options.has(first) && options.has(second) {
+            return Err(usage_error(&format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
+        }
+    }
+    let client = options.client()?;
+    let start = match (options.value("from"), options.number("last")?) {
+        (_, Some(count)) if count > LAST_MAX => {
+            return Err(usage_error(&format!("--last is limited to {LAST_MAX} records; use --from to read more")));
+        }
+        (_, Some(count)) => StartPosition::Last(count),
+        (Some(from), None) => parse_start(from, now).map_err(|error| usage_error(&error))?,
+        (None, None) if options.has("group") && !options.has("from-beginning") => {
+            offset_reset(client, now)?.unwrap_or(StartPosition::Beginning)
+        }
+        (None, None) => StartPosition::Beginning,
+    };
+    let (format, decoding) = native_format(options)?;
+    warn_unused(options, client, decoding.is_some());
+    let (group, follows) = (options.value("group").map(str::to_owned), options.has("follow"));
+    let default_timeout = (group.is_some() && !follows).then_some(GROUP_IDLE_TIMEOUT);
+    Ok(ConsumePlan {
+        subscription: Subscription::Topics(topics),
+        partition: options.number("partition")?,
+        start,
+        follows,
+        max_records: limit(options, "max-messages")?,
+        idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis).or(default_timeout),
+        isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
+        group,
+        format,
+        decoding,
+        skips_errors: options.has("skip-message-on-error"),
+        is_console: false,
+        consumer: ConsumerConfig::read(client)?,
+    })
+}
+
+fn native_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>), ToolError> {
+    let separator = options.value("key-separator").map(|text| text.replace("\\t", "\t"));
+    let text = TextFormatter {
+        key: separator.is_some(),
+        separator: separator.unwrap_or_default(),
+        key_type: deserializer(options.value("key-as"))?,
+        value_type: deserializer(options.value("value-as"))?,
+        ..TextFormatter::default()
+    };
+    let types = [(text.key_type, "--key-as schema"), (text.value_type, "--value-as schema")];
+    let needed_by = types.into_iter().find(|(kind, _)| *kind == Deserializer::Schema).map(|(_, option)| option);
+    let is_json = options.has("json");
+    let parts = Parts {
+        key: decoding(text.key || is_json, text.key_type, options.has("key-as")),
+        value: decoding(true, text.value_type, options.has("value-as")),
+    };
+    let decoding = registry::native_config(options, needed_by)?.map(|registry| DecodePlan { registry, parts });
+    Ok((if is_json { RecordFormat::Json } else { RecordFormat::Text(text) }, decoding))
+}
+
+/// How a key or value is decoded if there is a registry. `is_chosen` says whether the user has set its type.
+fn decoding(is_printed: bool, kind: Deserializer, is_chosen: bool) -> Decoding {
+    match kind {
+        Deserializer::Schema if is_printed => Decoding::Always,
+        _ if is_printed && !is_chosen => Decoding::IfFramed,
+        _ => Decoding::Never,
+    }
+}
+
+/// Warns about options and properties that have no effect in combination with the other options.
+fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool) {
+    let has_start = ["from", "from-beginning", "last"].iter().any(|option| options.has(option));
+    let has_reset = client.text("auto.offset.reset").is_some_and(|reset| reset != "earliest");
+    let (is_json, has_group) = (options.has("json"), options.has("group"));
+    let has_key_type = options.has("key-separator") || is_json && has_registry;
+    let has_url = client.text(RegistryConfig::URL).is_some();
+    for (is_unused, name, reason) in [
+        (options.has("key-as") && !has_key_type, "--key-as", "without --key-separator"),
+        (options.has("value-as") && is_json && !has_registry, "--value-as", "with --json"),
+        (has_url && !has_registry, RegistryConfig::URL, "here; decode values with --value-as schema"),
+        // Inspecting a topic with an application's properties file must not commit offsets for that application's
+        // group.
+        (client.text("group.id").is_some() && !has_group, "group.id", "here; join a group with --group"),
+        (has_reset && !has_group && !has_start, "auto.offset.reset", "without --group; use --from"),
+    ] {
+        if is_unused {
+            output::eprint_now(format_args!("WARN {name} has no effect {reason}"));
+        }
+    }
+}
+
+/// Parses a numeric option for which -1 means no limit.
+fn limit(options: &Options, name: &str) -> Result<Option<u64>, ToolError> {
+    if options.value(name) == Some("-1") { Ok(None) } else { options.number(name) }
+}
+
+fn offset_reset(client: &ClientProperties, now: TimestampMs) -> Result<Option<StartPosition>, ToolError> {
+    client.parse("auto.offset.reset", "earliest, latest, none or a duration such as by_duration:PT1H", |value| {
+        Some(match OffsetReset::parse(value) {
+            Some(OffsetReset::Earliest) => StartPosition::Beginning,
+            Some(OffsetReset::Latest) => StartPosition::End,
+            Some(OffsetReset::ByDuration(ms)) => StartPosition::Time(now.0.saturating_sub(ms).max(0)),
+            None if value == "none" => StartPosition::Committed,
+            None => return None,
+        })
+    })
+}
+
+/// Parses the value of `--from`.
+fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
+    let ago =
+        |duration: &str| parse_duration(duration).ok().map(|ms| StartPosition::Time(now.0.saturating_sub(ms).max(0)));
+    let time = |text: &str| parse_datetime(text).ok().map(StartPosition::Time);
+    let start = match text {
+        "beginning" | "earliest" => Some(StartPosition::Beginning),
+        "end" | "latest" => Some(StartPosition::End),
+        _ if text.bytes().all(|byte| byte.is_ascii_digit()) => text.parse().ok().map(StartPosition::Offset),
+        _ => time(text)
+            .or_else(|| time(&format!("{text}T00:00:00")))
+            .or_else(|| ago(text))
+            .or_else(|| ago(&format!("PT{text}")))
+            .or_else(|| ago(&format!("P{text}"))),
+    };
+    start.ok_or_else(|| {
+        format!(
+            "'{text}' is not a valid start position; use beginning, end, an offset, a time such as \
+             2026-01-31T12:00:00Z, or an age such as 30m or 2d"
+        )
+    })
+}
+
+/// Builds the plan for `kafka-console-consumer`.
+pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
+    let client = options.client()?;
+    let subscription = match (options.value("topic"), options.value("include")) {
+        (Some(topic), None) => Subscription::Topics(vec![topic.to_owned()]),
+        (None, Some(pattern)) => Subscription::Pattern(pattern.to_owned()),
+        _ => return Err(usage_error("Exactly one of the following arguments is required: [topic], [include]")),
+    };
+    let partition: Option<i32> = options.number("partition")?;
+    let mut groups = options.value("group").into_iter().chain(client.all("group.id").filter(|id| !id.is_empty()));
+    let group = groups.next();
+    if let Some((one, other)) = group.zip(groups.find(|id| Some(*id) != group)) {
+        return Err(usage_error(&format!("--group and group.id must match, but found '{one}' and '{other}'.")));
+    }
+    if partition.is_some() && !options.has("topic") {
+        return Err(usage_error("The topic is required when partition is specified."));
+    }
+    if partition.is_some() && group.is_some() {
+        return Err(usage_error("Options group and partition cannot be specified together."));
+    }
+    if options.has("offset") && partition.is_none() {
+        return Err(usage_error("The partition is required when offset is specified."));
+    }
+    if options.has("offset") && options.has("from-beginning") {
+        return Err(usage_error("Options from-beginning and offset cannot be specified together."));
+    }
+    let start = match (options.value("offset"), offset_reset(client, now)?) {
+        (Some(offset), _) => console_offset(offset)?,
+        (None, None | Some(StartPosition::Beginning)) if options.has("from-beginning") => StartPosition::Beginning,
+        (None, _) if options.has("from-beginning") => {
+            return Err(usage_error("--from-beginning contradicts auto.offset.reset; remove one of them."));
+        }
+        // With --partition, Kafka's tool seeks to the end and so needs no committed offset.
+        (None, Some(StartPosition::Committed)) if partition.is_some() => StartPosition::End,
+        (None, reset) => reset.unwrap_or(StartPosition::End),
+    };
+    let (format, decoding) = console_format(options)?;
+    Ok(ConsumePlan {
+        subscription,
+        partition,
+        start,
+        follows: true,
+        max_records: limit(options, "max-messages")?,
+        idle_timeout: limit(options, "timeout-ms")?.map(Duration::from_millis),
+        isolation: isolation(options.value("isolation-level").or(client.text("isolation.level")))?,
+        group: group.map(str::to_owned),
+        format,
+        decoding,
+        skips_errors: options.has("skip-message-on-error"),
+        is_console: true,
+        consumer: ConsumerConfig::read(client)?,
+    })
+}
+
+fn console_offset(offset: &str) -> Result<StartPosition, ToolError> {
+    match offset.to_lowercase().as_str() {
+        "earliest" => Ok(StartPosition::Beginning),
+        "latest" => Ok(StartPosition::End),
+        number => number.parse().ok().filter(|offset| *offset >= 0).map(StartPosition::Offset).ok_or_else(|| {
+            usage_error(&format!(
+                "The provided offset value '{offset}' is incorrect. Valid values are 'earliest', 'latest', or a \
+                 non-negative long."
+            ))
+        }),
+    }
+}
+
+fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>), ToolError> {
+    let class = options.value("formatter").unwrap_or("DefaultMessageFormatter");
+    let mut text = TextFormatter::default();
+    match class.rsplit(['.', '$']).next() {
+        Some("DefaultMessageFormatter") => {}
+        Some("NoOpMessageFormatter") => return Ok((RecordFormat::NoOp, None)),
+        _ if registry::language_of_class(class, "", "MessageFormatter").is_some() => {
+            text.value_type = Deserializer::Schema;
+        }
+        _ => {
+            return Err(usage_error(&format!(
+                "{class} is not supported; use streamkeeper consume --json to print all record fields"
+            )));
+        }
+    }
+    let mut properties = properties(options, "formatter-config", &["property", "formatter-property"])?;
+    let (mut has_key_type, mut has_value_type) = (false, false);
+    for (part, kind, is_chosen) in
+        [("key", &mut text.key_type, &mut has_key_type), ("value", &mut text.value_type, &mut has_value_type)]
+    {
+        let property = properties.remove(&format!("{part}.deserializer"));
+        if let Some(name) = options.value(&format!("{part}-deserializer")).or(property.as_deref()) {
+            (*kind, *is_chosen) = (deserializer(Some(name))?, true);
+        }
+    }
+    let is_needed = [text.key_type, text.value_type].contains(&Deserializer::Schema);
+    let registry = registry::console_config(options, &mut properties, is_needed)?;
+    apply_properties(&mut text, properties)?;
+    if text.schema_ids && registry.is_none() {
+        return Err(registry::missing_url("print.schema.ids"));
+    }
+    let parts = Parts {
+        key: decoding(text.key, text.key_type, has_key_type),
+        value: decoding(text.value, text.value_type, has_value_type),
+    };
+    Ok((RecordFormat::Text(text), registry.map(|registry| DecodePlan { registry, parts })))
+}
+
+fn apply_properties(text: &mut TextFormatter, properties: BTreeMap<String, String>) -> Result<(), ToolError> {
+    for (name, value) in properties {
+        let is_true = value.trim().eq_ignore_ascii_case("true");
+        match name.as_str() {
+            "print.timestamp" => text.timestamp = is_true,
+            "print.partition" => text.partition = is_true,
+            "print.offset" => text.offset = is_true,
+            "print.epoch" => text.epoch = is_true,
+            "print.headers" => text.headers = is_true,
+            "print.key" => text.key = is_true,
+            "print.value" => text.value = is_true,
+            "key.separator" => text.separator = value,
+            "line.separator" => text.line_end = value,
+            "headers.separator" => text.headers_separator = value,
+            "null.literal" => text.null = value,
+            "print.schema.ids" => text.schema_ids = is_true,
+            "schema.id.separator" => text.schema_id_separator = value,
+            "header.deserializer" | "headers.deserializer" => text.header_type = deserializer(Some(&value))?,
+            other => return Err(usage_error(&format!("{other} is not a known formatter property"))),
+        }
+    }
+    if text.header_type == Deserializer::Schema {
+        return Err(usage_error("Headers cannot be decoded with a schema"));
+    }
+    Ok(())
+}
+
+fn deserializer(name: Option<&str>) -> Result<Deserializer, ToolError> {
+    name.map_or(Ok(Deserializer::Text), |name| Deserializer::parse(name).map_err(|error| usage_error(&error)))
+}
+
+fn isolation(level: Option<&str>) -> Result<Isolation, ToolError> {
+    match level {
+        None | Some("read_uncommitted") => Ok(Isolation::ReadUncommitted),
+        Some("read_committed") => Ok(Isolation::ReadCommitted),
+        Some(other) => Err(usage_error(&format!(
+            "Invalid value {other} for configuration isolation.level: String must be one of: read_committed, read_uncommitted"
+        ))),
+    }
+}
+
+fn usage_error(text: &str) -> ToolError {
+    ToolError::Usage(text.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn start_position_is_a_keyword_offset_time_or_age() {
+        let now = TimestampMs(1_797_552_000_000);
+        for (text, start) in [
+            ("beginning", StartPosition::Beginning),
+            ("end", StartPosition::End),
+            ("42", StartPosition::Offset(42)),
+            ("2026-12-18", StartPosition::Time(now.0)),
+            ("2026-12-18T01:00:00+01:00", StartPosition::Time(now.0)),
+            ("30m", StartPosition::Time(now.0 - 1_800_000)),
+            ("PT1H", StartPosition::Time(now.0 - 3_600_000)),
+            ("2d", StartPosition::Time(now.0 - 172_800_000)),
+        ] {
+            assert_eq!(parse_start(text, now), Ok(start), "{text}");
+        }
+        for text in ["", "yesterday", "-1", "2026-02-30", "99999999999999999999"] {
+            assert!(parse_start(text, now).is_err_and(|error| error.contains("not a valid start position")), "{text}");
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! The options of `copy-offsets` that describe the target cluster and its mirror.
+
+use crate::tools::ToolError;
+use crate::tools::options::Options;
+use crate::tools::spec::{Arity, OptionSpec, Section};
+use crate::tools::specs::COPY;
+
+/// The default and the maximum of `--scan-limit`.
+const SCAN_LIMIT: i64 = 1_000_000;
+const SCAN_LIMIT_MAX: i64 = 100_000_000;
+
+/// The section in `--help`.
+pub(in crate::tools) const TARGET_CLUSTER: Section = Section {
+    title: "Copying to a cluster that MirrorMaker 2 replicates to",
+    options: &[&[
+        OptionSpec::value(
+            "target-bootstrap-server",
+            Arity::One("host:port"),
+            "The cluster to copy offsets to. They are translated by comparing records, so that no record is skipped. \
+             Both groups must have no active members. --to defaults to --from.",
+        ),
+        OptionSpec::value(
+            "target-command-config",
+            Arity::One("file"),
+            "Read the target cluster's client properties from this file.",
+        ),
+        OptionSpec::value(
+            "target-topic-prefix",
+            Arity::One("prefix"),
+            "The prefix of the topics on the target, such as 'edge.' for MirrorMaker's default replication policy \
+             and the source alias edge.",
+        ),
+        OptionSpec::value(
+            "scan-limit",
+            Arity::One("offsets"),
+            "Read at most this many offsets from the end of each partition (default: 1000000). Must exceed the \
+             group's lag.",
+        ),
+    ]],
+};
+
+/// Whether the command has a target cluster.
+pub(in crate::tools) fn has_target(options: &Options) -> bool {
+    options.has("target-bootstrap-server") || options.has("target-command-config")
+}
+
+/// Validates the options in [`TARGET_CLUSTER`].
+pub(in crate::tools) fn check(options: &Options) -> Result<(), ToolError> {
+    let mut dependent = ["target-topic-prefix", "scan-limit"].into_iter();
+    match dependent.find(|name| options.has(name) && !has_target(options)) {
+        Some(name) => Err(ToolError::Usage(format!("--{name} requires --target-bootstrap-server"))),
+        None => scan_limit(options).map(drop),
+    }
+}
+
+pub(super) fn scan_limit(options: &Options) -> Result<i64, ToolError> {
+    match options.number("scan-limit")?.unwrap_or(SCAN_LIMIT) {
+        limit @ 1..=SCAN_LIMIT_MAX => Ok(limit),
+        limit => Err(ToolError::Usage(format!("--scan-limit must be from 1 to {SCAN_LIMIT_MAX}, not {limit}"))),
+    }
+}
+
+/// Returns the connection options of the target cluster, under their usual names. Only the timeout is shared with the
+/// source, so that the source's credentials are never sent to the target.
+pub(super) fn of_target(options: &Options) -> Result<Options, ToolError> {
+    let mut target = Options::parse(&COPY, &[])?;
+    let names = [
+        ("target-bootstrap-server", "bootstrap-server"),
+        ("target-command-config", "command-config"),
+        ("timeout", "timeout"),
+    ];
+    for (name, usual_name) in names {
+        if let Some(value) = options.value(name) {
+            target.add(usual_name, [value.to_owned()]);
+        }
+    }
+    if !target.has("bootstrap-server") && target.client()?.text("bootstrap.servers").is_none() {
+        let reason = "Missing --target-bootstrap-server, or bootstrap.servers in the file of --target-command-config";
+        return Err(ToolError::Usage(reason.to_owned()));
+    }
+    Ok(target)
+}

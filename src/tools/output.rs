@@ -1,0 +1,173 @@
+//! The buffered output of a command.
+//!
+//! In text format, notices go to stdout along with the data, as in Kafka's tools. In CSV and JSON format, stdout has
+//! only the data and notices go to stderr.
+//!
+//! Messages and table cells are escaped here, because they contain names chosen by clients.
+
+use std::fmt::Display;
+use std::io::{IsTerminal, Write as _};
+use std::process::ExitCode;
+
+use serde_json::Value;
+
+use super::exceptions::without_java_classes;
+use super::table::Table;
+use crate::stdout;
+use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_json, printable_lines};
+
+/// Prints a message to stderr immediately, bypassing the buffer.
+pub(super) fn eprint_now(text: impl Display) {
+    // Ignore write errors: the reader may have closed the pipe.
+    let _ = std::io::stderr().write_all(line(&abbreviated(&text.to_string(), MESSAGE_BYTES_MAX)).as_bytes());
+}
+
+/// Escapes a message into a single line. Leading newlines are kept, because they separate the message from earlier
+/// output.
+fn line(message: &str) -> String {
+    let text = message.trim_start_matches('\n');
+    format!("{}{}\n", "\n".repeat(message.len() - text.len()), printable(text))
+}
+
+/// The output format.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    Text,
+    /// Offsets as CSV.
+    Csv,
+    /// All rows of all tables in one array.
+    Json,
+}
+
+/// Collects stdout, stderr and the exit status until the command finishes.
+#[derive(Debug)]
+pub(super) struct Output {
+    format: Format,
+    /// Whether errors include Java exception names, which scripts written for Kafka's tools expect.
+    includes_java_classes: bool,
+    out: String,
+    err: String,
+    rows: Vec<Value>,
+    has_failed: bool,
+    /// The exit code if a signal ended the command.
+    signal_exit_code: Option<u8>,
+}
+
+impl Output {
+    pub(super) fn new(format: Format, includes_java_classes: bool) -> Self {
+        Self {
+            format,
+            includes_java_classes,
+            out: String::new(),
+            err: String::new(),
+            rows: Vec::new(),
+            has_failed: false,
+            signal_exit_code: None,
+        }
+    }
+
+    /// Prints a table.
+    pub(super) fn table(&mut self, table: &Table) {
+        match self.format {
+            Format::Json => self.rows.extend(table.json()),
+            Format::Text | Format::Csv => self.out += &table.to_string(),
+        }
+    }
+
+    /// Prints a table without its header row.
+    pub(super) fn table_without_header(&mut self, table: &Table) {
+        let before = self.out.len();
+        self.table(table);
+        if self.format != Format::Json {
+            let printed = self.out.split_off(before);
+            self.out += printed.split_once('\n').map_or("", |(_, rows)| rows);
+        }
+    }
+
+    /// Appends an object to the JSON array.
+    pub(super) fn object(&mut self, object: Value) {
+        self.rows.push(object);
+    }
+
+    pub(super) fn format(&self) -> Format {
+        self.format
+    }
+
+    /// Prints a table after a blank line.
+    pub(super) fn table_after_blank(&mut self, table: &Table) {
+        if self.format == Format::Text {
+            self.out.push('\n');
+        }
+        self.table(table);
+    }
+
+    /// Prints preformatted text. CSV is escaped only on a terminal, because a file must contain the exact group IDs.
+    pub(super) fn data(&mut self, text: &str) {
+        if self.format == Format::Csv && !std::io::stdout().is_terminal() {
+            self.out += text;
+        } else {
+            self.out += &printable_lines(text);
+        }
+    }
+
+    /// Formats a message for this command. Native commands omit Java exception names.
+    pub(super) fn format_message(&self, text: impl Display) -> String {
+        let text = text.to_string();
+        if self.includes_java_classes { text } else { without_java_classes(&text) }
+    }
+
+    /// Prints a message to stdout in text format, and to stderr otherwise.
+    pub(super) fn notice(&mut self, text: impl Display) {
+        let line = line(&self.format_message(text));
+        let stream = if self.format == Format::Text { &mut self.out } else { &mut self.err };
+        stream.push_str(&line);
+    }
+
+    /// Prints a message to stderr.
+    pub(super) fn warning(&mut self, text: impl Display) {
+        let line = line(&abbreviated(&self.format_message(text), MESSAGE_BYTES_MAX));
+        self.err += &line;
+    }
+
+    /// Prints a notice prefixed with `Error:` and sets the exit code to 1.
+    pub(super) fn failure(&mut self, text: impl Display) {
+        self.error(format_args!("\nError: {text}"));
+    }
+
+    /// Like [`Output::failure`], but without the prefix.
+    pub(super) fn error(&mut self, text: impl Display) {
+        self.has_failed = true;
+        self.notice(abbreviated(&text.to_string(), MESSAGE_BYTES_MAX));
+    }
+
+    /// Sets the exit code to 1 without a message, for when the data already shows the error.
+    pub(super) fn fail(&mut self) {
+        self.has_failed = true;
+    }
+
+    /// Prints an error to stderr and sets the exit code to 1.
+    pub(super) fn stderr_error(&mut self, text: impl Display) {
+        self.has_failed = true;
+        self.warning(text);
+    }
+
+    /// Sets the exit code for a command that was ended by a signal.
+    pub(super) fn set_signal(&mut self, exit_code: u8) {
+        self.signal_exit_code = Some(exit_code);
+    }
+
+    /// Writes the buffered output and returns the exit code.
+    pub(super) fn finish(mut self) -> ExitCode {
+        if self.format == Format::Json && !(self.has_failed && self.rows.is_empty()) {
+            self.out = printable_json(&format!("{:#}\n", Value::Array(std::mem::take(&mut self.rows))));
+        }
+        if let Err(error) = stdout::print(&self.out) {
+            self.stderr_error(format_args!("Error: {error}"));
+            self.signal_exit_code = None;
+        }
+        // A failure to write to stderr cannot be reported.
+        let _ = std::io::stderr().write_all(self.err.as_bytes());
+        self.signal_exit_code
+            .map_or(if self.has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }, ExitCode::from)
+    }
+}

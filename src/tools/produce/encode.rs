@@ -1,0 +1,150 @@
+//! Encodes JSON keys and values with the schemas in a registry.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use crate::client::records::Record;
+use crate::client::registry::{RegisteredSchema, RegistryClient, RegistryConfig, RegistryError, Version};
+use crate::schema::SchemaType;
+use crate::schema::wire::{self, SchemaKey};
+use crate::tools::json_record::{InputForm, InputRecord, InputSchema};
+use crate::tools::registry::{Part, Parts};
+
+/// The schema that the command line selects. A subject of `None` is `TOPIC-key` or `TOPIC-value`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum SchemaChoice {
+    /// The schema that a JSON record names, or else the latest version of the default subject. Keys are not encoded if
+    /// that subject does not exist.
+    Default,
+    /// The data is written unchanged.
+    Plain,
+    Id(i32),
+    Version {
+        subject: Option<String>,
+        version: Version,
+    },
+    /// The schema is registered under the default subject.
+    New {
+        schema_type: SchemaType,
+        text: String,
+    },
+}
+
+#[derive(Debug)]
+pub(super) struct PartPlan {
+    pub(super) schema: SchemaChoice,
+    /// The Protobuf message, if it is not the first.
+    pub(super) message: Option<String>,
+}
+
+#[derive(Debug)]
+pub(super) struct EncodePlan {
+    pub(super) registry: RegistryConfig,
+    pub(super) parts: Parts<PartPlan>,
+}
+
+pub(super) struct Encoder {
+    client: RegistryClient,
+    parts: Parts<PartPlan>,
+    /// The schemas by topic. Each is looked up once, so `latest` does not change during a run.
+    by_topic: BTreeMap<String, Parts<Resolved>>,
+}
+
+#[derive(Clone, Default)]
+enum Resolved {
+    #[default]
+    NotYet,
+    Plain,
+    Schema(Arc<RegisteredSchema>),
+}
+
+impl Encoder {
+    pub(super) fn new(EncodePlan { registry, parts }: EncodePlan) -> Self {
+        Self { client: RegistryClient::new(registry), parts, by_topic: BTreeMap::new() }
+    }
+
+    /// Replaces the JSON in a record's key and value with its encoded form.
+    pub(super) async fn encode(&mut self, topic: &str, line: &mut InputRecord) -> Result<(), String> {
+        for part in [Part::Key, Part::Value] {
+            let result = self.encode_part(topic, part, line.forms.get(part), &mut line.record).await;
+            result.map_err(|reason| format!("cannot encode the {part}: {reason}"))?;
+        }
+        Ok(())
+    }
+
+    async fn encode_part(
+        &mut self,
+        topic: &str,
+        part: Part,
+        form: &InputForm,
+        record: &mut Record,
+    ) -> Result<(), String> {
+        let data = if part == Part::Key { &mut record.key } else { &mut record.value };
+        let choice = &self.parts.get(part).schema;
+        let registered = match (&form.schema, choice) {
+            (InputSchema::Raw, _) | (_, SchemaChoice::Plain) | (InputSchema::None, SchemaChoice::Default) => None,
+            (InputSchema::Named(key), SchemaChoice::Default) => Some(self.client.schema(*key).await),
+            (InputSchema::Unspecified | InputSchema::None, _) if data.is_none() => None,
+            _ => self.resolve(topic, part).await.transpose(),
+        };
+        let Some(registered) = registered.transpose().map_err(|error| error.to_string())? else { return Ok(()) };
+        let json = match (data.as_deref().map(str::from_utf8), &form.schema) {
+            (None, _) => Cow::Borrowed("null"),
+            (Some(Err(_)), _) => return Err("it is not UTF-8".to_owned()),
+            (Some(Ok(text)), _) if form.is_string => serde_json::Value::from(text).to_string().into(),
+            // Serializers write no payload for null, and `consume` prints a tombstone as `null`.
+            (Some(Ok(text)), InputSchema::Unspecified) if text.trim() == "null" => {
+                *data = None;
+                return Ok(());
+            }
+            (Some(Ok(text)), _) => text.into(),
+        };
+        let RegisteredSchema { key, schema, has_rules, .. } = &*registered;
+        if *has_rules {
+            return Err(format!("schema {key} has data contract rules, which this tool cannot apply"));
+        }
+        let own_message = form.message.as_deref().filter(|_| schema.schema_type() == SchemaType::Protobuf);
+        let message = self.parts.get(part).message.as_deref().or(own_message);
+        let payload = schema.encode(&json, message).map_err(|error| format!("schema {key}: {error}"))?;
+        // A copied header would name another schema.
+        record.headers.retain(|(name, _)| name != part.header());
+        *data = Some(match *key {
+            SchemaKey::Id(id) => wire::frame(id, &payload).into(),
+            SchemaKey::Guid(guid) => {
+                let (header, rest) = wire::header(guid, schema.schema_type(), &payload);
+                record.headers.push((Bytes::from_static(part.header()), Some(header.into())));
+                Bytes::copy_from_slice(rest)
+            }
+        });
+        Ok(())
+    }
+
+    /// The schema that the command line selects for a topic, or `None` if the data is written unchanged.
+    async fn resolve(&mut self, topic: &str, part: Part) -> Result<Option<Arc<RegisteredSchema>>, RegistryError> {
+        match self.by_topic.get(topic).map(|parts| parts.get(part)) {
+            Some(Resolved::Plain) => return Ok(None),
+            Some(Resolved::Schema(schema)) => return Ok(Some(Arc::clone(schema))),
+            Some(Resolved::NotYet) | None => {}
+        }
+        let (PartPlan { schema: choice, message }, default) = (self.parts.get(part), part.subject(topic));
+        let schema = match choice {
+            SchemaChoice::Plain => None,
+            SchemaChoice::Default => match self.client.version(&default, Version::Latest).await {
+                Err(RegistryError::NotFound(_)) if part == Part::Key && message.is_none() => None,
+                lookup => Some(lookup?),
+            },
+            SchemaChoice::Id(id) => Some(self.client.schema(SchemaKey::Id(*id)).await?),
+            SchemaChoice::Version { subject, version } => {
+                Some(self.client.version(subject.as_ref().unwrap_or(&default), *version).await?)
+            }
+            SchemaChoice::New { schema_type, text } => Some(self.client.register(&default, *schema_type, text).await?),
+        };
+        let parts = self.by_topic.entry(topic.to_owned()).or_default();
+        let slot = if part == Part::Key { &mut parts.key } else { &mut parts.value };
+        *slot = schema.clone().map_or(Resolved::Plain, Resolved::Schema);
+        Ok(schema)
+    }
+}

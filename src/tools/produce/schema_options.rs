@@ -1,0 +1,104 @@
+//! The options and reader properties that select the schemas of produced records.
+
+use std::collections::BTreeMap;
+
+use super::encode::{EncodePlan, PartPlan, SchemaChoice};
+use crate::client::registry::{RegistryConfig, Version};
+use crate::config::{properties_text, read_bounded};
+use crate::schema::{SCHEMA_BYTES_MAX, SchemaType};
+use crate::tools::options::Options;
+use crate::tools::registry::{self, Part, Parts};
+use crate::tools::{ToolError, output};
+
+/// The options of `streamkeeper produce` that select the schema of a key or a value.
+fn option_names(part: Part) -> [String; 5] {
+    let name = |suffix: &str| format!("{part}-{suffix}");
+    [format!("plain-{part}"), name("schema-id"), name("subject"), name("version"), name("message")]
+}
+
+/// Reads the options of `streamkeeper produce`.
+pub(super) fn native(options: &Options) -> Result<Option<EncodePlan>, ToolError> {
+    let given = |part| option_names(part).into_iter().find(|name| options.has(name)).map(|name| format!("--{name}"));
+    let has_keys = ["key", "key-separator", "json"].iter().any(|name| options.has(name));
+    if let Some(option) = given(Part::Key).filter(|_| !has_keys) {
+        return Err(ToolError::Usage(format!("{option} requires keys: use --key, --key-separator or --json")));
+    }
+    let parts = Parts::try_from_fn(|part| native_part(options, part))?;
+    let config = registry::native_config(options, given(Part::Key).or_else(|| given(Part::Value)).as_deref())?;
+    if config.is_none() && options.client()?.text(RegistryConfig::URL).is_some() {
+        output::eprint_now("WARN schema.registry.url has no effect here; encode values with --value-version latest");
+    }
+    Ok(config.map(|registry| EncodePlan { registry, parts }))
+}
+
+fn native_part(options: &Options, part: Part) -> Result<PartPlan, ToolError> {
+    let [plain, id, subject, version, message] = &option_names(part);
+    for (first, second) in
+        [(plain, id), (plain, subject), (plain, version), (plain, message), (id, subject), (id, version)]
+    {
+        if options.has(first) && options.has(second) {
+            return Err(ToolError::Usage(format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
+        }
+    }
+    let schema = if options.has(plain) {
+        SchemaChoice::Plain
+    } else if let Some(id) = options.number(id)? {
+        SchemaChoice::Id(id)
+    } else if options.has(subject) || options.has(version) {
+        let number = if options.value(version) == Some("latest") { None } else { options.number(version)? };
+        let subject = options.value(subject).map(str::to_owned);
+        SchemaChoice::Version { subject, version: number.map_or(Version::Latest, Version::Number) }
+    } else {
+        SchemaChoice::Default
+    };
+    Ok(PartPlan { schema, message: options.value(message).map(str::to_owned) })
+}
+
+/// Reads and removes the reader properties of Confluent's console producers.
+pub(super) fn console(
+    options: &Options,
+    properties: &mut BTreeMap<String, String>,
+) -> Result<Option<EncodePlan>, ToolError> {
+    let language = options.value("line-reader").map(|class| {
+        registry::language_of_class(class, "", "MessageReader").ok_or_else(|| {
+            let reason = "Java classes cannot be loaded; use streamkeeper produce --json to write arbitrary records";
+            ToolError::Usage(format!("Option line-reader is not supported: {reason}"))
+        })
+    });
+    let language = language.transpose()?;
+    let Some(registry) = registry::console_config(options, properties, language.is_some())? else {
+        let needs_registry = |key: &&String| key.starts_with("key.schema") || key.starts_with("value.schema");
+        return properties.keys().find(needs_registry).map_or(Ok(None), |key| Err(registry::missing_url(key)));
+    };
+    let parts = Parts::try_from_fn(|part| console_part(properties, part, language.unwrap_or_default()))?;
+    Ok(Some(EncodePlan { registry, parts }))
+}
+
+fn console_part(
+    properties: &mut BTreeMap<String, String>,
+    part: Part,
+    schema_type: SchemaType,
+) -> Result<PartPlan, ToolError> {
+    let suffixes = ["schema.id", "schema", "schema.file", "serializer", "schema.full.name"];
+    let [id, text, file, serializer, message] = suffixes.map(|suffix| properties.remove(&format!("{part}.{suffix}")));
+    let invalid = |suffix: &str, reason: &str| ToolError::Usage(format!("{part}.{suffix}: {reason}"));
+    let schema = match (id, text, file, serializer) {
+        (None, None, None, None) => SchemaChoice::Default,
+        (Some(id), None, None, None) => {
+            SchemaChoice::Id(id.trim().parse().map_err(|_| invalid("schema.id", "expected a number"))?)
+        }
+        (None, Some(text), None, None) => SchemaChoice::New { schema_type, text },
+        (None, None, Some(path), None) => {
+            let bytes = read_bounded(&path, SCHEMA_BYTES_MAX)
+                .map_err(|error| ToolError::Failed(format!("cannot read {path}: {error}")))?;
+            SchemaChoice::New { schema_type, text: properties_text(&bytes) }
+        }
+        (None, None, None, Some(class)) if class.trim().ends_with("StringSerializer") => SchemaChoice::Plain,
+        (None, None, None, Some(_)) => return Err(invalid("serializer", "only StringSerializer is supported")),
+        _ => {
+            let names = format!("{part}.schema, {part}.schema.file, {part}.schema.id and {part}.serializer");
+            return Err(ToolError::Usage(format!("Set only one of {names}")));
+        }
+    };
+    Ok(PartPlan { schema, message })
+}

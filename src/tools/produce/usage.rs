@@ -1,0 +1,200 @@
+//! Builds a produce plan from the options of `streamkeeper produce` or `kafka-console-producer`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use super::encode::{EncodePlan, SchemaChoice};
+use super::format::{LineFormat, TextFormat};
+use super::schema_options;
+use crate::protocol::batch::Compression;
+use crate::tools::command::properties;
+use crate::tools::options::Options;
+use crate::tools::{ToolError, output};
+
+/// Kafka's default for `metadata.max.age.ms`.
+const METADATA_MAX_AGE: Duration = Duration::from_mins(5);
+
+/// How to parse the input and where to write the records.
+#[derive(Debug)]
+pub(super) struct ProducePlan {
+    /// The topic for all records. `None` if each record names its own.
+    pub(super) topic: Option<String>,
+    /// The partition for all records.
+    pub(super) partition: Option<i32>,
+    /// Whether to use the partition given in a JSON record.
+    pub(super) keeps_partitions: bool,
+    /// The key for all records.
+    pub(super) key: Option<Bytes>,
+    /// Headers added to every record.
+    pub(super) headers: Vec<(Bytes, Option<Bytes>)>,
+    /// Whether an empty value becomes a tombstone.
+    pub(super) empty_is_null: bool,
+    /// `partitioner.ignore.keys`.
+    pub(super) ignores_keys: bool,
+    /// `max.request.size`.
+    pub(super) record_bytes_max: Option<usize>,
+    /// How often to check for new partitions.
+    pub(super) metadata_max_age: Duration,
+    pub(super) codec: Compression,
+    /// The format of input lines. `None` once it has been moved to the reader thread.
+    pub(super) format: Option<LineFormat>,
+    /// `None` without a schema registry, and once it has been moved to the encoder.
+    pub(super) encoding: Option<EncodePlan>,
+}
+
+/// Builds the plan for `streamkeeper produce`.
+pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
+    let (is_json, separator) = (options.has("json"), options.value("key-separator"));
+    for (first, second) in
+        [("key-separator", "json"), ("key", "json"), ("key", "key-separator"), ("by-key", "partition")]
+    {
+        if options.has(first) && options.has(second) {
+            return Err(usage_error(&format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
+        }
+    }
+    if !is_json && !options.has("topic") {
+        return Err(usage_error("Missing topic. Example: streamkeeper produce orders"));
+    }
+    if options.values("topic").len() > 1 {
+        return Err(usage_error("Only one topic is allowed; use --json to set a topic per record"));
+    }
+    let separator = separator.map(|text| text.replace("\\t", "\t"));
+    let encoding = schema_options::native(options)?;
+    let text = TextFormat {
+        has_key: separator.is_some(),
+        skips_blank: separator.is_some() || encodes_values(encoding.as_ref()) && !options.has("tombstone"),
+        key_separator: separator.unwrap_or_default(),
+        ..TextFormat::default()
+    };
+    let format = if is_json { LineFormat::Json } else { LineFormat::Text(check_separators(text)?) };
+    Ok(ProducePlan {
+        partition: options.number("partition")?,
+        keeps_partitions: !options.has("by-key"),
+        key: options.value("key").map(bytes),
+        headers: options.values("header").iter().map(|text| header(text)).collect::<Result<_, _>>()?,
+        empty_is_null: options.has("tombstone"),
+        encoding,
+        ..base_plan(options, options.value("codec").map(|name| codec("codec", name)).transpose()?, format)?
+    })
+}
+
+/// Builds the part of the plan that both commands share, mostly from client properties.
+fn base_plan(
+    options: &Options,
+    codec_override: Option<Compression>,
+    format: LineFormat,
+) -> Result<ProducePlan, ToolError> {
+    let client = options.client()?;
+    let configured_codec = || codec("compression.type", client.text("compression.type").unwrap_or("none"));
+    let metadata_max_age = options.number("metadata-expiry-ms")?.map(Duration::from_millis);
+    Ok(ProducePlan {
+        topic: options.value("topic").map(str::to_owned),
+        partition: None,
+        keeps_partitions: false,
+        key: None,
+        headers: Vec::new(),
+        empty_is_null: false,
+        ignores_keys: client.boolean("partitioner.ignore.keys")?.unwrap_or(false) && !options.has("by-key"),
+        record_bytes_max: client.parse("max.request.size", "a number of bytes", |value| value.parse().ok())?,
+        metadata_max_age: metadata_max_age.or(client.millis("metadata.max.age.ms")?).unwrap_or(METADATA_MAX_AGE),
+        codec: codec_override.map_or_else(configured_codec, Ok)?,
+        format: Some(format),
+        encoding: None,
+    })
+}
+
+fn encodes_values(encoding: Option<&EncodePlan>) -> bool {
+    encoding.is_some_and(|encoding| encoding.parts.value.schema != SchemaChoice::Plain)
+}
+
+fn bytes(text: &str) -> Bytes {
+    Bytes::copy_from_slice(text.as_bytes())
+}
+
+/// Parses `name=value` (kcat), `name:value` (rpk), or a bare name for a null value.
+fn header(text: &str) -> Result<(Bytes, Option<Bytes>), ToolError> {
+    let (name, value) = text.split_once(['=', ':']).map_or((text, None), |(name, value)| (name, Some(value)));
+    if name.is_empty() {
+        return Err(usage_error(&format!("The header '{text}' has no name; write it as name=value")));
+    }
+    Ok((bytes(name), value.map(bytes)))
+}
+
+/// Builds the plan for `kafka-console-producer`.
+pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
+    if !options.has("topic") {
+        return Err(usage_error("Missing required argument \"[topic]\""));
+    }
+    if options.has("message-send-max-retries") {
+        output::eprint_now("WARN --message-send-max-retries has no effect: a batch is retried until the timeout");
+    }
+    let acks = options.value("request-required-acks").or(options.client()?.text("acks")).unwrap_or("all");
+    match acks {
+        "all" | "-1" | "1" => {}
+        "0" => return Err(usage_error("acks=0 is not supported: delivery could not be confirmed")),
+        other => {
+            let reason = "String must be one of: all, -1, 0, 1";
+            return Err(usage_error(&format!("Invalid value {other} for configuration acks: {reason}")));
+        }
+    }
+    let codec_name = options.has("compression-codec").then(|| options.value("compression-codec").unwrap_or("gzip"));
+    let codec = codec_name.map(|name| codec("compression.type", name)).transpose()?;
+    let mut properties = properties(options, "reader-config", &["property", "reader-property"])?;
+    let encoding = schema_options::console(options, &mut properties)?;
+    let mut text = text_format(&properties)?;
+    text.skips_blank = encodes_values(encoding.as_ref()) && text.null_marker.as_deref() != Some("");
+    let has_key_schema =
+        |plan: &EncodePlan| !matches!(plan.parts.key.schema, SchemaChoice::Default | SchemaChoice::Plain);
+    if !text.has_key && encoding.as_ref().is_some_and(has_key_schema) {
+        return Err(usage_error("A key schema requires the property parse.key=true"));
+    }
+    Ok(ProducePlan { encoding, ..base_plan(options, codec, LineFormat::Text(check_separators(text)?))? })
+}
+
+fn codec(option: &str, name: &str) -> Result<Compression, ToolError> {
+    Compression::ALL.into_iter().find(|codec| codec.name() == name).ok_or_else(|| {
+        let names: Vec<&str> = Compression::ALL.iter().map(|codec| codec.name()).collect();
+        let names = names.join(", ");
+        usage_error(&format!("Invalid value {name} for configuration {option}: String must be one of: {names}"))
+    })
+}
+
+/// Parses the properties of Kafka's `LineMessageReader`.
+fn text_format(properties: &BTreeMap<String, String>) -> Result<TextFormat, ToolError> {
+    let mut text = TextFormat::default();
+    for (name, value) in properties {
+        let is_true = value.trim().eq_ignore_ascii_case("true");
+        match name.as_str() {
+            "parse.key" => text.has_key = is_true,
+            "parse.headers" => text.has_headers = is_true,
+            "ignore.error" => text.ignores_errors = is_true,
+            "key.separator" => text.key_separator.clone_from(value),
+            "headers.delimiter" => text.headers_delimiter.clone_from(value),
+            "headers.separator" => text.headers_separator.clone_from(value),
+            "headers.key.separator" => text.header_key_separator.clone_from(value),
+            "null.marker" => text.null_marker = Some(value.clone()),
+            other => return Err(usage_error(&format!("{other} is not a known reader property"))),
+        }
+    }
+    Ok(text)
+}
+
+fn check_separators(text: TextFormat) -> Result<TextFormat, ToolError> {
+    let separators =
+        [&text.key_separator, &text.headers_delimiter, &text.headers_separator, &text.header_key_separator];
+    if (text.has_key || text.has_headers) && separators.iter().any(|separator| separator.is_empty()) {
+        return Err(usage_error("A separator cannot be empty"));
+    }
+    let header_separators =
+        BTreeSet::from([&text.headers_delimiter, &text.headers_separator, &text.header_key_separator]);
+    if text.has_headers && header_separators.len() < 3 {
+        return Err(usage_error("headers.delimiter, headers.separator and headers.key.separator must all differ"));
+    }
+    Ok(text)
+}
+
+fn usage_error(text: &str) -> ToolError {
+    ToolError::Usage(text.to_owned())
+}

@@ -1,0 +1,251 @@
+//! The options and `--help` texts of `kafka-configs`, `kafka-acls` and `streamkeeper configs`, `acls` and `users`.
+
+use super::{ACTIONS_TITLE, CONNECTION};
+use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+
+const UNSUPPORTED: Section = Section {
+    title: "",
+    options: &[&[OptionSpec::unsupported(
+        "bootstrap-controller",
+        "connecting to a controller is not implemented; use --bootstrap-server",
+    )]],
+};
+
+const CONFIGS_SECTIONS: &[&Section] = &[
+    &Section {
+        title: ACTIONS_TITLE,
+        options: &[&[
+            OptionSpec::flag("describe", "Show the configs that are set on entities."),
+            OptionSpec::flag("alter", "Set or delete configs of one entity."),
+        ]],
+    },
+    &Section {
+        title: "Entity (a user and a client may be combined)",
+        options: &[&[
+            OptionSpec::value("topic", Arity::One("topic"), "A topic."),
+            OptionSpec::value("group", Arity::One("id"), "A consumer, share or streams group."),
+            OptionSpec::value("broker", Arity::One("id"), "A broker."),
+            OptionSpec::flag("broker-defaults", "The defaults for all brokers."),
+            OptionSpec::value("broker-logger", Arity::One("id"), "The log levels of a broker."),
+            OptionSpec::value("client-metrics", Arity::One("name"), "A client metrics subscription."),
+            OptionSpec::value("user", Arity::One("name"), "The quotas or SCRAM credentials of a user."),
+            OptionSpec::flag("user-defaults", "The default quotas for users."),
+            OptionSpec::value("client", Arity::One("id"), "The quotas of a client ID."),
+            OptionSpec::flag("client-defaults", "The default quotas for client IDs."),
+            OptionSpec::value("ip", Arity::One("address"), "The connection quota of an IP address."),
+            OptionSpec::flag("ip-defaults", "The default connection quota."),
+        ]],
+    },
+    &Section {
+        title: "Entity, long form",
+        options: &[&[
+            OptionSpec::value(
+                "entity-type",
+                Arity::Repeated("type"),
+                "topics, groups, brokers, broker-loggers, client-metrics, users, clients or ips. Without a name, \
+                 --describe shows all entities of the type.",
+            ),
+            OptionSpec::value(
+                "entity-name",
+                Arity::Repeated("name"),
+                "The entity's name. Names pair with types in order.",
+            ),
+            OptionSpec::flag("entity-default", "In place of a name, the defaults for brokers, users, clients or ips."),
+        ]],
+    },
+    &Section {
+        title: "Configs",
+        options: &[&[
+            OptionSpec::flag("all", "With --describe, also show inherited and default values."),
+            OptionSpec::value(
+                "add-config",
+                Arity::One("name=value,..."),
+                "The configs to set. Put brackets around a value that contains a comma or an equals sign: \
+                 cleanup.policy=[compact,delete].",
+            ),
+            OptionSpec::value("add-config-file", Arity::One("file"), "Set the configs in this properties file."),
+            OptionSpec::value("delete-config", Arity::Repeated("name,..."), "The configs to delete. May be repeated."),
+        ]],
+    },
+    &CONNECTION,
+    &UNSUPPORTED,
+];
+
+/// The spec of `kafka-configs`.
+pub(in crate::tools) const KAFKA_CONFIGS: CommandSpec = CommandSpec {
+    command: "kafka-configs",
+    about: "Describe and alter configs, client quotas and SCRAM credentials.",
+    sections: CONFIGS_SECTIONS,
+    examples: &[
+        ("Set a topic's retention to one day", "--alter --topic orders --add-config retention.ms=86400000"),
+        ("Show the quotas and credentials of all users", "--describe --entity-type users"),
+    ],
+};
+
+/// The spec of `streamkeeper configs`.
+pub(in crate::tools) const CONFIGS: CommandSpec = CommandSpec {
+    command: "streamkeeper configs",
+    about: "Manage the configs and client quotas of any Kafka cluster.
+
+  configs describe TYPE [NAME]         Show the configs that are set
+  configs set TYPE NAME KEY=VALUE …    Set configs
+  configs unset TYPE NAME KEY …        Revert configs to their defaults
+
+TYPE is topic, group, broker, broker-logger, client-metrics, user, client or ip. An entity option can
+replace TYPE and NAME. The options are those of kafka-configs, whose syntax is also accepted.",
+    sections: CONFIGS_SECTIONS,
+    examples: &[
+        (
+            "Compact a topic and keep records for a day",
+            "set topic orders cleanup.policy=compact,delete retention.ms=86400000",
+        ),
+        ("Show every config of a group", "describe group billing --all"),
+        ("Limit each user to 1 MiB per second", "set --user-defaults producer_byte_rate=1048576"),
+    ],
+};
+
+const ACLS_SECTIONS: &[&Section] = &[
+    &Section {
+        title: ACTIONS_TITLE,
+        options: &[&[
+            OptionSpec::flag("list", "List the ACLs on the given resources, or all ACLs."),
+            OptionSpec::flag("add", "Add ACLs."),
+            OptionSpec::flag("remove", "Remove ACLs. Without a principal, remove all ACLs on the resources."),
+        ]],
+    },
+    &Section {
+        title: "Resources (may be repeated; the name '*' stands for all)",
+        options: &[&[
+            OptionSpec::value("topic", Arity::Repeated("topic"), "A topic."),
+            OptionSpec::value("group", Arity::Repeated("id"), "A group."),
+            OptionSpec::flag("cluster", "The cluster."),
+            OptionSpec::value("transactional-id", Arity::Repeated("id"), "A transactional ID."),
+            OptionSpec::value("delegation-token", Arity::Repeated("id"), "A delegation token."),
+            OptionSpec::value(
+                "user-principal",
+                Arity::Repeated("principal"),
+                "A user, as the owner of delegation tokens.",
+            ),
+            OptionSpec::value(
+                "resource-pattern-type",
+                Arity::One("type"),
+                "literal (default) or prefixed. --list and --remove also accept any, for both types, and match, for \
+                 every ACL that applies to the resource, including prefixes and '*'.",
+            ),
+        ]],
+    },
+    &Section {
+        title: "Principals and hosts (may be repeated)",
+        options: &[&[
+            OptionSpec::value(
+                "allow-principal",
+                Arity::Repeated("principal"),
+                "Allow this principal, such as User:alice.",
+            ),
+            OptionSpec::value("allow-host", Arity::Repeated("address"), "Allow only from this address (default: *)."),
+            OptionSpec::value(
+                "deny-principal",
+                Arity::Repeated("principal"),
+                "Deny this principal. Deny overrides allow.",
+            ),
+            OptionSpec::value("deny-host", Arity::Repeated("address"), "Deny only from this address (default: *)."),
+            OptionSpec::value(
+                "principal",
+                Arity::Repeated("principal"),
+                "With --list, show only this principal's ACLs.",
+            ),
+        ]],
+    },
+    &Section {
+        title: "Operations",
+        options: &[&[
+            OptionSpec::value(
+                "operation",
+                Arity::Repeated("name"),
+                "All (default), Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs, \
+                 AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or TwoPhaseCommit. May be repeated.",
+            ),
+            OptionSpec::flag(
+                "producer",
+                "Write, Describe and Create on the topics, and Write and Describe on the transactional IDs.",
+            ),
+            OptionSpec::flag("idempotent", "With --producer, also IdempotentWrite on the cluster."),
+            OptionSpec::flag("consumer", "Read and Describe on the topics, and Read on the groups."),
+            OptionSpec::flag("force", "Remove ACLs without asking for confirmation."),
+        ]],
+    },
+    &CONNECTION,
+    &UNSUPPORTED,
+];
+
+/// The spec of `kafka-acls`.
+pub(in crate::tools) const KAFKA_ACLS: CommandSpec = CommandSpec {
+    command: "kafka-acls",
+    about: "List, add and remove ACLs.",
+    sections: ACLS_SECTIONS,
+    examples: &[
+        ("Let a user consume a topic", "--add --allow-principal User:alice --consumer --topic orders --group billing"),
+        ("List every ACL that applies to a topic", "--list --topic orders --resource-pattern-type match"),
+    ],
+};
+
+/// The spec of `streamkeeper acls`.
+pub(in crate::tools) const ACLS: CommandSpec = CommandSpec {
+    command: "streamkeeper acls",
+    about: "Manage the ACLs of any Kafka cluster.
+
+  acls [list [PRINCIPAL …]]   List ACLs
+  acls allow PRINCIPAL …      Add ACLs that allow operations on resources
+  acls deny PRINCIPAL …       Add ACLs that deny operations on resources
+  acls remove                 Remove the ACLs that the options describe
+
+A principal without a type is a user, and --operation accepts a comma-separated list. The options
+are those of kafka-acls, whose syntax is also accepted.",
+    sections: ACLS_SECTIONS,
+    examples: &[
+        ("Let a user consume a topic", "allow alice --consumer --topic orders --group billing"),
+        ("List every ACL that applies to a topic", "list --topic orders --resource-pattern-type match"),
+        ("Revoke a permission", "remove --allow-principal alice --operation read --topic orders"),
+    ],
+};
+
+/// The spec of `streamkeeper users`.
+pub(in crate::tools) const USERS: CommandSpec = CommandSpec {
+    command: "streamkeeper users",
+    about: "Manage the SCRAM users of any Kafka cluster.
+
+  users [list [NAME]]    List users and their mechanisms
+  users create NAME      Create a user
+  users alter NAME       Change a user's password
+  users delete NAME      Delete a user's credentials
+
+The password is read from --password-file, or else from stdin. A terminal prompts for it twice.",
+    sections: &[
+        &Section {
+            title: "User and credentials",
+            options: &[&[
+                OptionSpec::value("user", Arity::One("name"), "In place of NAME, for a name that contains a colon."),
+                OptionSpec::value("password-file", Arity::One("file"), "Read the password from this one-line file."),
+                OptionSpec::value(
+                    "mechanism",
+                    Arity::One("name"),
+                    "SCRAM-SHA-256 or SCRAM-SHA-512. The default is both for create, and otherwise those that the \
+                     user has.",
+                ),
+                OptionSpec::value(
+                    "iterations",
+                    Arity::One("count"),
+                    "The iteration count, from 4096 to 16384. The default is the current count, or 4096.",
+                ),
+                OptionSpec::flag("if-not-exists", "With create, do nothing if the user exists."),
+                OptionSpec::flag("if-exists", "With delete, do not fail if the user does not exist."),
+                OptionSpec::unsupported("password", "other users can see arguments; use stdin or --password-file"),
+            ]],
+        },
+        &CONNECTION,
+    ],
+    examples: &[
+        ("Create a user, with a prompt for the password", "create alice"),
+        ("Change the password from a script", "alter alice --password-file /run/secrets/alice"),
+    ],
+};

@@ -1,0 +1,382 @@
+//! The options and `--help` texts of the produce and consume commands, both native and Kafka-compatible.
+
+use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+
+const CLIENT: &[OptionSpec] = &[
+    OptionSpec::value("bootstrap-server", Arity::One("host:port"), "Comma-separated list of brokers to connect to."),
+    OptionSpec::value("command-config", Arity::One("file"), "Read client properties from this file."),
+];
+const PROPERTIES: &[OptionSpec] =
+    &[OptionSpec::value("command-property", Arity::Repeated("name=value"), "Set a client property. May be repeated.")];
+const HELP_AND_VERSION: &[OptionSpec] =
+    &[OptionSpec::flag("help", "Print help."), OptionSpec::flag("version", "Print the version.")];
+
+const TOPIC: OptionSpec = OptionSpec::value("topic", Arity::One("topic"), "The topic name.");
+const REGISTRY: OptionSpec = OptionSpec::value(
+    "schema-registry",
+    Arity::One("url"),
+    "Convert between JSON and Avro, Protobuf or JSON Schema records with the schemas in this Confluent-compatible \
+     registry. Accepts a comma-separated list.",
+);
+const SKIP_ERRORS: OptionSpec =
+    OptionSpec::flag("skip-message-on-error", "Skip records that cannot be formatted instead of exiting.");
+const DEPRECATED_ALIAS: &str = "Deprecated alias for the corresponding option above.";
+const NO_EFFECT: &str = "Accepted, no effect: records are sent in large batches, and every batch must be acknowledged.";
+
+/// The spec of `streamkeeper produce`.
+pub(in crate::tools) const PRODUCE: CommandSpec = CommandSpec {
+    command: "streamkeeper produce",
+    about: "Write each line of stdin as a record to a topic in any Kafka cluster: produce TOPIC.
+Exits with code 0 only if every record was acknowledged.",
+    sections: &[
+        &Section {
+            title: "Input",
+            options: &[&[
+                OptionSpec::value(
+                    "topic",
+                    Arity::One("topic"),
+                    "The topic to write to, instead of the TOPIC argument.",
+                ),
+                OptionSpec::value("key", Arity::One("text"), "Use this key for every record."),
+                OptionSpec::value(
+                    "key-separator",
+                    Arity::One("text"),
+                    "Split each line into key and value at this separator. Use \\t for a tab.",
+                ),
+                OptionSpec::value(
+                    "header",
+                    Arity::Repeated("name=value"),
+                    "Add a header to every record. Also accepts name:value, or just a name for a null value. \
+                     May be repeated.",
+                ),
+                OptionSpec::flag(
+                    "tombstone",
+                    "Write empty values as null (tombstones), which delete their keys from a compacted topic.",
+                ),
+                OptionSpec::flag(
+                    "json",
+                    "Parse each line as a JSON record, as printed by consume --json: {\"key\": …, \"value\": \
+                     …}. If no topic is given, each record's own topic is used.",
+                ),
+            ]],
+        },
+        &Section {
+            title: "Schemas",
+            options: &[&[
+                REGISTRY,
+                OptionSpec::value(
+                    "value-subject",
+                    Arity::One("subject"),
+                    "The subject of the values' schema (default: TOPIC-value).",
+                ),
+                OptionSpec::value(
+                    "value-version",
+                    Arity::One("version"),
+                    "The subject's version: a number or latest (default).",
+                ),
+                OptionSpec::value(
+                    "value-schema-id",
+                    Arity::One("id"),
+                    "The id of the values' schema, instead of a subject.",
+                ),
+                OptionSpec::value(
+                    "value-message",
+                    Arity::One("name"),
+                    "The Protobuf message of values (default: the schema's first).",
+                ),
+                OptionSpec::flag("plain-value", "Write values unchanged, and encode only keys."),
+                OptionSpec::value(
+                    "key-subject",
+                    Arity::One("subject"),
+                    "The subject of the keys' schema (default: TOPIC-key if it exists, and otherwise none).",
+                ),
+                OptionSpec::value("key-version", Arity::One("version"), "Like --value-version, for keys."),
+                OptionSpec::value("key-schema-id", Arity::One("id"), "Like --value-schema-id, for keys."),
+                OptionSpec::value("key-message", Arity::One("name"), "Like --value-message, for keys."),
+                OptionSpec::flag("plain-key", "Write keys unchanged, even if TOPIC-key exists."),
+            ]],
+        },
+        &Section {
+            title: "Producer options",
+            options: &[&[
+                OptionSpec::value(
+                    "partition",
+                    Arity::One("number"),
+                    "Write to this partition (default: the partition in the JSON record, or chosen by key).",
+                ),
+                OptionSpec::flag("by-key", "With --json, partition by key and ignore the partition in each record."),
+                OptionSpec::value("codec", Arity::One("name"), "Compress batches with gzip, snappy, lz4 or zstd."),
+                OptionSpec::value(
+                    "timeout",
+                    Arity::One("ms"),
+                    "Timeout for each batch, including retries (default: 30000).",
+                ),
+            ]],
+        },
+        &Section { title: "Connection", options: &[CLIENT, PROPERTIES, HELP_AND_VERSION] },
+    ],
+    examples: &[
+        ("Write one record", "orders <<< hello"),
+        ("Write a record with a key and a header", "orders --key 42 --header source=cli <<< hello"),
+        ("Write key:value lines from a file", "orders --key-separator : < orders.txt"),
+        ("Restore records saved with consume --json", "--json < backup.jsonl"),
+        ("Encode JSON lines with the schema of orders-value", "orders --schema-registry localhost:8081 < orders.jsonl"),
+    ],
+};
+
+/// The spec of `kafka-console-producer`.
+pub(in crate::tools) const CONSOLE_PRODUCER: CommandSpec = CommandSpec {
+    command: "kafka-console-producer",
+    about: "Write each line of stdin as a record. Exits with code 0 only if every record was acknowledged.",
+    sections: &[
+        &Section {
+            title: "Input",
+            options: &[&[
+                TOPIC,
+                OptionSpec::value(
+                    "reader-property",
+                    Arity::Repeated("name=value"),
+                    "Set a line reader property: parse.key, key.separator (default: tab), parse.headers, \
+                     headers.delimiter (default: tab), headers.separator (default: comma), headers.key.separator \
+                     (default: colon), null.marker or ignore.error. To encode JSON, set schema.registry.url, and \
+                     optionally value.schema, value.schema.file or value.schema.id. May be repeated.",
+                ),
+                OptionSpec::value("reader-config", Arity::One("file"), "Read line reader properties from this file."),
+                OptionSpec::value("property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                OptionSpec::value(
+                    "line-reader",
+                    Arity::One("class"),
+                    "Encode JSON with a schema: AvroMessageReader, ProtobufMessageReader or JsonSchemaMessageReader.",
+                ),
+            ]],
+        },
+        &Section {
+            title: "Producer options",
+            options: &[&[
+                OptionSpec::value(
+                    "compression-codec",
+                    Arity::Optional("name"),
+                    "Compression codec: none, gzip, snappy, lz4 or zstd. Without a value, gzip is used.",
+                ),
+                OptionSpec::value(
+                    "request-required-acks",
+                    Arity::One("acks"),
+                    "Required acknowledgements: all or 1 (treated as all).",
+                ),
+                OptionSpec::value(
+                    "max-block-ms",
+                    Arity::One("ms"),
+                    "Timeout for each batch, including retries (default: 30000).",
+                ),
+                OptionSpec::flag("sync", NO_EFFECT),
+                OptionSpec::value("batch-size", Arity::One("bytes"), NO_EFFECT),
+                OptionSpec::value("timeout", Arity::One("ms"), NO_EFFECT),
+                OptionSpec::value("max-memory-bytes", Arity::One("bytes"), NO_EFFECT),
+                OptionSpec::value("max-partition-memory-bytes", Arity::One("bytes"), NO_EFFECT),
+                OptionSpec::value(
+                    "message-send-max-retries",
+                    Arity::One("count"),
+                    "Accepted, no effect: a batch is retried until the timeout.",
+                ),
+                OptionSpec::value("metadata-expiry-ms", Arity::One("ms"), "How often to check for new partitions."),
+                OptionSpec::value("request-timeout-ms", Arity::One("ms"), "Timeout for a single request."),
+                OptionSpec::value("retry-backoff-ms", Arity::One("ms"), "Delay before the first retry."),
+                OptionSpec::value("socket-buffer-size", Arity::One("bytes"), NO_EFFECT),
+            ]],
+        },
+        &Section {
+            title: "Connection",
+            options: &[
+                CLIENT,
+                PROPERTIES,
+                &[
+                    OptionSpec::value("producer.config", Arity::One("file"), DEPRECATED_ALIAS),
+                    OptionSpec::value("producer-property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                ],
+                HELP_AND_VERSION,
+            ],
+        },
+    ],
+    examples: &[
+        ("Write the lines of a file", "--topic orders < orders.txt"),
+        ("Write key:value lines", "--topic orders --reader-property parse.key=true --reader-property key.separator=:"),
+    ],
+};
+
+/// The spec of `streamkeeper consume`.
+pub(in crate::tools) const CONSUME: CommandSpec = CommandSpec {
+    command: "streamkeeper consume",
+    about: "Print records from topics in any Kafka cluster, one per line: consume TOPIC …
+Exits after reading the existing records, unless --follow is given.",
+    sections: &[
+        &Section {
+            title: "Record selection",
+            options: &[&[
+                OptionSpec::value(
+                    "topic",
+                    Arity::Repeated("topic"),
+                    "A topic to read, instead of the TOPIC argument. May be repeated.",
+                ),
+                OptionSpec::value("partition", Arity::One("number"), "Read only this partition."),
+                OptionSpec::value(
+                    "from",
+                    Arity::One("position"),
+                    "Where to start: beginning (default), end, an offset, a time such as 2026-01-31T12:00:00Z, \
+                     or an age such as 30m or 2d.",
+                ),
+                OptionSpec::flag("from-beginning", "Same as --from beginning."),
+                OptionSpec::value(
+                    "last",
+                    Arity::One("count"),
+                    "Read this many of the newest records across all partitions.",
+                ),
+                OptionSpec::flag("follow", "Keep waiting for new records until interrupted with Ctrl-C."),
+                OptionSpec::value(
+                    "max-messages",
+                    Arity::One("count"),
+                    "Exit after this many records (-1 for no limit).",
+                ),
+                OptionSpec::value(
+                    "timeout-ms",
+                    Arity::One("ms"),
+                    "Exit if no record arrives for this long. The exit code is 1 if expected records are missing.",
+                ),
+                OptionSpec::value(
+                    "isolation-level",
+                    Arity::One("level"),
+                    "read_uncommitted (default), or read_committed to skip aborted transactions.",
+                ),
+                OptionSpec::value(
+                    "group",
+                    Arity::One("id"),
+                    "Join this consumer group, resume from its committed offsets and commit the printed \
+                     records. --from applies only to partitions without a committed offset.",
+                ),
+            ]],
+        },
+        &Section {
+            title: "Output",
+            options: &[&[
+                OptionSpec::flag(
+                    "json",
+                    "Print each record as a JSON object with all fields, as accepted by produce --json.",
+                ),
+                OptionSpec::value(
+                    "key-separator",
+                    Arity::One("text"),
+                    "Also print keys, followed by this separator. Use \\t for a tab.",
+                ),
+                OptionSpec::value(
+                    "value-as",
+                    Arity::One("type"),
+                    "Decode values as this type, such as long, integer, double, bytes (escaped) or schema. With \
+                     --schema-registry, the default is to decode the values that name a schema.",
+                ),
+                OptionSpec::value("key-as", Arity::One("type"), "Decode keys as this type (see --value-as)."),
+                REGISTRY,
+                SKIP_ERRORS,
+            ]],
+        },
+        &Section { title: "Connection", options: &[CLIENT, PROPERTIES, HELP_AND_VERSION] },
+    ],
+    examples: &[
+        ("Print the last ten records", "orders --last 10"),
+        (
+            "Wait for three records, with a timeout of ten seconds",
+            "orders --follow --max-messages 3 --timeout-ms 10000",
+        ),
+        ("Save a topic to a file", "orders --json > orders.jsonl"),
+        ("Print Avro, Protobuf or JSON Schema records as JSON", "orders --schema-registry localhost:8081"),
+    ],
+};
+
+/// The spec of `kafka-console-consumer`.
+pub(in crate::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
+    command: "kafka-console-consumer",
+    about: "Print records as they arrive, one per line.",
+    sections: &[
+        &Section {
+            title: "Record selection",
+            options: &[&[
+                TOPIC,
+                OptionSpec::value(
+                    "include",
+                    Arity::One("pattern"),
+                    "Read all topics that match this regex, instead of --topic.",
+                ),
+                OptionSpec::value("partition", Arity::One("number"), "Read only this partition."),
+                OptionSpec::value(
+                    "offset",
+                    Arity::One("offset"),
+                    "With --partition, the offset to start at: a number, earliest or latest.",
+                ),
+                OptionSpec::flag("from-beginning", "Start at the earliest record instead of the end of the log."),
+                OptionSpec::value(
+                    "max-messages",
+                    Arity::One("count"),
+                    "Exit after this many records (-1 for no limit).",
+                ),
+                OptionSpec::value("timeout-ms", Arity::One("ms"), "Exit if no record arrives for this long."),
+                OptionSpec::value(
+                    "isolation-level",
+                    Arity::One("level"),
+                    "read_uncommitted (default), or read_committed to skip aborted transactions.",
+                ),
+                OptionSpec::value(
+                    "group",
+                    Arity::One("id"),
+                    "Join this consumer group and resume from its committed offsets.",
+                ),
+            ]],
+        },
+        &Section {
+            title: "Output",
+            options: &[&[
+                OptionSpec::value(
+                    "formatter-property",
+                    Arity::Repeated("name=value"),
+                    "Set a formatter property: print.timestamp, print.partition, print.offset, print.epoch, \
+                     print.headers, print.key, print.value (each true or false), key.separator, line.separator, \
+                     headers.separator, null.literal, key.deserializer, value.deserializer, header.deserializer, \
+                     schema.registry.url, print.schema.ids or schema.id.separator. May be repeated.",
+                ),
+                OptionSpec::value("formatter-config", Arity::One("file"), "Read formatter properties from this file."),
+                OptionSpec::value("property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                OptionSpec::value(
+                    "key-deserializer",
+                    Arity::One("class"),
+                    "Deserializer for keys: one of Kafka's built-in classes, such as LongDeserializer.",
+                ),
+                OptionSpec::value(
+                    "value-deserializer",
+                    Arity::One("class"),
+                    "Deserializer for values (see --key-deserializer).",
+                ),
+                OptionSpec::value(
+                    "formatter",
+                    Arity::One("class"),
+                    "Message formatter: DefaultMessageFormatter, NoOpMessageFormatter, AvroMessageFormatter, \
+                     ProtobufMessageFormatter or JsonSchemaMessageFormatter.",
+                ),
+                SKIP_ERRORS,
+                OptionSpec::unsupported("enable-systest-events", "it is only used by Kafka's system tests"),
+            ]],
+        },
+        &Section {
+            title: "Connection",
+            options: &[
+                CLIENT,
+                PROPERTIES,
+                &[
+                    OptionSpec::value("consumer.config", Arity::One("file"), DEPRECATED_ALIAS),
+                    OptionSpec::value("consumer-property", Arity::Repeated("name=value"), DEPRECATED_ALIAS),
+                ],
+                HELP_AND_VERSION,
+            ],
+        },
+    ],
+    examples: &[
+        ("Print all records with their keys", "--topic orders --from-beginning --formatter-property print.key=true"),
+        ("Consume in a group", "--topic orders --group billing"),
+    ],
+};

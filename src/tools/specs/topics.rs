@@ -1,0 +1,150 @@
+//! The options and `--help` texts of `kafka-topics` and `streamkeeper topics`.
+
+use super::CONNECTION;
+use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+
+const ACTIONS: Section = Section {
+    title: "Actions (choose one)",
+    options: &[&[
+        OptionSpec::flag("list", "List topic names."),
+        OptionSpec::flag("describe", "Show the partitions and configs of topics."),
+        OptionSpec::flag("create", "Create a topic."),
+        OptionSpec::flag("alter", "Alter a topic."),
+        OptionSpec::flag("delete", "Delete topics and all their records."),
+    ]],
+};
+
+const SELECTION: &[OptionSpec] = &[
+    OptionSpec::value(
+        "topic",
+        Arity::Repeated("topic"),
+        "The topic to act on. Except with --create, this may be a comma-separated list or a regex such as \
+         'orders-.*'. --list and --describe default to all topics.",
+    ),
+    OptionSpec::value("topic-id", Arity::One("id"), "With --describe, select the topic with this ID."),
+    OptionSpec::flag("exclude-internal", "Exclude Kafka's internal topics."),
+    OptionSpec::flag("if-exists", "Do not fail if the topic does not exist."),
+    OptionSpec::flag("if-not-exists", "With --create, do nothing if the topic already exists."),
+];
+
+const PARTITIONS: &[OptionSpec] = &[
+    OptionSpec::value(
+        "partitions",
+        Arity::One("count"),
+        "The number of partitions. --alter can only increase it, which may change the partition that a key maps \
+         to.",
+    ),
+    OptionSpec::value(
+        "replication-factor",
+        Arity::One("count"),
+        "With --create, the number of replicas of each partition.",
+    ),
+];
+
+const DESCRIBE_FILTERS: Section = Section {
+    title: "Filters for --describe (choose one)",
+    options: &[&[
+        OptionSpec::flag("topics-with-overrides", "Show only topics with config overrides, without their partitions."),
+        OptionSpec::flag("unavailable-partitions", "Show only partitions that have no leader."),
+        OptionSpec::flag("under-replicated-partitions", "Show only partitions that have out-of-sync replicas."),
+        OptionSpec::flag(
+            "under-min-isr-partitions",
+            "Show only partitions with fewer in-sync replicas than min.insync.replicas.",
+        ),
+        OptionSpec::flag(
+            "at-min-isr-partitions",
+            "Show only partitions with exactly min.insync.replicas in-sync replicas.",
+        ),
+    ]],
+};
+
+const UNSUPPORTED: Section = Section {
+    title: "",
+    options: &[&[
+        OptionSpec::unsupported(
+            "replica-assignment",
+            "the brokers assign replicas; use --partitions and --replication-factor",
+        ),
+        OptionSpec::unsupported("partition-size-limit-per-response", "all partitions are fetched in one request"),
+    ]],
+};
+
+/// The spec of `kafka-topics`.
+pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
+    command: "kafka-topics",
+    about: "Create, list, describe, alter and delete topics.",
+    sections: &[
+        &ACTIONS,
+        &Section { title: "Topic selection", options: &[SELECTION] },
+        &Section {
+            title: "Topic configuration",
+            options: &[
+                PARTITIONS,
+                &[
+                    OptionSpec::value(
+                        "config",
+                        Arity::Repeated("name=value"),
+                        "With --create, set a topic config. May be repeated.",
+                    ),
+                    OptionSpec::unsupported(
+                        "delete-config",
+                        "it was dropped in Kafka 4.0; use streamkeeper topics alter --delete-config",
+                    ),
+                ],
+            ],
+        },
+        &DESCRIBE_FILTERS,
+        &CONNECTION,
+        &UNSUPPORTED,
+    ],
+    examples: &[
+        ("Create a topic", "--create --topic orders --partitions 6"),
+        ("Show a topic's partitions", "--describe --topic orders"),
+    ],
+};
+
+/// The spec of `streamkeeper topics`.
+pub(in crate::tools) const NATIVE: CommandSpec = CommandSpec {
+    command: "streamkeeper topics",
+    about: "Manage the topics of any Kafka cluster.
+
+  topics                   List topics
+  topics create TOPIC …    Create topics: orders, orders:6 or orders:6:cleanup.policy=compact
+  topics describe TOPIC …  Show partitions and configs
+  topics alter TOPIC …     Alter topics with --partitions, --config or --delete-config
+  topics delete TOPIC …    Delete topics and all their records
+  topics offsets …         Print the offsets of partitions, like kafka-get-offsets
+  topics delete-records …  Delete the oldest records of partitions, like kafka-delete-records
+
+The options below are those of kafka-topics, whose syntax is also accepted.
+The last two commands have their own --help.",
+    sections: &[
+        &ACTIONS,
+        &Section { title: "Topic selection", options: &[SELECTION] },
+        &Section {
+            title: "Topic configuration",
+            options: &[
+                PARTITIONS,
+                &[
+                    OptionSpec::value(
+                        "config",
+                        Arity::Repeated("name=value"),
+                        "With --create or --alter, set a topic config. May be repeated.",
+                    ),
+                    OptionSpec::value(
+                        "delete-config",
+                        Arity::Repeated("name"),
+                        "With --alter, reset this topic config to the broker default. May be repeated.",
+                    ),
+                ],
+            ],
+        },
+        &DESCRIBE_FILTERS,
+        &CONNECTION,
+        &UNSUPPORTED,
+    ],
+    examples: &[
+        ("Create two topics, one of them compacted", "create orders:6 prices:1:cleanup.policy=compact"),
+        ("Set the retention to one day", "alter orders --config retention.ms=86400000"),
+    ],
+};

@@ -1,0 +1,118 @@
+//! `--describe` for topics: one summary line per topic and one line per partition.
+
+use std::fmt::Display;
+
+use serde_json::{Map, Value, json};
+
+use super::{Session, selected_topics};
+use crate::client::admin::{ConfigEntry, PartitionDescription, TopicDescription, all};
+use crate::tools::ToolError;
+use crate::tools::options::Options;
+use crate::tools::output::Format;
+use crate::types::TopicId;
+use crate::types::printable::printable;
+
+/// Describes the selected topics.
+pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
+    let mut topics = selected_topics(session).await?;
+    let options = &session.options;
+    if let Some(id) = options.value("topic-id") {
+        topics.retain(|topic| Some(topic.topic_id) == TopicId::parse(id));
+        if topics.is_empty() && !options.has("if-exists") {
+            return Err(ToolError::Failed(format!("TopicId '{id}' does not exist as expected")));
+        }
+    }
+    topics.retain(|topic| !(topic.is_internal && options.has("exclude-internal")));
+    let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
+    let mut configs = all(session.admin.topic_configs(&names).await?)?;
+    for topic in &topics {
+        let configs = configs.remove(&topic.name).unwrap_or_default();
+        let overrides: Vec<&ConfigEntry> = configs.iter().filter(|config| !config.is_default).collect();
+        let min_isr_config = configs.iter().find(|config| config.name == "min.insync.replicas");
+        let min_isr = min_isr_config.and_then(|config| config.value.as_ref()?.parse().ok()).unwrap_or(1);
+        let partitions: Vec<(&i32, &PartitionDescription)> = topic
+            .partitions
+            .iter()
+            .filter(|(_, partition)| matches_filters(&session.options, partition, min_isr))
+            .collect();
+        let has_partition_filter = PARTITION_FILTERS.iter().any(|filter| session.options.has(filter));
+        if session.options.has("topics-with-overrides") && overrides.is_empty()
+            || has_partition_filter && partitions.is_empty()
+        {
+            continue;
+        }
+        if session.output.format() == Format::Json {
+            session.output.object(to_json(topic, &overrides, &partitions));
+            continue;
+        }
+        if !has_partition_filter {
+            session.output.data(&topic_line(topic, &overrides));
+        }
+        if !session.options.has("topics-with-overrides") {
+            for (index, partition) in partitions {
+                session.output.data(&partition_line(&topic.name, *index, partition));
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The options that filter partitions and suppress the topic summary line.
+const PARTITION_FILTERS: [&str; 4] =
+    ["unavailable-partitions", "under-replicated-partitions", "under-min-isr-partitions", "at-min-isr-partitions"];
+
+fn matches_filters(options: &Options, partition: &PartitionDescription, min_isr: usize) -> bool {
+    let in_sync = partition.in_sync_replicas.len();
+    !(options.has("unavailable-partitions") && partition.leader.is_some()
+        || options.has("under-replicated-partitions") && in_sync >= partition.replicas.len()
+        || options.has("under-min-isr-partitions") && in_sync >= min_isr
+        || options.has("at-min-isr-partitions") && in_sync != min_isr)
+}
+
+fn replication_factor(topic: &TopicDescription) -> usize {
+    topic.partitions.values().next().map_or(0, |partition| partition.replicas.len())
+}
+
+fn topic_line(topic: &TopicDescription, configs: &[&ConfigEntry]) -> String {
+    let config = |config: &&ConfigEntry| format!("{}={}", config.name, config.value.as_deref().unwrap_or_default());
+    let configs: Vec<String> = configs.iter().map(config).collect();
+    format!(
+        "Topic: {}\tTopicId: {}\tPartitionCount: {}\tReplicationFactor: {}\tConfigs: {}\n",
+        topic.name,
+        topic.topic_id,
+        topic.partitions.len(),
+        replication_factor(topic),
+        printable(&configs.join(","))
+    )
+}
+
+fn partition_line(name: &str, index: i32, partition: &PartitionDescription) -> String {
+    let leader = partition.leader.as_ref().map_or_else(|| "none".to_owned(), |leader| leader.id.to_string());
+    let (replicas, in_sync) = (comma_separated(&partition.replicas), comma_separated(&partition.in_sync_replicas));
+    format!("\tTopic: {name}\tPartition: {index}\tLeader: {leader}\tReplicas: {replicas}\tIsr: {in_sync}\n")
+}
+
+fn comma_separated(items: &[impl Display]) -> String {
+    items.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+fn to_json(topic: &TopicDescription, configs: &[&ConfigEntry], partitions: &[(&i32, &PartitionDescription)]) -> Value {
+    let configs: Map<String, Value> =
+        configs.iter().map(|config| (config.name.clone(), config.value.clone().into())).collect();
+    let partition = |(index, partition): &(&i32, &PartitionDescription)| {
+        json!({
+            "partition": index,
+            "leader": partition.leader.as_ref().map(|leader| leader.id),
+            "replicas": partition.replicas,
+            "isr": partition.in_sync_replicas,
+        })
+    };
+    json!({
+        "topic": topic.name,
+        "topic_id": topic.topic_id.to_string(),
+        "partition_count": topic.partitions.len(),
+        "replication_factor": replication_factor(topic),
+        "configs": configs,
+        "partitions": partitions.iter().map(partition).collect::<Vec<_>>(),
+    })
+}
