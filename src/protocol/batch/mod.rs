@@ -5,6 +5,7 @@
 //! is streamed with a size limit.
 //!
 //! - [`BatchHeader`] parses the fixed 61-byte header and checks the CRC.
+//! - `split` iterates over the batches in a buffer.
 //! - [`set_base_offset`] and the other setters patch a batch in place.
 //! - [`records`] and [`RecordIter`] read the records of a batch. [`RecordShapes`] scans them without buffering.
 //! - [`validate()`] checks a client's batch before it is appended.
@@ -21,6 +22,7 @@ mod lz4;
 mod record;
 mod retain;
 mod snappy;
+mod split;
 mod stream;
 mod validate;
 mod varint;
@@ -44,6 +46,7 @@ pub use header::{
 pub use iter::{RecordIter, RecordShape, RecordShapes, records};
 pub use record::{Headers, Record};
 pub(crate) use retain::retain;
+pub(crate) use split::split;
 pub(crate) use stream::{Chunk, FieldKind, RecordInfo, RecordStream};
 pub use validate::{Invalid, RecordError, Rules, Validated, decompressed_bytes_max, validate};
 pub(crate) use validate::{validate_with_effort, validate_within};
