@@ -119,17 +119,28 @@ impl Bench {
         plan: Plan,
         mut measure: impl FnMut(&mut Self, Subject, Duration) -> Sample,
     ) -> Results {
-        let subjects: Vec<_> = plan.subjects.iter().copied().filter(|each| each.is_enabled(&self.options)).collect();
+        let mut subjects = plan.subjects.to_vec();
+        subjects.retain(|subject| subject.is_enabled(&self.options));
         for subject in subjects.iter().filter(|subject| **subject != Subject::Disk && !plan.warm_up.is_zero()) {
             measure(self, *subject, plan.warm_up);
         }
-        let mut measure_and_log = |subject: &Subject| {
-            let sample = measure(self, *subject, plan.duration);
-            let values: Vec<_> = sample.iter().map(|(metric, value)| format!("{} {value:.2}", metric.name)).collect();
-            eprintln!("  {subject:?}: {}", values.join("; "));
-            (*subject, sample)
-        };
-        Results((0..plan.rounds).map(|_| subjects.iter().map(&mut measure_and_log).collect()).collect())
+        let mut rounds = Vec::new();
+        for _ in 0..plan.rounds {
+            let mut samples = BTreeMap::new();
+            for &subject in &subjects {
+                let sample = measure(self, subject, plan.duration);
+                let values: Vec<_> =
+                    sample.iter().map(|(metric, value)| format!("{} {value:.2}", metric.name)).collect();
+                eprintln!("  {subject:?}: {}", values.join("; "));
+                samples.insert(subject, sample);
+            }
+            rounds.push(samples);
+            // The subject that runs last in a round has longer write tails, so the subjects take turns.
+            if !subjects.is_empty() {
+                subjects.rotate_left(1);
+            }
+        }
+        Results(rounds)
     }
 
     /// Adds a row with the medians of each metric to the table.
