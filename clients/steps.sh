@@ -5,13 +5,18 @@
 # test_LANGUAGE runs a package's own tests against STREAMKEEPER_BINARY. try_LANGUAGE then installs the built package in
 # `work` and runs the first example of its README with the bundled binary.
 
-# example PACKAGE LANGUAGE [N] prints the Nth code block (default: the first) in that language from the package's README.
-example() {
-  awk -v start="\`\`\`$2" -v wanted="${3:-1}" '
+# code_block PAGE LANGUAGE N prints the Nth code block in that language.
+code_block() {
+  awk -v start="\`\`\`$2" -v wanted="$3" '
     /^```/ { inside = 0 }
     inside && seen == wanted
     $0 == start { inside = 1; seen++ }
-  ' "$clients/$1/README.md"
+  ' "$1"
+}
+
+# example PACKAGE LANGUAGE [N] prints a code block (default: the first) of the package's README.
+example() {
+  code_block "$clients/$1/README.md" "$2" "${3:-1}"
 }
 
 # for_each_language FUNCTION_PREFIX [LANGUAGE...] calls PREFIX_LANGUAGE in a subshell with its own `work`.

@@ -3,8 +3,9 @@
 The bug commits a record's offset before processing the record. If processing then fails, the record is lost.
 """
 
-from common import new_producer, options, poll, position_after, stopping, supervise
 from confluent_kafka import Consumer
+
+from common import new_producer, options, poll, position_after, stopping, supervise
 
 
 def copy(consumer: Consumer) -> None:

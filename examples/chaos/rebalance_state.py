@@ -6,8 +6,9 @@ that offset are added twice.
 
 from contextlib import suppress
 
-from common import new_producer, options, poll, position_after, stopping, supervise
 from confluent_kafka import Consumer, KafkaException, TopicPartition
+
+from common import new_producer, options, poll, position_after, stopping, supervise
 
 
 def add_up(consumer: Consumer) -> None:

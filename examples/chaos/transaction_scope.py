@@ -4,8 +4,9 @@ The bug writes the output with a second producer, outside the transaction. If th
 and is written again.
 """
 
-from common import new_producer, options, poll, position_after, stopping, supervise
 from confluent_kafka import Consumer
+
+from common import new_producer, options, poll, position_after, stopping, supervise
 
 
 def copy(consumer: Consumer) -> None:

@@ -42,10 +42,13 @@ pub(super) struct Shim {
 
 /// Compiles the shim into `dir`.
 pub(super) fn compile(dir: &Path) -> Result<ShimLibrary, TortureError> {
-    let (source, library) = (dir.join("machine.c"), dir.join("machine.so"));
+    let source = dir.join("machine.c");
+    let library = dir.join("machine.so");
     fs::write(&source, SOURCE).map_err(TortureError::io("write", &source))?;
     let mut command = Command::new("cc");
-    command.args(["-O1", "-w", "-shared", "-fPIC", "-o"]).arg(&library).arg(&source).args(["-ldl", "-lpthread"]);
+    // Warnings are errors only in CI, because a user's compiler may know more of them.
+    command.args(["-O1", "-Wall", "-Wextra", "-shared", "-fPIC"]);
+    command.arg("-o").arg(&library).arg(&source).args(["-ldl", "-lpthread"]);
     // Use a separate process group, so that Ctrl-C does not kill the compiler and get reported as a compile error.
     let compiled = command.stdin(Stdio::null()).process_group(0).output().map_err(TortureError::NoCompiler)?;
     if compiled.status.success() {
@@ -58,7 +61,8 @@ impl Shim {
     /// Sets up the shim for the data directory `data`, which must exist and be empty. `dir` is the shim's working
     /// directory.
     pub(super) fn new(library: &ShimLibrary, dir: &Path, data: &Path) -> Result<Self, TortureError> {
-        let (synced, control_path) = (dir.join("synced"), dir.join("orders"));
+        let synced = dir.join("synced");
+        let control_path = dir.join("orders");
         fs::create_dir_all(&synced).map_err(TortureError::io("create", &synced))?;
         let control_file = File::create(&control_path).map_err(TortureError::io("create", &control_path))?;
         let shim = Self { library: library.path(), dir: dir.to_owned(), data: data.to_owned(), control_file };

@@ -60,7 +60,7 @@ def check(name):
 def equal(expected, found):
     """Asserts equality. For lists, reports only the first difference."""
     if isinstance(expected, list):
-        for at, (left, right) in enumerate(zip(expected, found)):
+        for at, (left, right) in enumerate(zip(expected, found, strict=False)):
             assert left == right, f"at {at}: expected {left}, found {right}"
         expected, found = f"{len(expected)} records", f"{len(found)} records"
     assert expected == found, f"expected {expected}, found {found}"

@@ -131,7 +131,10 @@ async def expect_fenced(writer):
 
 async def expect_transactions(isolation, *transactions):
     expected = story.values(*transactions)
-    is_done = lambda read: any(message.value == expected[-1] for message in read)
+
+    def is_done(messages):
+        return any(message.value == expected[-1] for message in messages)
+
     for messages in (await read(PARTITIONS, is_done, isolation_level=isolation)).values():
         equal(expected, [message.value for message in messages])
 

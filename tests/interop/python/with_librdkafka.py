@@ -160,7 +160,10 @@ def expect_fenced(writer):
 
 def expect_transactions(isolation, *transactions):
     expected = story.values(*transactions)
-    is_done = lambda read: any(message.value() == expected[-1] for message in read)
+
+    def is_done(messages):
+        return any(message.value() == expected[-1] for message in messages)
+
     for messages in read([0, 1], is_done, **{"isolation.level": isolation}).values():
         equal(expected, [message.value() for message in messages])
 

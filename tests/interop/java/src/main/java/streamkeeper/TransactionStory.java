@@ -101,6 +101,7 @@ final class TransactionStory {
         producer.flush();
     }
 
+    @SuppressWarnings("removal") // The group has no consumer that could supply its metadata.
     private void sendOffset(KafkaProducer<String, String> producer, long offset) {
         producer.sendOffsetsToTransaction(Map.of(partitions.get(0), new OffsetAndMetadata(offset)), new ConsumerGroupMetadata(group));
     }
