@@ -8,29 +8,43 @@ use regex::{Captures, Regex};
 /// sign.
 static DURATION: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
-        r"(?xi)^ ([-+])? P (?:([-+]?\d+)D)?
-          (?: T (?:([-+]?\d+)H)? (?:([-+]?\d+)M)? (?:([-+]?\d+)(?:[.,](\d{0,9}))?S)? )? $",
+        r"(?xi)^ (?<sign>[-+])? P (?:(?<days>[-+]?\d+)D)?
+          (?: T (?:(?<hours>[-+]?\d+)H)? (?:(?<minutes>[-+]?\d+)M)?
+                (?:(?<seconds>[-+]?\d+)(?:[.,](?<fraction>\d{0,9}))?S)? )? $",
     )
     .expect("the regex is valid")
 });
 
+/// The components of a duration, by their names in [`DURATION`], with their units in milliseconds.
+const COMPONENTS: [(&str, i64); 4] =
+    [("days", 86_400_000), ("hours", 3_600_000), ("minutes", 60_000), ("seconds", 1_000)];
+
 /// Parses a duration into milliseconds.
 pub(crate) fn parse_ms(text: &str) -> Option<i64> {
-    let parts = DURATION.captures(text).filter(|parts| parts.iter().skip(2).flatten().next().is_some());
-    // Reject a `T` that no component follows, as in `P1DT`.
-    duration_ms(&parts.filter(|_| !text.ends_with(['T', 't']))?)
+    let parts = DURATION.captures(text)?;
+    let has_component = COMPONENTS.iter().any(|(name, _)| parts.name(name).is_some());
+    // Also reject a `T` that no component follows, as in `P1DT`.
+    if !has_component || text.ends_with(['T', 't']) {
+        return None;
+    }
+    duration_ms(&parts)
 }
 
 fn duration_ms(parts: &Captures<'_>) -> Option<i64> {
+    let part = |name| parts.name(name).map(|part| part.as_str());
+
     let mut sum = 0_i64;
-    for (index, unit_ms) in [(2, 86_400_000), (3, 3_600_000), (4, 60_000), (5, 1_000)] {
-        let number = parts.get(index).map_or(Some(0), |part| part.as_str().parse::<i64>().ok())?;
-        sum = sum.checked_add(number.checked_mul(unit_ms)?)?;
+    for (name, unit_ms) in COMPONENTS {
+        if let Some(number) = part(name) {
+            let number: i64 = number.parse().ok()?;
+            sum = sum.checked_add(number.checked_mul(unit_ms)?)?;
+        }
     }
-    let digits = parts.get(6).map_or("", |digits| digits.as_str());
+
+    let digits = part("fraction").unwrap_or("");
     let fraction_ms: i64 = format!("{digits:0<3}").get(..3)?.parse().ok()?;
-    let is_seconds_negative = parts.get(5).is_some_and(|seconds| seconds.as_str().starts_with('-'));
+    let is_seconds_negative = part("seconds").is_some_and(|seconds| seconds.starts_with('-'));
     sum = sum.checked_add(if is_seconds_negative { -fraction_ms } else { fraction_ms })?;
-    let is_negative = parts.get(1).is_some_and(|sign| sign.as_str() == "-");
-    if is_negative { sum.checked_neg() } else { Some(sum) }
+
+    if part("sign") == Some("-") { sum.checked_neg() } else { Some(sum) }
 }

@@ -44,7 +44,8 @@ mod tests {
 
     #[test]
     fn the_same_seed_gives_the_same_stream() {
-        let (mut first, mut second) = (Rng::from_seed(7), Rng::from_seed(7));
+        let mut first = Rng::from_seed(7);
+        let mut second = Rng::from_seed(7);
         let stream: Vec<u64> = (0..4).map(|_| first.next_u64()).collect();
         assert_eq!(stream, (0..4).map(|_| second.next_u64()).collect::<Vec<_>>());
         assert_eq!(first.uuid_bytes(), second.uuid_bytes());

@@ -53,7 +53,11 @@ pub(crate) fn for_each(count: u64, run: impl Fn(u64, bool) -> i64 + Sync) {
     std::thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| {
-                while let Some(seed) = Some(next.fetch_add(1, Ordering::Relaxed)).filter(|seed| *seed < seeds.end) {
+                loop {
+                    let seed = next.fetch_add(1, Ordering::Relaxed);
+                    if seed >= seeds.end {
+                        break;
+                    }
                     slowest_ms.fetch_max(run_one(seed, false).unsigned_abs(), Ordering::Relaxed);
                 }
             });

@@ -70,10 +70,16 @@ pub(crate) struct IpRange {
 impl IpRange {
     /// Returns `None` unless `text` is an IP address or a CIDR range. Host names are never resolved.
     pub(crate) fn parse(text: &str) -> Option<Self> {
-        let (network, prefix) = text.split_once('/').map_or((text, None), |(network, bits)| (network, Some(bits)));
+        let (network, prefix) = match text.split_once('/') {
+            Some((network, bits)) => (network, Some(bits)),
+            None => (text, None),
+        };
         let network = network.parse::<IpAddr>().ok()?.to_canonical();
         let all_bits = if network.is_ipv4() { u32::BITS } else { u128::BITS };
-        let prefix_bits = prefix.map_or(Some(all_bits), |bits| bits.parse().ok())?;
+        let prefix_bits = match prefix {
+            Some(bits) => bits.parse().ok()?,
+            None => all_bits,
+        };
         (prefix_bits <= all_bits).then_some(Self { network, prefix_bits })
     }
 

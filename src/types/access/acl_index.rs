@@ -37,8 +37,11 @@ impl<'a> PatternAcls<'a> {
 
 /// The value for `name`, or all values if `name` is `None`.
 fn select<'a, V>(map: &'a ByName<V>, name: Option<&'a str>) -> impl Iterator<Item = &'a V> {
-    let all = name.is_none().then(|| map.values());
-    name.and_then(|name| map.get(name)).into_iter().chain(all.into_iter().flatten())
+    let (one, all) = match name {
+        Some(name) => (map.get(name), None),
+        None => (None, Some(map.values())),
+    };
+    one.into_iter().chain(all.into_iter().flatten())
 }
 
 impl Acls {
@@ -58,7 +61,9 @@ impl Acls {
     }
 
     pub(crate) fn remove(&mut self, acl: &Acl) {
-        self.by_principal.update(Arc::clone(&acl.principal), |acls| acls.remove(acl).unwrap_or_default());
+        self.by_principal.update(Arc::clone(&acl.principal), |acls| {
+            acls.remove(acl);
+        });
         self.update_list(acl, |list| list.retain(|other| other != acl));
     }
 
@@ -94,25 +99,30 @@ impl Acls {
         name: &'a str,
     ) -> impl Iterator<Item = PatternAcls<'a>> {
         let literals = self.by_resource.get(&(resource_type, PatternType::Literal));
-        let names = [Some(name).filter(|name| *name != WILDCARD), Some(WILDCARD)];
-        let literals = names.into_iter().filter_map(move |name| literals?.get(name?));
+        let own_name = if name == WILDCARD { None } else { Some(name) };
+        let literals = [own_name, Some(WILDCARD)].into_iter().filter_map(move |name| literals?.get(name?));
+
         let prefixes = self.by_resource.get(&(resource_type, PatternType::Prefixed));
-        let mut end = Bound::Included(name);
-        let prefixes = std::iter::from_fn(move || {
-            loop {
-                let (nearest, acls) = prefixes?.range::<str, _>((Bound::Unbounded, end)).next_back()?;
-                if name.starts_with(&**nearest) {
-                    end = Bound::Excluded(nearest);
-                    return Some(acls);
-                }
-                // Any prefix of `name` that sorts before `nearest` is a prefix of `nearest` too, so skip to their
-                // common prefix.
-                let common = name.bytes().zip(nearest.bytes()).take_while(|(left, right)| left == right).count();
-                end = Bound::Included(name.get(..name.floor_char_boundary(common))?);
-            }
-        });
-        literals.chain(prefixes).map(PatternAcls)
+        literals.chain(prefixes_of(prefixes, name)).map(PatternAcls)
     }
+}
+
+/// The values in `prefixes` whose keys are prefixes of `name`, starting with the longest.
+fn prefixes_of<'a, V>(prefixes: Option<&'a ByName<V>>, name: &'a str) -> impl Iterator<Item = &'a V> {
+    let mut end = Bound::Included(name);
+    std::iter::from_fn(move || {
+        loop {
+            let (nearest, value) = prefixes?.range::<str, _>((Bound::Unbounded, end)).next_back()?;
+            if name.starts_with(&**nearest) {
+                end = Bound::Excluded(nearest);
+                return Some(value);
+            }
+            // Any prefix of `name` that sorts before `nearest` is a prefix of `nearest` too, so skip to their common
+            // prefix.
+            let common = name.bytes().zip(nearest.bytes()).take_while(|(left, right)| left == right).count();
+            end = Bound::Included(name.get(..name.floor_char_boundary(common))?);
+        }
+    })
 }
 
 #[cfg(test)]
@@ -146,7 +156,8 @@ mod tests {
             changes in prop::collection::vec((acl(), any::<bool>()), 0..150),
             name in "[a*éè]{0,4}",
         ) {
-            let (mut acls, mut all) = (Acls::default(), BTreeSet::new());
+            let mut acls = Acls::default();
+            let mut all = BTreeSet::new();
             for (acl, is_added) in changes {
                 if is_added {
                     acls.insert(&acl);

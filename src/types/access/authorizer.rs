@@ -45,15 +45,19 @@ impl Authorizer {
     /// Whether the operation is allowed on a resource. A deny ACL overrides all allow ACLs.
     pub(crate) fn allows(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let Some(context) = &self.0 else { return true };
-        let (mut has_acls, mut is_allowed) = (false, false);
+        let mut has_acls = false;
+        let mut is_allowed = false;
         for pattern in context.access.acls.for_resource(resource_type, name) {
             has_acls = true;
-            let principal_acls =
-                context.principal_names().into_iter().flat_map(|principal| pattern.for_principal(principal));
-            for acl in principal_acls.filter(|acl| covers(acl, operation) && context.matches_host(&acl.host)) {
-                match acl.permission_type {
-                    Permission::Deny => return false,
-                    Permission::Allow => is_allowed = true,
+            for principal in context.principal_names() {
+                for acl in pattern.for_principal(principal) {
+                    if !covers(acl, operation) || !context.matches_host(&acl.host) {
+                        continue;
+                    }
+                    match acl.permission_type {
+                        Permission::Deny => return false,
+                        Permission::Allow => is_allowed = true,
+                    }
                 }
             }
         }
@@ -80,13 +84,16 @@ impl Authorizer {
         // Test a prefix by appending a zero byte, which no topic name contains. The resulting name is matched only by
         // ACLs that cover every name with this prefix.
         let may_write_under = |prefix: &str| may_write(&format!("{prefix}\0"));
-        let mut principal_acls =
-            context.principal_names().into_iter().flat_map(|principal| context.access.acls.for_principal(principal));
-        may_write_under("")
-            || principal_acls.any(|acl| match acl.pattern_type {
-                PatternType::Literal => may_write(&acl.resource_name),
-                PatternType::Prefixed => may_write_under(&acl.resource_name),
-            })
+        if may_write_under("") {
+            return true;
+        }
+
+        let principals = context.principal_names().into_iter();
+        let mut principal_acls = principals.flat_map(|principal| context.access.acls.for_principal(principal));
+        principal_acls.any(|acl| match acl.pattern_type {
+            PatternType::Literal => may_write(&acl.resource_name),
+            PatternType::Prefixed => may_write_under(&acl.resource_name),
+        })
     }
 
     /// Clears the bits of denied operations in an authorized operations field (KIP-430). If the client did not request
@@ -108,8 +115,11 @@ impl AclContext {
     }
 
     fn matches_host(&self, host: &str) -> bool {
-        host == WILDCARD
-            || IpRange::parse(host).zip(self.address).is_some_and(|(hosts, address)| hosts.contains(address))
+        if host == WILDCARD {
+            return true;
+        }
+        let Some(address) = self.address else { return false };
+        IpRange::parse(host).is_some_and(|hosts| hosts.contains(address))
     }
 }
 
