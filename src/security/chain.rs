@@ -41,9 +41,14 @@ pub(super) fn is_anchor(certificate: &X509Certificate<'_>, algorithms: Algorithm
 }
 
 fn is_ca(certificate: &X509Certificate<'_>) -> bool {
-    certificate.version() == X509Version::V3
-        && certificate.is_ca()
-        && certificate.key_usage().is_ok_and(|usage| usage.is_none_or(|usage| usage.value.key_cert_sign()))
+    if certificate.version() != X509Version::V3 || !certificate.is_ca() {
+        return false;
+    }
+    match certificate.key_usage() {
+        Ok(Some(usage)) => usage.value.key_cert_sign(),
+        Ok(None) => true,
+        Err(_) => false,
+    }
 }
 
 /// Whether this leaf certificate is version 1 or marked `CA:TRUE`, and so must be validated by [`verify`].
@@ -69,27 +74,41 @@ pub(super) fn verify(
         check_validity(&current, now)?;
         check_purpose(&current, role)?;
         check_extensions(&current)?;
-        let mut error = CertificateError::UnknownIssuer;
-        let mut has_issued = |issuer: &X509Certificate<'_>| {
-            issuer.subject().as_raw() == current.issuer().as_raw()
-                && check_issuer(&current, issuer, algorithms)
-                    .and_then(|()| check_constraints(issuer, cas_below))
-                    .map_err(|cause| error = cause)
-                    .is_ok()
-        };
-        if anchors.iter().any(&mut has_issued) {
+
+        let candidates = anchors.iter().chain(&unused);
+        let index = find_issuer(&current, candidates, cas_below, algorithms)?;
+        if index < anchors.len() {
             return Ok(());
         }
-        let issuer = unused.iter().position(has_issued);
-        current = unused.remove(issuer.ok_or(error)?);
+        current = unused.remove(index - anchors.len());
         cas_below += 1;
     }
 }
 
+/// The position of the first candidate that has issued `certificate` and is allowed to. If there is none, the error is
+/// that of the last candidate with the issuer's name.
+fn find_issuer<'a>(
+    certificate: &X509Certificate<'_>,
+    candidates: impl Iterator<Item = &'a X509Certificate<'a>>,
+    cas_below: u32,
+    algorithms: Algorithms<'_>,
+) -> Result<usize, CertificateError> {
+    let mut error = CertificateError::UnknownIssuer;
+    for (index, candidate) in candidates.enumerate() {
+        if candidate.subject().as_raw() != certificate.issuer().as_raw() {
+            continue;
+        }
+        match check_issuer(certificate, candidate, algorithms).and_then(|()| check_constraints(candidate, cas_below)) {
+            Ok(()) => return Ok(index),
+            Err(cause) => error = cause,
+        }
+    }
+    Err(error)
+}
+
 pub(super) fn check_validity(certificate: &X509Certificate<'_>, time: UnixTime) -> Result<(), CertificateError> {
-    let unix =
-        |time: ASN1Time| UnixTime::since_unix_epoch(Duration::from_secs(time.timestamp().try_into().unwrap_or(0)));
-    let (not_before, not_after) = (unix(certificate.validity().not_before), unix(certificate.validity().not_after));
+    let not_before = unix_time(certificate.validity().not_before);
+    let not_after = unix_time(certificate.validity().not_after);
     if time < not_before {
         Err(CertificateError::NotValidYetContext { time, not_before })
     } else if time > not_after {
@@ -99,26 +118,36 @@ pub(super) fn check_validity(certificate: &X509Certificate<'_>, time: UnixTime) 
     }
 }
 
+/// A time before 1970 becomes the Unix epoch.
+fn unix_time(time: ASN1Time) -> UnixTime {
+    let seconds = u64::try_from(time.timestamp()).unwrap_or(0);
+    UnixTime::since_unix_epoch(Duration::from_secs(seconds))
+}
+
 pub(super) fn check_purpose(certificate: &X509Certificate<'_>, role: Role) -> Result<(), CertificateError> {
     let usage = certificate.extended_key_usage().map_err(|_| CertificateError::BadEncoding)?;
-    let is_allowed = usage.is_none_or(|usage| match role {
+    let Some(usage) = usage else { return Ok(()) };
+    let is_allowed = match role {
         Role::Client => usage.value.any || usage.value.client_auth,
         Role::Server => usage.value.any || usage.value.server_auth,
-    });
-    is_allowed.then_some(()).ok_or(CertificateError::InvalidPurpose)
+    };
+    if is_allowed { Ok(()) } else { Err(CertificateError::InvalidPurpose) }
 }
 
 fn check_extensions(certificate: &X509Certificate<'_>) -> Result<(), CertificateError> {
-    let is_handled = certificate.extensions().iter().filter(|extension| extension.critical).all(|extension| {
-        matches!(
+    for extension in certificate.extensions() {
+        let is_handled = matches!(
             extension.parsed_extension(),
             ParsedExtension::BasicConstraints(_)
                 | ParsedExtension::KeyUsage(_)
                 | ParsedExtension::ExtendedKeyUsage(_)
                 | ParsedExtension::SubjectAlternativeName(_)
-        )
-    });
-    is_handled.then_some(()).ok_or(CertificateError::UnhandledCriticalExtension)
+        );
+        if extension.critical && !is_handled {
+            return Err(CertificateError::UnhandledCriticalExtension);
+        }
+    }
+    Ok(())
 }
 
 fn check_constraints(issuer: &X509Certificate<'_>, cas_below: u32) -> Result<(), CertificateError> {
@@ -162,5 +191,5 @@ pub(super) fn check_signature(
         *algorithm.public_key_alg_id() == *key_type
             && algorithm.verify_signature(&key.subject_public_key.data, message, signature).is_ok()
     });
-    is_valid.then_some(()).ok_or(CertificateError::BadSignature)
+    if is_valid { Ok(()) } else { Err(CertificateError::BadSignature) }
 }

@@ -19,12 +19,21 @@ pub(super) fn element(sequence: &[u8], index: usize) -> Option<&[u8]> {
 /// Encodes one value whose content is the concatenation of `parts`.
 pub(super) fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     let content = parts.concat();
-    let mut length: Vec<u8> = content.len().to_be_bytes().into_iter().skip_while(|byte| *byte == 0).collect();
-    if content.is_empty() || content.len() >= 0x80 {
-        let count = u8::try_from(length.len()).unwrap_or_default();
-        length.insert(0, if count == 0 { 0 } else { 0x80 | count });
+    [&[tag], &*encode_length(content.len()), &content].concat()
+}
+
+/// A length below 128 is one byte. A longer one starts with a byte that holds the number of bytes that follow.
+fn encode_length(length: usize) -> Vec<u8> {
+    const LONG_FORM: u8 = 0x80;
+    if let Ok(short) = u8::try_from(length)
+        && short < LONG_FORM
+    {
+        return vec![short];
     }
-    [&[tag], &*length, &content].concat()
+    let mut bytes: Vec<u8> = length.to_be_bytes().into_iter().skip_while(|byte| *byte == 0).collect();
+    let count = u8::try_from(bytes.len()).expect("a `usize` has few bytes");
+    bytes.insert(0, LONG_FORM | count);
+    bytes
 }
 
 #[cfg(test)]

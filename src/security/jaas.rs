@@ -41,10 +41,6 @@ pub(crate) fn client_options(settings: &Settings) -> Result<Options, ConfigError
 /// As in Kafka, an inline configuration with the mechanism's prefix takes precedence over the file. Kafka ignores an
 /// inline configuration without that prefix, but here it is used if the file has no users.
 pub(crate) fn plain_users(settings: &Settings, listener: &str) -> Result<Option<Options>, ConfigError> {
-    let users = |entries| -> Options {
-        let options = options(entries, "PlainLoginModule").into_iter();
-        options.filter_map(|(name, value)| Some((name.strip_prefix("user_")?.to_owned(), value))).collect()
-    };
     let has_inline = settings.text(INLINE_CONFIG).is_some();
     if has_inline && settings.has_mechanism_prefix(INLINE_CONFIG) {
         return Ok(inline_entries(settings)?.map(users));
@@ -63,18 +59,31 @@ pub(crate) fn plain_users(settings: &Settings, listener: &str) -> Result<Option<
     Ok(file_users)
 }
 
+/// The passwords in the `user_NAME` options of `PlainLoginModule`, by name.
+fn users(entries: Vec<Entry>) -> Options {
+    let mut users = Options::new();
+    for (option, password) in options(entries, "PlainLoginModule") {
+        if let Some(name) = option.strip_prefix("user_") {
+            users.insert(name.to_owned(), password);
+        }
+    }
+    users
+}
+
 /// Whether the listener's section of the JAAS file exists but does not list `module`. Always `false` if the mechanism
 /// has its own inline configuration, which overrides the file.
 pub(crate) fn file_omits(settings: &Settings, listener: &str, module: &str) -> Result<bool, ConfigError> {
-    let omits = |entries: Vec<Entry>| !entries.iter().any(|entry| entry.module.ends_with(module));
-    Ok(!settings.has_mechanism_prefix(INLINE_CONFIG) && server_section(settings, listener)?.is_some_and(omits))
+    if settings.has_mechanism_prefix(INLINE_CONFIG) {
+        return Ok(false);
+    }
+    let Some(entries) = server_section(settings, listener)? else { return Ok(false) };
+    Ok(!entries.iter().any(|entry| entry.module.ends_with(module)))
 }
 
 fn inline_entries(settings: &Settings) -> Result<Option<Vec<Entry>>, ConfigError> {
-    settings
-        .text(INLINE_CONFIG)
-        .map(|line| parse(line).ok_or_else(|| settings.error(INLINE_CONFIG, SYNTAX_ERROR)))
-        .transpose()
+    let Some(line) = settings.text(INLINE_CONFIG) else { return Ok(None) };
+    let entries = parse(line).ok_or_else(|| settings.error(INLINE_CONFIG, SYNTAX_ERROR))?;
+    Ok(Some(entries))
 }
 
 fn server_section(settings: &Settings, listener: &str) -> Result<Option<Vec<Entry>>, ConfigError> {
@@ -86,8 +95,12 @@ fn section(settings: &Settings, names: &[&str]) -> Result<Option<Vec<Entry>>, Co
     let Some(path) = settings.text(JAAS_FILE) else { return Ok(None) };
     let unreadable = || settings.error(JAAS_FILE, format!("{path}: {SYNTAX_ERROR} within Section {{ }};"));
     let entries = parse(&settings.read_text(JAAS_FILE, path)?).ok_or_else(unreadable)?;
-    let name = names.iter().find(|name| entries.iter().any(|entry| entry.section == **name));
-    Ok(name.map(|name| entries.into_iter().filter(|entry| entry.section == *name).collect()))
+    for name in names {
+        if entries.iter().any(|entry| entry.section == *name) {
+            return Ok(Some(entries.into_iter().filter(|entry| entry.section == *name).collect()));
+        }
+    }
+    Ok(None)
 }
 
 /// The options of the modules whose names end with `module`. If several modules set an option, the first one wins.
@@ -98,12 +111,20 @@ fn options(entries: Vec<Entry>, module: &str) -> Options {
 fn parse(text: &str) -> Option<Vec<Entry>> {
     let is_flag = |word: &str| ["required", "requisite", "sufficient", "optional"].contains(&&*word.to_lowercase());
     let tokens = tokens(text)?;
-    let (mut rest, mut section, mut entries) = (tokens.as_slice(), "", Vec::new());
+    let mut rest = tokens.as_slice();
+    let mut section = "";
+    let mut entries = Vec::new();
     loop {
         match rest {
             [] => return section.is_empty().then_some(entries),
-            [Token::Word(name), Token::Symbol('{'), tail @ ..] => (section, rest) = (name, tail),
-            [Token::Symbol('}'), Token::Symbol(';'), tail @ ..] => (section, rest) = ("", tail),
+            [Token::Word(name), Token::Symbol('{'), tail @ ..] => {
+                section = name;
+                rest = tail;
+            }
+            [Token::Symbol('}'), Token::Symbol(';'), tail @ ..] => {
+                section = "";
+                rest = tail;
+            }
             [Token::Word(module), Token::Word(flag), tail @ ..] if is_flag(flag) => {
                 let mut options = Options::new();
                 rest = tail;

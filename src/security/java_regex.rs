@@ -27,6 +27,13 @@ enum Atom {
     Translated(String),
 }
 
+/// Whether a character is within the brackets of a character class.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Position {
+    InClass,
+    OutsideClass,
+}
+
 struct Translator<'a> {
     rest: &'a str,
     flags: Flags,
@@ -46,15 +53,18 @@ pub(super) fn translate(pattern: &str) -> Result<String, String> {
 
 /// Replaces `\Q...\E` with escaped characters.
 fn unquote(pattern: &str) -> String {
-    let (mut chars, mut out) = (pattern.chars(), String::new());
+    let mut chars = pattern.chars();
+    let mut out = String::new();
     while let Some(char) = chars.next() {
-        if let Some(rest) = chars.as_str().strip_prefix('Q').filter(|_| char == '\\') {
+        if char != '\\' {
+            out.push(char);
+        } else if let Some(rest) = chars.as_str().strip_prefix('Q') {
             let (quoted, rest) = rest.split_once("\\E").unwrap_or((rest, ""));
             out.extend(quoted.chars().map(escaped));
             chars = rest.chars();
         } else {
             out.push(char);
-            out.extend((char == '\\').then(|| chars.next()).flatten());
+            out.extend(chars.next());
         }
     }
     out
@@ -83,8 +93,11 @@ impl Translator<'_> {
         }
     }
 
+    /// Consumes `prefix` if it comes next, and returns whether it did.
     fn eat(&mut self, prefix: &str) -> bool {
-        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
+        let Some(rest) = self.rest.strip_prefix(prefix) else { return false };
+        self.rest = rest;
+        true
     }
 
     fn take_until(&mut self, end: char) -> Result<String, String> {
@@ -117,7 +130,7 @@ impl Translator<'_> {
             '^' | '$' if self.flags.multi_line => self.out.extend(["(?m:", &char.to_string(), ")"]),
             '.' | '^' | '$' | '|' => self.out.push(char),
             _ => {
-                let set = if char == '[' { self.class()? } else { self.member(char, false)? };
+                let set = if char == '[' { self.class()? } else { self.member(char, Position::OutsideClass)? };
                 let is_folded = self.flags.ignore_case && self.flags.unicode_case;
                 self.out.extend([if is_folded { "(?i:" } else { "(?:" }, &set, ")"]);
             }
@@ -148,7 +161,10 @@ impl Translator<'_> {
                 '-' => is_on = false,
                 'i' => self.flags.ignore_case = is_on,
                 'u' => self.flags.unicode_case = is_on,
-                'U' => (self.flags.unicode_classes, self.flags.unicode_case) = (is_on, is_on),
+                'U' => {
+                    self.flags.unicode_classes = is_on;
+                    self.flags.unicode_case = is_on;
+                }
                 's' => self.flags.dot_all = is_on,
                 'm' => self.flags.multi_line = is_on,
                 'd' => self.flags.unix_lines = is_on,
@@ -168,14 +184,16 @@ impl Translator<'_> {
 
     /// Translates a character class whose `[` has been read.
     fn class(&mut self) -> Result<String, String> {
-        let (mut out, mut depth, mut char) = (String::new(), 0_usize, '[');
+        let mut out = String::new();
+        let mut depth = 0_usize;
+        let mut char = '[';
         loop {
             match char {
                 '[' => {
                     out.push_str(if self.eat("^") { "[^" } else { "[" });
                     depth += 1;
                     if self.eat("]") {
-                        out += &self.member(']', true)?;
+                        out += &self.member(']', Position::InClass)?;
                     }
                 }
                 ']' if depth == 1 => return Ok(out + "]"),
@@ -184,27 +202,30 @@ impl Translator<'_> {
                     depth -= 1;
                 }
                 '&' if self.eat("&") => out.push_str("&&"),
-                _ => out += &self.member(char, true)?,
+                _ => out += &self.member(char, Position::InClass)?,
             }
             char = self.next_significant().ok_or("a closing ] is missing")?;
         }
     }
 
     /// Translates the character, escape sequence or (in a class) range that begins with `first`.
-    fn member(&mut self, first: char, is_in_class: bool) -> Result<String, String> {
+    fn member(&mut self, first: char, position: Position) -> Result<String, String> {
         let low = match self.atom(first)? {
             Atom::Literal(char) => char,
             Atom::Translated(text) => return Ok(text),
         };
         let mut high = low;
-        if is_in_class && !self.rest.starts_with("-]") && !self.rest.starts_with("-[") && self.eat("-") {
+        let is_literal_dash = self.rest.starts_with("-]") || self.rest.starts_with("-[");
+        if position == Position::InClass && !is_literal_dash && self.eat("-") {
             let next = self.next().ok_or("a closing ] is missing")?;
             let Atom::Literal(end) = self.atom(next)? else { return Err("a range ends with a class".to_owned()) };
             high = end;
         }
+
         let mut out = format!("[{}-{}", escaped(low), escaped(high));
-        for letter in ('A'..='z').filter(|char| self.flags.ignore_case && char.is_ascii_alphabetic()) {
-            if (low..=high).contains(&letter) {
+        if self.flags.ignore_case {
+            let letters = ('A'..='Z').chain('a'..='z');
+            for letter in letters.filter(|letter| (low..=high).contains(letter)) {
                 let _ = write!(out, "{}{}", letter.to_ascii_lowercase(), letter.to_ascii_uppercase());
             }
         }
@@ -216,8 +237,8 @@ impl Translator<'_> {
             return Ok(Atom::Literal(first));
         }
         let letter = self.next().ok_or("the pattern ends with a backslash")?;
-        let class =
-            |set: &str| Atom::Translated(format!("[{}{set}]", if letter.is_ascii_uppercase() { "^" } else { "" }));
+        let negation = if letter.is_ascii_uppercase() { "^" } else { "" };
+        let class = |set: &str| Atom::Translated(format!("[{negation}{set}]"));
         Ok(match letter {
             'w' | 'W' | 'd' | 'D' | 's' | 'S' | 'b' | 'B' if self.flags.unicode_classes => {
                 Atom::Translated(format!("\\{letter}"))
@@ -240,7 +261,8 @@ impl Translator<'_> {
             'x' if self.eat("{") => code_point(&self.take_until('}')?, 16)?,
             'x' => self.number(2, 16)?,
             'u' => self.number(4, 16)?,
-            '0' => self.number(if self.rest.starts_with(['0', '1', '2', '3']) { 3 } else { 2 }, 8)?,
+            '0' if self.rest.starts_with(['0', '1', '2', '3']) => self.number(3, 8)?,
+            '0' => self.number(2, 8)?,
             '1'..='9' | 'k' => return Err("back references are not supported".to_owned()),
             other if other.is_ascii_alphabetic() => return Err(format!("\\{other} is not supported")),
             other => Atom::Literal(other),

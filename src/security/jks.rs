@@ -7,7 +7,7 @@ use pkcs8::der::asn1::AnyRef;
 use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, SHA1_OUTPUT_LEN, digest};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-use super::stores::{Passwords, Store, StoreError};
+use super::store_contents::{Passwords, Store, StoreError};
 
 /// The magic number and version at the start of a JKS file.
 pub(super) const MAGIC: &[u8] = b"\xfe\xed\xfe\xed\0\0\0\x02";
@@ -20,10 +20,14 @@ pub(super) fn read(bytes: &[u8], passwords: &Passwords) -> Result<Store, StoreEr
     let corrupt = || StoreError::Unreadable("the JKS store is corrupt".to_owned());
     let (content, checksum) = bytes.split_last_chunk::<SHA1_OUTPUT_LEN>().ok_or_else(corrupt)?;
     let (mut store, encrypted) = entries(content).ok_or_else(corrupt)?;
-    if passwords.store.as_ref().is_some_and(|password| hash(password, &[CHECKSUM_SALT, content].concat()) != checksum) {
+    if let Some(password) = &passwords.store
+        && hash(password, &[CHECKSUM_SALT, content].concat()) != checksum
+    {
         return Err(StoreError::Password);
     }
-    if let Some((key, password)) = encrypted.zip(passwords.key.as_ref()) {
+    if let Some(key) = encrypted
+        && let Some(password) = &passwords.key
+    {
         store.key = Some(decrypt_key(key, password).ok_or(StoreError::KeyPassword)?);
     }
     Ok(store)
@@ -32,16 +36,22 @@ pub(super) fn read(bytes: &[u8], passwords: &Passwords) -> Result<Store, StoreEr
 /// Parses the entries. Returns the certificates and the first private key, which is still encrypted.
 fn entries(content: &[u8]) -> Option<(Store, Option<&[u8]>)> {
     let rest = &mut content.strip_prefix(MAGIC)?;
-    let (mut store, mut first_key) = (Store::default(), None);
-    for _ in 0..rest.try_get_u32().ok()? {
-        let (kind, _alias, _date) = (rest.try_get_u32().ok()?, field(rest, 2)?, rest.try_get_u64().ok()?);
+    let mut store = Store::default();
+    let mut first_key = None;
+    let entry_count = rest.try_get_u32().ok()?;
+    for _ in 0..entry_count {
+        let kind = rest.try_get_u32().ok()?;
+        let _alias = field(rest, 2)?;
+        let _date = rest.try_get_u64().ok()?;
         match kind {
             KEY_ENTRY => {
                 let encrypted = field(rest, 4)?;
-                let chain: Vec<_> = (0..rest.try_get_u32().ok()?).map(|_| certificate(rest)).collect::<Option<_>>()?;
+                let chain_length = rest.try_get_u32().ok()?;
+                let chain: Vec<_> = (0..chain_length).map(|_| certificate(rest)).collect::<Option<_>>()?;
                 store.trusted.extend(chain.first().cloned());
                 if first_key.is_none() {
-                    (first_key, store.chain) = (Some(encrypted), chain);
+                    first_key = Some(encrypted);
+                    store.chain = chain;
                 }
             }
             CERTIFICATE_ENTRY => store.trusted.push(certificate(rest)?),
@@ -51,6 +61,7 @@ fn entries(content: &[u8]) -> Option<(Store, Option<&[u8]>)> {
     Some((store, first_key))
 }
 
+/// Reads a field that starts with its length, which takes `length_bytes` bytes.
 fn field<'a>(rest: &mut &'a [u8], length_bytes: usize) -> Option<&'a [u8]> {
     let length = usize::try_from(rest.try_get_uint(length_bytes).ok()?).ok()?;
     rest.split_off(..length)

@@ -61,8 +61,10 @@ impl Issuer {
             settings.error(JWKS_URL, format!("{} is not a JSON Web Key Set: {error}", path.display()))
         })?;
         keys.retain(|key| key.purpose.as_ref().is_none_or(|purpose| purpose == "sig"));
+
         for claim in ["issuer", "audience"] {
-            let [key, waiver] = ["expected", "allow.unverified"].map(|word| format!("sasl.oauthbearer.{word}.{claim}"));
+            let key = format!("sasl.oauthbearer.expected.{claim}");
+            let waiver = format!("sasl.oauthbearer.allow.unverified.{claim}");
             if settings.text(&key).is_none() && !settings.is_on(&waiver)? {
                 let reason =
                     format!("not set, so tokens for other services would be accepted; set it, or set {waiver}=true");
@@ -87,26 +89,39 @@ impl Issuer {
         if remaining <= -self.skew_seconds {
             return Err("the token has expired");
         }
-        if claims
-            .get("nbf")
-            .is_some_and(|not_before| seconds_until(not_before).is_none_or(|seconds| seconds > self.skew_seconds))
-        {
-            return Err("the token is not valid yet");
+        if let Some(not_before) = claims.get("nbf") {
+            let has_begun = seconds_until(not_before).is_some_and(|seconds| seconds <= self.skew_seconds);
+            if !has_begun {
+                return Err("the token is not valid yet");
+            }
         }
+
         if self.name.is_some() && claims.get("iss").and_then(Value::as_str) != self.name.as_deref() {
             return Err("the token's issuer is not sasl.oauthbearer.expected.issuer");
         }
-        let is_expected = |audience: &Value| self.audiences.iter().any(|expected| audience == expected);
-        let has_expected =
-            |claim: &Value| claim.as_array().map_or_else(|| is_expected(claim), |all| all.iter().any(is_expected));
-        if !self.audiences.is_empty() && !claims.get("aud").is_some_and(has_expected) {
+        if !self.accepts_audience(claims.get("aud")) {
             return Err("the token's audience is not in sasl.oauthbearer.expected.audience");
         }
-        let subject = claims.get(&self.subject_claim).and_then(Value::as_str).filter(|name| !name.trim().is_empty());
-        let subject =
-            subject.ok_or("the token has no subject in the claim named by sasl.oauthbearer.sub.claim.name")?;
+        let subject = claims.get(&self.subject_claim).and_then(Value::as_str).unwrap_or("");
+        if subject.trim().is_empty() {
+            return Err("the token has no subject in the claim named by sasl.oauthbearer.sub.claim.name");
+        }
+
         let lifetime = if remaining > 0.0 { remaining } else { remaining + self.skew_seconds };
         Ok((subject.to_owned(), Duration::try_from_secs_f64(lifetime).unwrap_or(Duration::MAX)))
+    }
+
+    /// Whether an `aud` claim, which is one audience or a list of them, has an expected audience.
+    fn accepts_audience(&self, claim: Option<&Value>) -> bool {
+        if self.audiences.is_empty() {
+            return true;
+        }
+        let is_expected = |audience: &Value| self.audiences.iter().any(|expected| audience == expected);
+        match claim {
+            Some(Value::Array(audiences)) => audiences.iter().any(is_expected),
+            Some(audience) => is_expected(audience),
+            None => false,
+        }
     }
 
     /// Verifies a token's signature, and only then parses its claims.
@@ -127,34 +142,49 @@ impl Issuer {
 /// A token's `exp` claim, in seconds since the Unix epoch. The signature is not verified, so use this only to decide
 /// how long to cache the token.
 pub(crate) fn expiry(token: &str) -> Option<u64> {
-    serde_json::from_slice::<Value>(&decode_base64(token.split('.').nth(1)?)).ok()?.get("exp")?.as_u64()
+    let claims = token.split('.').nth(1)?;
+    let claims: Value = serde_json::from_slice(&decode_base64(claims)).ok()?;
+    claims.get("exp")?.as_u64()
 }
 
 impl Key {
     fn verifies(&self, algorithm: &str, message: &[u8], signature: &[u8]) -> bool {
-        let rsa = |parameters| {
-            // Java prepends a zero byte to a number whose most significant bit is set.
-            let number = |text| decode_base64(text).into_iter().skip_while(|byte| *byte == 0).collect::<Vec<_>>();
-            let key = RsaPublicKeyComponents { n: number(&self.n), e: number(&self.e) };
-            key.verify(parameters, message, signature).is_ok()
-        };
-        let curve = |algorithm: &'static dyn VerificationAlgorithm, point_prefix: &[u8]| {
-            let point = [point_prefix, &decode_base64(&self.x), &decode_base64(&self.y)].concat();
-            UnparsedPublicKey::new(algorithm, point).verify(message, signature).is_ok()
-        };
+        /// The first byte of an elliptic curve point that has both coordinates (SEC 1).
+        const UNCOMPRESSED: &[u8] = &[4];
+
+        if self.alg.as_ref().is_some_and(|key_algorithm| key_algorithm != algorithm) {
+            return false;
+        }
+        let rsa = |parameters| self.rsa_key().verify(parameters, message, signature).is_ok();
+        let curve =
+            |algorithm, point_prefix| self.curve_key(algorithm, point_prefix).verify(message, signature).is_ok();
         match (algorithm, &*self.kty, &*self.crv) {
-            _ if self.alg.as_ref().is_some_and(|key_algorithm| key_algorithm != algorithm) => false,
             ("RS256", "RSA", _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
             ("RS384", "RSA", _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
             ("RS512", "RSA", _) => rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
             ("PS256", "RSA", _) => rsa(&signature::RSA_PSS_2048_8192_SHA256),
             ("PS384", "RSA", _) => rsa(&signature::RSA_PSS_2048_8192_SHA384),
             ("PS512", "RSA", _) => rsa(&signature::RSA_PSS_2048_8192_SHA512),
-            ("ES256", "EC", "P-256") => curve(&signature::ECDSA_P256_SHA256_FIXED, &[4]),
-            ("ES384", "EC", "P-384") => curve(&signature::ECDSA_P384_SHA384_FIXED, &[4]),
+            ("ES256", "EC", "P-256") => curve(&signature::ECDSA_P256_SHA256_FIXED, UNCOMPRESSED),
+            ("ES384", "EC", "P-384") => curve(&signature::ECDSA_P384_SHA384_FIXED, UNCOMPRESSED),
             ("EdDSA", "OKP", "Ed25519") => curve(&signature::ED25519, &[]),
             _ => false,
         }
+    }
+
+    fn rsa_key(&self) -> RsaPublicKeyComponents<Vec<u8>> {
+        // Java prepends a zero byte to a number whose most significant bit is set.
+        let number = |text| decode_base64(text).into_iter().skip_while(|byte| *byte == 0).collect();
+        RsaPublicKeyComponents { n: number(&self.n), e: number(&self.e) }
+    }
+
+    fn curve_key(
+        &self,
+        algorithm: &'static dyn VerificationAlgorithm,
+        point_prefix: &[u8],
+    ) -> UnparsedPublicKey<Vec<u8>> {
+        let point = [point_prefix, &decode_base64(&self.x), &decode_base64(&self.y)].concat();
+        UnparsedPublicKey::new(algorithm, point)
     }
 }
 
@@ -235,7 +265,8 @@ mod tests {
         let mut parsed = 0;
         for bytes in crate::protocol::mutations::of(valid.as_bytes(), 1).take(count) {
             let Ok(KeySet { keys }) = serde_json::from_slice(&bytes) else { continue };
-            (issuer.keys, parsed) = (keys, parsed + 1);
+            issuer.keys = keys;
+            parsed += 1;
             assert!(tokens.iter().all(|token| issuer.check(token, NOW).is_err()), "{}", bytes.escape_ascii());
         }
         assert!(parsed > 0);
@@ -243,7 +274,8 @@ mod tests {
 
     #[test]
     fn only_tokens_signed_by_a_jwks_key_are_accepted() {
-        let ((issuer, sign), (other_issuer, _)) = (issuer(), issuer());
+        let (other_issuer, _) = issuer();
+        let (issuer, sign) = issuer();
         let good = sign(json!({"alg": "ES256"}), json!({}));
         assert!(issuer.check(&good, NOW).is_ok() && other_issuer.check(&good, NOW).is_err());
         let others = [json!({"alg": "ES256", "kid": "2"}), json!({"alg": "ES256", "crit": ["b64"]})];

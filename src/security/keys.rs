@@ -12,7 +12,7 @@ use x509_parser::public_key::PublicKey;
 use x509_parser::x509::SubjectPublicKeyInfo;
 
 use super::der::{self, BIT_STRING, EXPLICIT_0, EXPLICIT_1, INTEGER, OBJECT_ID, OCTET_STRING, SEQUENCE, encode};
-use super::stores::StoreError;
+use super::store_contents::StoreError;
 
 /// The OID of the PKCS#7 `data` content type, 1.2.840.113549.1.7.1.
 const PKCS7_DATA: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x01\x07\x01";
@@ -27,16 +27,26 @@ pub(super) fn decrypt(encrypted: &[u8], password: &str) -> Result<PrivateKeyDer<
         let key = info.decrypt(password).map_err(|_| StoreError::KeyPassword)?;
         return Ok(PrivateKeyDer::Pkcs8(key.as_bytes().to_vec().into()));
     }
-    // Only the PKCS#12 reader implements the PBES1 schemes, so wrap the key in a minimal PKCS#12 store.
-    let typed = |id, content: &[u8]| encode(SEQUENCE, &[&encode(OBJECT_ID, &[id]), &encode(EXPLICIT_0, &[content])]);
-    let data = |item: &[u8]| typed(PKCS7_DATA, &encode(OCTET_STRING, &[&encode(SEQUENCE, &[item])]));
-    let store = encode(SEQUENCE, &[&encode(INTEGER, &[&[3]]), &data(&data(&typed(SHROUDED_KEY_BAG, encrypted)))]);
-    let archive = Pkcs12Archive::from_pkcs12(&store, password).map_err(|error| match error {
+
+    // Only the PKCS#12 reader implements the PBES1 schemes.
+    let archive = Pkcs12Archive::from_pkcs12(&pkcs12_store_with(encrypted), password).map_err(|error| match error {
         Pkcs12Error::UnsupportedEncryptionScheme => StoreError::OldEncryption,
         _ => StoreError::KeyPassword,
     })?;
     let bag = archive.keys.first().ok_or(StoreError::KeyPassword)?;
     Ok(PrivateKeyDer::Pkcs8(bag.key.as_der().to_vec().into()))
+}
+
+/// Wraps an encrypted key in a minimal PKCS#12 store.
+fn pkcs12_store_with(encrypted_key: &[u8]) -> Vec<u8> {
+    const VERSION: u8 = 3;
+    let typed = |id, content: &[u8]| encode(SEQUENCE, &[&encode(OBJECT_ID, &[id]), &encode(EXPLICIT_0, &[content])]);
+    let list_of = |item: &[u8]| typed(PKCS7_DATA, &encode(OCTET_STRING, &[&encode(SEQUENCE, &[item])]));
+
+    let bag = typed(SHROUDED_KEY_BAG, encrypted_key);
+    let safe_contents = list_of(&bag);
+    let authenticated_safe = list_of(&safe_contents);
+    encode(SEQUENCE, &[&encode(INTEGER, &[&[VERSION]]), &authenticated_safe])
 }
 
 /// Loads a signing key, and checks that it matches the certificate's public key.
@@ -45,14 +55,18 @@ pub(super) fn signing_key(
     public: &SubjectPublicKeyInfo<'_>,
 ) -> Result<Arc<dyn SigningKey>, String> {
     let loaded = any_supported_type(key).ok().or_else(|| any_supported_type(&with_public_point(key, public)?).ok());
-    match (loaded, unsupported_type(public)) {
-        (Some(key), _) if key.public_key().is_none_or(|public_key| *public_key == *public.raw) => Ok(key),
-        (None, Some(kind)) => Err(format!(
-            "the key is {kind}; create one that is RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519"
-        )),
-        (Some(_), _) => Err("the first certificate does not match the key".to_owned()),
-        (None, None) => Err("the key is corrupt, or the first certificate does not match the key".to_owned()),
+    let Some(loaded) = loaded else {
+        return Err(match unsupported_type(public) {
+            Some(kind) => format!(
+                "the key is {kind}; create one that is RSA (2048 to 4096 bits), ECDSA (P-256, P-384) or Ed25519"
+            ),
+            None => "the key is corrupt, or the first certificate does not match the key".to_owned(),
+        });
+    };
+    if loaded.public_key().is_some_and(|public_key| *public_key != *public.raw) {
+        return Err("the first certificate does not match the key".to_owned());
     }
+    Ok(loaded)
 }
 
 /// Rebuilds an EC key with the public point from its certificate. Java stores EC keys without the point, but `ring`
@@ -83,7 +97,7 @@ fn unsupported_type(public: &SubjectPublicKeyInfo<'_>) -> Option<String> {
     match public.parsed() {
         Ok(PublicKey::RSA(key)) => {
             let bits = key.modulus.iter().skip_while(|byte| **byte == 0).count() * 8;
-            (!(2048..=4096).contains(&bits)).then(|| format!("RSA with {bits} bits"))
+            if (2048..=4096).contains(&bits) { None } else { Some(format!("RSA with {bits} bits")) }
         }
         Ok(PublicKey::EC(_)) => Some("ECDSA on another curve, or with explicit curve parameters".to_owned()),
         Ok(PublicKey::DSA(_)) => Some("DSA (keytool's default without -keyalg in older Java versions)".to_owned()),

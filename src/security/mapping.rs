@@ -54,12 +54,17 @@ impl Rules {
 
     /// The name from the first rule that matches the whole subject.
     pub(super) fn name(&self, subject: &str) -> Option<String> {
-        self.0.iter().find_map(|rule| match rule {
-            Rule::Default => Some(subject.to_owned()),
-            Rule::Replace(rule) => {
-                rule.anchored.is_match(subject).then(|| (rule.convert_case)(&rule.replace_all(subject)))
+        for rule in &self.0 {
+            match rule {
+                Rule::Default => return Some(subject.to_owned()),
+                Rule::Replace(rule) if rule.anchored.is_match(subject) => {
+                    let name = rule.replace_all(subject);
+                    return Some((rule.convert_case)(&name));
+                }
+                Rule::Replace(_) => {}
             }
-        })
+        }
+        None
     }
 }
 
@@ -67,25 +72,38 @@ impl Replace {
     /// Mirrors Java's `replaceAll`, which, unlike the `regex` crate, also replaces an empty match right after another
     /// match.
     fn replace_all(&self, subject: &str) -> String {
-        let (mut name, mut copied, mut from) = (String::new(), 0, Some(0));
-        while let Some(captures) = from.and_then(|from| self.pattern.captures_at(subject, from)) {
+        let mut name = String::new();
+        let mut copied = 0;
+        let mut from = 0;
+        while let Some(captures) = self.pattern.captures_at(subject, from) {
             let matched = captures.get_match();
             name.push_str(subject.get(copied..matched.start()).unwrap_or_default());
             captures.expand(&self.replacement, &mut name);
             copied = matched.end();
-            from = (copied + usize::from(matched.is_empty())..=subject.len()).find(|at| subject.is_char_boundary(*at));
+
+            from = copied;
+            if matched.is_empty() {
+                // Step over one character, or the search would find the same match again.
+                if copied == subject.len() {
+                    break;
+                }
+                from = subject.ceil_char_boundary(copied + 1);
+            }
         }
         name + subject.get(copied..).unwrap_or_default()
     }
 }
 
+/// Splits `text` at the first slash that is not escaped.
 fn until_slash(text: &str) -> Option<(&str, &str)> {
     let mut is_escaped = false;
-    text.split_once(|char| {
-        let is_end = char == '/' && !is_escaped;
+    for (at, char) in text.char_indices() {
+        if char == '/' && !is_escaped {
+            return Some((text.get(..at)?, text.get(at + 1..)?));
+        }
         is_escaped = char == '\\' && !is_escaped;
-        is_end
-    })
+    }
+    None
 }
 
 fn replace_rule((java, replacement): (&str, &str), convert_case: fn(&str) -> String) -> Result<Rule, String> {
@@ -93,7 +111,8 @@ fn replace_rule((java, replacement): (&str, &str), convert_case: fn(&str) -> Str
     let compile = |pattern: &str| {
         Regex::new(pattern).map_err(|error| format!("'{java}': {}", error.to_string().lines().last().unwrap_or("")))
     };
-    let (pattern, anchored) = (compile(&translated)?, compile(&format!("^(?:{translated})$"))?);
+    let pattern = compile(&translated)?;
+    let anchored = compile(&format!("^(?:{translated})$"))?;
     let replacement =
         translate_replacement(replacement, &pattern).map_err(|reason| format!("'{replacement}': {reason}"))?;
     Ok(Rule::Replace(Replace { anchored, pattern, replacement, convert_case }))
@@ -102,10 +121,15 @@ fn replace_rule((java, replacement): (&str, &str), convert_case: fn(&str) -> Str
 /// Translates a replacement string from the syntax of Java's `Matcher` to that of [`regex::Captures::expand`].
 fn translate_replacement(java: &str, pattern: &Regex) -> Result<String, String> {
     let is_group = |number: &str| number.parse().is_ok_and(|number: usize| number < pattern.captures_len());
-    let (mut chars, mut out) = (java.chars().peekable(), String::new());
+    let mut chars = java.chars().peekable();
+    let mut out = String::new();
     while let Some(char) = chars.next() {
         if char == '\\' {
-            out.extend(chars.next().map(|next| next.to_string().replace('$', "$$")));
+            match chars.next() {
+                Some('$') => out.push_str("$$"),
+                Some(escaped) => out.push(escaped),
+                None => {}
+            }
         } else if char != '$' {
             out.push(char);
         } else if let Some(digit) = chars.next_if(char::is_ascii_digit) {

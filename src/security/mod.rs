@@ -4,6 +4,7 @@
 //! and `client`, and cryptography to `rustls` and `ring`.
 
 mod chain;
+pub(crate) mod crypto;
 mod der;
 pub(crate) mod jaas;
 mod java_regex;
@@ -15,6 +16,7 @@ mod reloadable;
 pub(crate) mod sasl;
 pub(crate) mod scram;
 mod settings;
+mod store_contents;
 mod stores;
 pub(crate) mod tls;
 mod trust;

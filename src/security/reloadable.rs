@@ -1,7 +1,9 @@
 //! Values that are reloaded when their settings or files change, such as certificates, JWKS keys and passwords.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, RwLock};
 
 use super::Settings;
 use crate::config::ConfigError;
@@ -28,19 +30,19 @@ impl<T> Reloadable<T> {
     }
 
     pub(crate) fn get(&self) -> Arc<T> {
-        Arc::clone(&self.current.read().unwrap_or_else(PoisonError::into_inner))
+        Arc::clone(&self.current.read())
     }
 
     /// Reloads the value if its files or its dynamic settings have changed. `dynamic` holds all current dynamic
     /// settings. This method blocks, but concurrent calls to `get` do not wait for the load.
     pub(crate) fn refresh(&self, dynamic: &BTreeMap<String, String>) {
-        let mut settings = self.settings.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut settings = self.settings.lock();
         if !settings.update(dynamic) {
             return;
         }
         match (self.load)(&settings) {
             Ok(loaded) => {
-                *self.current.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
+                *self.current.write() = Arc::new(loaded);
                 tracing::info!("reloaded {}", self.description);
             }
             Err(error) => tracing::error!("cannot reload {}, keeping the previous version: {error}", self.description),

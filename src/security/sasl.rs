@@ -38,7 +38,11 @@ pub(crate) fn write_plain(user: &str, password: &str) -> String {
 pub(crate) fn read_plain(message: &str) -> Option<(&str, &str)> {
     let (authzid, rest) = message.split_once('\0')?;
     let (user, password) = rest.split_once('\0')?;
-    (!password.is_empty() && (authzid.is_empty() || authzid == user)).then_some((user, password))
+    let is_impersonating = !authzid.is_empty() && authzid != user;
+    if password.is_empty() || is_impersonating {
+        return None;
+    }
+    Some((user, password))
 }
 
 pub(crate) fn write_bearer(token: &str, extensions: &[String]) -> String {
@@ -49,14 +53,19 @@ pub(crate) fn write_bearer(token: &str, extensions: &[String]) -> String {
 /// Parses an OAUTHBEARER message into the optional authorization id and the token.
 pub(crate) fn read_bearer(message: &str) -> Option<(Option<String>, &str)> {
     let (authzid, pairs) = read_gs2_header(message)?;
-    let (scheme, token) = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?.split_once(' ')?;
+    let auth = pairs.split('\x01').find_map(|pair| pair.strip_prefix("auth="))?;
+    let (scheme, token) = auth.split_once(' ')?;
     scheme.eq_ignore_ascii_case("bearer").then(|| (authzid, token.trim()))
 }
 
 /// Parses a GS2 header without channel binding (RFC 5801). Returns the authorization id and the rest of the message.
 pub(super) fn read_gs2_header(message: &str) -> Option<(Option<String>, &str)> {
     let (name, rest) = message.strip_prefix(['n', 'y'])?.strip_prefix(',')?.split_once(',')?;
-    Some((if name.is_empty() { None } else { Some(unescape_name(name.strip_prefix("a=")?)) }, rest))
+    if name.is_empty() {
+        return Some((None, rest));
+    }
+    let authzid = unescape_name(name.strip_prefix("a=")?);
+    Some((Some(authzid), rest))
 }
 
 /// Escapes a user name as a `saslname` (RFC 5802).

@@ -22,7 +22,8 @@ const CLIENT_FIRST_BYTES_MAX: usize = 4096;
 
 /// Generates a random string for a nonce or salt.
 pub(crate) fn random_text() -> String {
-    base36(&generate::<[u8; 32]>(&SystemRandom::new()).expect("the system RNG is available").expose())
+    let random = generate::<[u8; 32]>(&SystemRandom::new()).expect("the system RNG is available");
+    base36(&random.expose())
 }
 
 /// Maps bytes to 25 digits and lowercase letters, like the salts that Kafka's tools generate.
@@ -38,11 +39,13 @@ fn algorithms(mechanism: ScramMechanism) -> (hmac::Algorithm, pbkdf2::Algorithm)
 }
 
 fn sign(mechanism: ScramMechanism, key: &[u8], text: &str) -> Vec<u8> {
-    hmac::sign(&hmac::Key::new(algorithms(mechanism).0, key), text.as_bytes()).as_ref().to_vec()
+    let (mac, _) = algorithms(mechanism);
+    hmac::sign(&hmac::Key::new(mac, key), text.as_bytes()).as_ref().to_vec()
 }
 
 fn hash(mechanism: ScramMechanism, bytes: &[u8]) -> Vec<u8> {
-    digest::digest(algorithms(mechanism).0.digest_algorithm(), bytes).as_ref().to_vec()
+    let (mac, _) = algorithms(mechanism);
+    digest::digest(mac.digest_algorithm(), bytes).as_ref().to_vec()
 }
 
 fn xor(left: &[u8], right: &[u8]) -> Vec<u8> {
@@ -90,15 +93,21 @@ impl Challenge {
         find_credential: impl FnOnce(&str) -> Option<ScramCredential>,
     ) -> Option<Self> {
         static SECRET: LazyLock<String> = LazyLock::new(random_text);
-        let (authzid, bare) = read_gs2_header(message).filter(|_| message.len() <= CLIENT_FIRST_BYTES_MAX)?;
+
+        if message.len() > CLIENT_FIRST_BYTES_MAX {
+            return None;
+        }
+        let (authzid, bare) = read_gs2_header(message)?;
         let [user, nonce] = attributes(bare, ["n=", "r="])?;
         let user = unescape_name(user);
         if authzid.is_some_and(|other| other != user) {
             return None;
         }
+
         let salt = base36(&sign(mechanism, SECRET.as_bytes(), &user)).into_bytes();
         let decoy = ScramCredential { salt, stored_key: vec![], server_key: vec![], iterations: ITERATIONS.into() };
         let credential = find_credential(&user).unwrap_or(decoy);
+
         let encoded_gs2_header = BASE64_STANDARD.encode(message.strip_suffix(bare)?);
         let salt = BASE64_STANDARD.encode(&credential.salt);
         let message = format!("r={nonce}{server_nonce},s={salt},i={}", credential.iterations);
@@ -114,17 +123,23 @@ impl Challenge {
     pub(crate) fn check(&self, message: &str) -> Option<String> {
         let Self { mechanism, ref credential, .. } = *self;
         let (without_proof, proof) = message.rsplit_once(",p=")?;
-        let ([header, nonce], [expected]) =
-            (attributes(without_proof, ["c=", "r="])?, attributes(&self.message, ["r="])?);
+        let [header, nonce] = attributes(without_proof, ["c=", "r="])?;
+        let [expected_nonce] = attributes(&self.message, ["r="])?;
+        let proof = BASE64_STANDARD.decode(proof).ok()?;
+
         let auth_message = format!("{},{},{without_proof}", self.client_first_bare, self.message);
-        let (proof, signature) =
-            (BASE64_STANDARD.decode(proof).ok()?, sign(mechanism, &credential.stored_key, &auth_message));
+        let signature = sign(mechanism, &credential.stored_key, &auth_message);
         // Older librdkafka releases prepend the client nonce a second time.
-        let is_valid = header == self.encoded_gs2_header
-            && nonce.ends_with(expected)
-            && proof.len() == signature.len()
-            && is_same_secret(&hash(mechanism, &xor(&proof, &signature)), &credential.stored_key);
-        is_valid.then(|| server_final(mechanism, credential, &auth_message))
+        let is_same_exchange = header == self.encoded_gs2_header && nonce.ends_with(expected_nonce);
+        if !is_same_exchange || proof.len() != signature.len() {
+            return None;
+        }
+
+        let client_key = xor(&proof, &signature);
+        if !is_same_secret(&hash(mechanism, &client_key), &credential.stored_key) {
+            return None;
+        }
+        Some(server_final(mechanism, credential, &auth_message))
     }
 }
 
@@ -148,19 +163,21 @@ pub(crate) fn client_final(
     let (_, bare) = read_gs2_header(first_message)?;
     let [_, client_nonce] = attributes(bare, ["n=", "r="])?;
     let [nonce, salt, iterations] = attributes(challenge, ["r=", "s=", "i="])?;
-    let (salt, iterations) = (BASE64_STANDARD.decode(salt).ok()?, iterations.parse().ok()?);
+    let salt = BASE64_STANDARD.decode(salt).ok()?;
+    let iterations = iterations.parse().ok()?;
     if !nonce.starts_with(client_nonce) || !(ITERATIONS.into()..=ITERATIONS_MAX).contains(&iterations) {
         return None;
     }
+
     let salted = salted_password(mechanism, password, &salt, iterations);
     let credential = credential(mechanism, &salted, salt, iterations);
     let without_proof = format!("c={},r={nonce}", BASE64_STANDARD.encode(first_message.strip_suffix(bare)?));
     let auth_message = format!("{bare},{challenge},{without_proof}");
-    let proof = xor(&sign(mechanism, &salted, "Client Key"), &sign(mechanism, &credential.stored_key, &auth_message));
-    Some((
-        format!("{without_proof},p={}", BASE64_STANDARD.encode(proof)),
-        server_final(mechanism, &credential, &auth_message),
-    ))
+
+    let client_key = sign(mechanism, &salted, "Client Key");
+    let signature = sign(mechanism, &credential.stored_key, &auth_message);
+    let proof = BASE64_STANDARD.encode(xor(&client_key, &signature));
+    Some((format!("{without_proof},p={proof}"), server_final(mechanism, &credential, &auth_message)))
 }
 
 #[cfg(test)]

@@ -55,10 +55,14 @@ impl Settings {
     /// Calls `read` with a view in which the settings of a SASL mechanism override those of the listener.
     pub(crate) fn with_mechanism<T>(&self, name: &str, read: impl FnOnce(&Self) -> T) -> T {
         let names = [name.to_lowercase(), name.to_lowercase().replace('-', ".")];
-        let mechanism_prefixes =
-            self.prefixes.iter().flat_map(|prefix| names.iter().map(move |name| format!("{prefix}{name}.")));
-        let prefixes: Vec<String> = mechanism_prefixes.chain(self.prefixes.clone()).collect();
-        let narrowed = Self { mechanism_prefix_count: prefixes.len() - self.prefixes.len(), prefixes, ..self.clone() };
+        let mut prefixes = Vec::new();
+        for prefix in &self.prefixes {
+            prefixes.extend(names.iter().map(|name| format!("{prefix}{name}.")));
+        }
+        let mechanism_prefix_count = prefixes.len();
+        prefixes.extend_from_slice(&self.prefixes);
+
+        let narrowed = Self { prefixes, mechanism_prefix_count, ..self.clone() };
         let result = read(&narrowed);
         self.files.swap(&narrowed.files);
         result
@@ -72,10 +76,16 @@ impl Settings {
     /// The full name under which a key was set, and its value.
     fn find(&self, key: &str) -> Option<(&String, &String)> {
         let is_dynamic = security_key(key).is_some_and(|key| key.is_dynamic);
-        let mut names = self.prefixes.iter().map(|prefix| format!("{prefix}{key}")).chain([key.to_owned()]);
-        names.find_map(|name| {
-            self.dynamic.get_key_value(&name).filter(|_| is_dynamic).or_else(|| self.values.get_key_value(&name))
-        })
+        let prefixed_names = self.prefixes.iter().map(|prefix| format!("{prefix}{key}"));
+        for name in prefixed_names.chain([key.to_owned()]) {
+            if is_dynamic && let Some(found) = self.dynamic.get_key_value(&name) {
+                return Some(found);
+            }
+            if let Some(found) = self.values.get_key_value(&name) {
+                return Some(found);
+            }
+        }
+        None
     }
 
     /// Whether a key was set with a prefix.
@@ -85,8 +95,9 @@ impl Settings {
 
     /// Whether a key was set with the prefix of a SASL mechanism.
     pub(super) fn has_mechanism_prefix(&self, key: &str) -> bool {
+        let Some((name, _)) = self.find(key) else { return false };
         let mut prefixes = self.prefixes.iter().take(self.mechanism_prefix_count);
-        self.find(key).is_some_and(|(name, _)| prefixes.any(|prefix| name.strip_prefix(prefix) == Some(key)))
+        prefixes.any(|prefix| name.strip_prefix(prefix) == Some(key))
     }
 
     /// Whether a key was set, even to an empty value.
@@ -96,8 +107,11 @@ impl Settings {
 
     /// The trimmed value of a key, or its default if it is unset. `None` if the result is empty.
     pub(crate) fn text(&self, key: &str) -> Option<&str> {
-        let configured = self.find(key).map(|(_, value)| value.trim());
-        configured.or_else(|| security_key(key)?.default).filter(|value| !value.is_empty())
+        let value = match self.find(key) {
+            Some((_, value)) => value.trim(),
+            None => security_key(key)?.default?,
+        };
+        if value.is_empty() { None } else { Some(value) }
     }
 
     pub(crate) fn list(&self, key: &str) -> Vec<&str> {
@@ -106,7 +120,9 @@ impl Settings {
 
     pub(crate) fn number<N: std::str::FromStr>(&self, key: &str) -> Result<N, ConfigError> {
         let text = self.text(key).unwrap_or_default();
-        security_key(key).map_or(Ok(()), |key| key.check(text))?;
+        if let Some(definition) = security_key(key) {
+            definition.check(text)?;
+        }
         text.parse().map_err(|_| self.error(key, format!("{text} must not be negative")))
     }
 
@@ -118,10 +134,12 @@ impl Settings {
     /// Rejects a custom Java class, because ignoring it could weaken authentication. Kafka's own classes are accepted,
     /// because their behavior is built in.
     pub(crate) fn reject_custom_class(&self, key: &str) -> Result<(), ConfigError> {
-        match self.text(key).filter(|class| !class.starts_with("org.apache.kafka.common.security.")) {
-            Some(class) => Err(self.error(key, format!("the Java class {class} cannot be loaded; remove the setting"))),
-            None => Ok(()),
+        if let Some(class) = self.text(key)
+            && !class.starts_with("org.apache.kafka.common.security.")
+        {
+            return Err(self.error(key, format!("the Java class {class} cannot be loaded; remove the setting")));
         }
+        Ok(())
     }
 
     /// Creates an error for a key, using the full name under which the key was set.

@@ -8,6 +8,7 @@ use p12_keystore::{CertificateBag, Pkcs12Archive, PrivateKeyBag};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
 
+use super::store_contents::{Passwords, Store, StoreError};
 use super::{Settings, jks, keys, x509};
 use crate::config::{ConfigError, properties_text};
 
@@ -15,55 +16,24 @@ use crate::config::{ConfigError, properties_text};
 const SECRETS_DIR: &str = "/etc/kafka/secrets";
 const PEM_BEGIN: &str = "-----BEGIN ";
 
-/// The contents of a key store or trust store.
-#[derive(Default)]
-pub(super) struct Store {
-    pub(super) key: Option<PrivateKeyDer<'static>>,
-    /// The key's certificate, followed by its issuers.
-    pub(super) chain: Vec<CertificateDer<'static>>,
-    /// The certificates to trust if this is used as a trust store.
-    pub(super) trusted: Vec<CertificateDer<'static>>,
-}
-
-pub(super) struct Passwords {
-    pub(super) store: Option<String>,
-    /// `None` for a trust store, whose keys are not loaded.
-    pub(super) key: Option<String>,
-}
-
-#[derive(Debug, thiserror::Error)]
-pub(super) enum StoreError {
-    #[error("the password of the store is wrong or missing")]
-    Password,
-    #[error("the password of the key is wrong or missing (ssl.key.password)")]
-    KeyPassword,
-    #[error("the key uses a legacy encryption scheme; convert it with: openssl pkcs8 -topk8 -v2 aes-256-cbc")]
-    OldEncryption,
-    #[error("{0}")]
-    Unreadable(String),
-}
-
 /// Loads the private key and certificate chain, if a key store is configured.
 pub(super) fn identity(settings: &Settings) -> Result<Option<CertifiedKey>, ConfigError> {
     let store_password = password(settings, "ssl.keystore")?;
     let key_password = password(settings, "ssl.key")?.or_else(|| store_password.clone()).unwrap_or_default();
     let inline_keys = ["ssl.keystore.key", "ssl.keystore.certificate.chain"];
-    open(
-        settings,
-        "ssl.keystore",
-        &inline_keys,
-        &Passwords { store: store_password, key: Some(key_password) },
-        certified_key,
-    )
+    let passwords = Passwords { store: store_password, key: Some(key_password) };
+    open(settings, "ssl.keystore", &inline_keys, &passwords, certified_key)
 }
 
 /// Loads the trusted certificates, if a trust store is configured.
 pub(super) fn trusted(settings: &Settings) -> Result<Option<Vec<CertificateDer<'static>>>, ConfigError> {
     let passwords = Passwords { store: password(settings, "ssl.truststore")?, key: None };
-    open(settings, "ssl.truststore", &["ssl.truststore.certificates"], &passwords, |store| {
-        let has_certificate = store.trusted.iter().any(|certificate| x509::parse(certificate).is_some());
-        if has_certificate { Ok(store.trusted) } else { Err("the store contains no trusted certificate".to_owned()) }
-    })
+    open(settings, "ssl.truststore", &["ssl.truststore.certificates"], &passwords, trusted_certificates)
+}
+
+fn trusted_certificates(store: Store) -> Result<Vec<CertificateDer<'static>>, String> {
+    let has_certificate = store.trusted.iter().any(|certificate| x509::parse(certificate).is_some());
+    if has_certificate { Ok(store.trusted) } else { Err("the store contains no trusted certificate".to_owned()) }
 }
 
 fn certified_key(store: Store) -> Result<CertifiedKey, String> {
@@ -72,7 +42,8 @@ fn certified_key(store: Store) -> Result<CertifiedKey, String> {
     let leaf = parsed.ok_or("there is no certificate for the key")?;
     let key = keys::signing_key(&key, leaf.public_key())?;
     if !leaf.validity().is_valid() {
-        let (subject, validity) = (x509::subject(&leaf), leaf.validity());
+        let subject = x509::subject(&leaf);
+        let validity = leaf.validity();
         tracing::warn!(
             "the certificate of {subject} is valid only from {} to {}",
             validity.not_before,
@@ -87,7 +58,8 @@ fn password(settings: &Settings, prefix: &str) -> Result<Option<String>, ConfigE
         return Ok(Some(password.to_owned()));
     }
     let key = format!("{prefix}.credentials");
-    settings.text(&key).map(|name| settings.read_text(&key, Path::new(SECRETS_DIR).join(name))).transpose()
+    let Some(name) = settings.text(&key) else { return Ok(None) };
+    settings.read_text(&key, Path::new(SECRETS_DIR).join(name)).map(Some)
 }
 
 /// Loads a store from the inline PEM settings in `inline_keys`, or from its file.
@@ -98,27 +70,41 @@ fn open<T>(
     passwords: &Passwords,
     convert: fn(Store) -> Result<T, String>,
 ) -> Result<Option<T>, ConfigError> {
-    let load =
-        |bytes: &[u8]| Ok::<_, String>(Some(convert(read(bytes, passwords).map_err(|error| error.to_string())?)?));
-    let (location, filename_key) = (format!("{store}.location"), format!("{store}.filename"));
-    let prefers_filename =
-        settings.text(&location).is_none() || settings.is_prefixed(&filename_key) && !settings.is_prefixed(&location);
-    let (path, location) = match settings.text(&filename_key).filter(|_| prefers_filename) {
-        Some(name) => (Some(Path::new(SECRETS_DIR).join(name)), filename_key.clone()),
-        None => (settings.text(&location).map(PathBuf::from), location.clone()),
-    };
-    match (inline_keys.iter().find(|key| settings.text(key).is_some()), path) {
-        (Some(key), Some(_)) if settings.is_prefixed(key) == settings.is_prefixed(&location) => {
-            Err(settings.error(key, format!("{location} is set too; keep one of them")))
+    let load = |bytes: &[u8]| convert(read(bytes, passwords).map_err(|error| error.to_string())?);
+    let file = store_file(settings, store);
+
+    if let Some(inline_key) = inline_keys.iter().find(|key| settings.text(key).is_some()) {
+        // If both are set, the one with the listener's prefix wins.
+        let is_prefixed = settings.is_prefixed(inline_key);
+        if let Some((file_key, _)) = &file
+            && is_prefixed == settings.is_prefixed(file_key)
+        {
+            return Err(settings.error(inline_key, format!("{file_key} is set too; keep one of them")));
         }
-        (Some(key), path) if path.is_none() || settings.is_prefixed(key) => {
+        if file.is_none() || is_prefixed {
             let text: String = inline_keys.iter().filter_map(|key| settings.text(key)).collect();
-            load(text.as_bytes()).map_err(|reason| settings.error(key, reason))
+            return load(text.as_bytes()).map(Some).map_err(|reason| settings.error(inline_key, reason));
         }
-        (_, Some(path)) => load(&settings.read(&location, &path)?)
-            .map_err(|reason| settings.error(&location, format!("{}: {reason}", path.display()))),
-        (_, None) => Ok(None),
     }
+
+    let Some((file_key, path)) = file else { return Ok(None) };
+    let bytes = settings.read(&file_key, &path)?;
+    load(&bytes).map(Some).map_err(|reason| settings.error(&file_key, format!("{}: {reason}", path.display())))
+}
+
+/// The setting that names a store's file, and the file's path. `location` wins over `filename`, unless only `filename`
+/// has the listener's prefix.
+fn store_file(settings: &Settings, store: &str) -> Option<(String, PathBuf)> {
+    let location_key = format!("{store}.location");
+    let filename_key = format!("{store}.filename");
+    let location = settings.text(&location_key);
+    let is_filename_more_specific = settings.is_prefixed(&filename_key) && !settings.is_prefixed(&location_key);
+    if let Some(name) = settings.text(&filename_key)
+        && (location.is_none() || is_filename_more_specific)
+    {
+        return Some((filename_key, Path::new(SECRETS_DIR).join(name)));
+    }
+    Some((location_key, PathBuf::from(location?)))
 }
 
 fn read(bytes: &[u8], passwords: &Passwords) -> Result<Store, StoreError> {
@@ -170,26 +156,42 @@ fn pkcs12(bytes: &[u8], passwords: &Passwords) -> Result<Store, StoreError> {
             other => StoreError::Unreadable(format!("it is neither PEM nor JKS nor readable as PKCS12 ({other})")),
         })?;
     let der = |bag: &CertificateBag| CertificateDer::from(bag.cert.as_der().to_vec());
-    let certificate_of = |key: &PrivateKeyBag| match &key.local_key_id {
-        Some(id) => certs.iter().find(|bag| bag.local_key_id.as_deref() == Some(id.as_ref())),
-        None => certs.iter().find(|bag| !bag.trusted),
-    };
+
     // As in Java, trust the certificates that are marked as trusted, and the leaf of each key's chain. A store written
     // by `openssl pkcs12 -nokeys` has no keys and no such marks, so trust all of its certificates.
     let is_plain_list = keys.is_empty() && certs.iter().all(|bag| !bag.trusted);
-    let trusted = certs.iter().filter(|bag| bag.trusted || is_plain_list).chain(keys.iter().filter_map(certificate_of));
-    let identities = keys.iter().filter_map(|key| Some((key, certificate_of(key)?)));
-    let identity = identities.min_by_key(|&(key, bag)| key.friendly_name.as_deref().unwrap_or(bag.cert.subject()));
-    let mut chain: Vec<&CertificateBag> = identity.iter().map(|(_, bag)| *bag).collect();
-    while let Some(last) = chain.last().filter(|last| last.cert.issuer() != last.cert.subject())
-        && let Some(issuer) = certs.iter().find(|bag| bag.cert.subject() == last.cert.issuer())
-        && !chain.contains(&issuer)
-    {
-        chain.push(issuer);
+    let marked = certs.iter().filter(|bag| bag.trusted || is_plain_list);
+    let leaves = keys.iter().filter_map(|key| certificate_of(key, &certs));
+    let mut store = Store { trusted: marked.chain(leaves).map(der).collect(), ..Store::default() };
+
+    // Of several keys, use the first by name.
+    let identities = keys.iter().filter_map(|key| Some((key, certificate_of(key, &certs)?)));
+    let identity = identities.min_by_key(|&(key, leaf)| key.friendly_name.as_deref().unwrap_or(leaf.cert.subject()));
+    if let Some((key, leaf)) = identity {
+        store.key = Some(PrivateKeyDer::Pkcs8(key.key.as_der().to_vec().into()));
+        store.chain = chain_of(leaf, &certs).into_iter().map(der).collect();
     }
-    Ok(Store {
-        key: identity.map(|(key, _)| PrivateKeyDer::Pkcs8(key.key.as_der().to_vec().into())),
-        chain: chain.into_iter().map(der).collect(),
-        trusted: trusted.map(der).collect(),
-    })
+    Ok(store)
+}
+
+fn certificate_of<'a>(key: &PrivateKeyBag, certificates: &'a [CertificateBag]) -> Option<&'a CertificateBag> {
+    match &key.local_key_id {
+        Some(id) => certificates.iter().find(|bag| bag.local_key_id.as_deref() == Some(id.as_ref())),
+        None => certificates.iter().find(|bag| !bag.trusted),
+    }
+}
+
+/// `leaf`, followed by those of its issuers that are among `certificates`.
+fn chain_of<'a>(leaf: &'a CertificateBag, certificates: &'a [CertificateBag]) -> Vec<&'a CertificateBag> {
+    let mut chain = vec![leaf];
+    let mut last = leaf;
+    while last.cert.issuer() != last.cert.subject() {
+        let Some(issuer) = certificates.iter().find(|bag| bag.cert.subject() == last.cert.issuer()) else { break };
+        if chain.contains(&issuer) {
+            break;
+        }
+        chain.push(issuer);
+        last = issuer;
+    }
+    chain
 }

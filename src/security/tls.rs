@@ -14,7 +14,7 @@ use rustls::{
 
 use super::mapping::Rules;
 use super::trust::{ClientVerifier, ServerVerifier};
-use super::{Settings, stores, x509};
+use super::{Settings, crypto, stores, x509};
 use crate::config::ConfigError;
 use crate::types::Principal;
 
@@ -33,8 +33,10 @@ impl ClientAuth {
     /// Reads `ssl.client.auth`. If `requires_prefix` is set, the setting counts only when it has the listener's prefix,
     /// which is the rule for SASL listeners (KIP-684).
     pub(crate) fn from_settings(settings: &Settings, requires_prefix: bool) -> Result<Self, ConfigError> {
-        let text = settings.text(CLIENT_AUTH).filter(|_| !requires_prefix || settings.is_prefixed(CLIENT_AUTH));
-        match text.unwrap_or("none").to_lowercase().as_str() {
+        if requires_prefix && !settings.is_prefixed(CLIENT_AUTH) {
+            return Ok(Self::None);
+        }
+        match settings.text(CLIENT_AUTH).unwrap_or("none").to_lowercase().as_str() {
             "none" => Ok(Self::None),
             "requested" => Ok(Self::Requested),
             "required" => Ok(Self::Required),
@@ -61,21 +63,24 @@ impl ServerTls {
             let no_trust_store =
                 || settings.error(CLIENT_AUTH, "set ssl.truststore.location to specify the trusted certificates");
             let trusted = stores::trusted(settings)?.ok_or_else(no_trust_store)?;
-            builder
-                .with_client_cert_verifier(Arc::new(ClientVerifier::new(trusted, client_auth == ClientAuth::Required)))
+            let is_mandatory = client_auth == ClientAuth::Required;
+            builder.with_client_cert_verifier(Arc::new(ClientVerifier::new(trusted, is_mandatory)))
         };
+
         let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(identity)));
         // Disable session resumption. Connections are long-lived, and a resumed session could outlive its certificate.
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
-        let rules =
-            Rules::parse(settings.text(RULES).unwrap_or("DEFAULT")).map_err(|reason| settings.error(RULES, reason))?;
+
+        let rules = settings.text(RULES).unwrap_or("DEFAULT");
+        let rules = Rules::parse(rules).map_err(|reason| settings.error(RULES, reason))?;
         Ok(Self { config: Arc::new(config), client_auth, rules })
     }
 
     /// Maps a client certificate, which the handshake has already verified, to a principal.
     pub(crate) fn principal(&self, certificate: &CertificateDer<'_>) -> Result<Principal, String> {
-        let subject = x509::subject(&x509::parse(certificate).ok_or("the client certificate cannot be parsed")?);
+        let parsed = x509::parse(certificate).ok_or("the client certificate cannot be parsed")?;
+        let subject = x509::subject(&parsed);
         let name = self.rules.name(&subject).ok_or_else(|| format!("none of {RULES} matches {subject:?}"))?;
         Ok(Principal::user(&name))
     }
@@ -85,6 +90,7 @@ impl ServerTls {
 pub(crate) fn client_config(settings: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
     let trusted = stores::trusted(settings)?.unwrap_or_else(crate::platform::system::trusted_certificates);
     let key = "ssl.endpoint.identification.algorithm";
+    // Only an explicitly empty value turns off host name verification.
     let checks_names = !settings.is_set(key) || settings.text(key).is_some();
     build_client_config(settings, ServerVerifier::new(trusted, checks_names), stores::identity(settings)?)
 }
@@ -92,7 +98,9 @@ pub(crate) fn client_config(settings: &Settings) -> Result<Arc<ClientConfig>, Co
 /// Builds a client configuration from the server's own settings. It trusts the server's certificate and skips the host
 /// name check.
 pub(crate) fn client_from_server_settings(server: &Settings) -> Result<Arc<ClientConfig>, ConfigError> {
-    build_client_config(server, ServerVerifier::new(own_identity(server)?.cert, false), None)
+    let trusted = own_identity(server)?.cert;
+    let checks_names = false;
+    build_client_config(server, ServerVerifier::new(trusted, checks_names), None)
 }
 
 fn build_client_config(
@@ -113,11 +121,6 @@ fn own_identity(settings: &Settings) -> Result<CertifiedKey, ConfigError> {
     stores::identity(settings)?.ok_or_else(|| settings.error("ssl.keystore.location", reason))
 }
 
-#[allow(deprecated, reason = "ring has no post-quantum key exchange; docs/security.md says so")]
-pub(crate) fn provider() -> CryptoProvider {
-    rustls::crypto::ring::default_provider()
-}
-
 /// Applies the configured protocol versions and cipher suites. Entries that `rustls` does not support are ignored.
 fn config_builder<S: ConfigSide>(
     settings: &Settings,
@@ -125,13 +128,18 @@ fn config_builder<S: ConfigSide>(
 ) -> Result<ConfigBuilder<S, WantsVerifier>, ConfigError> {
     settings.reject_custom_class("ssl.engine.factory.class")?;
     let allows = |key: &str, name: &str| settings.text(key).is_none() || settings.list(key).contains(&name);
-    let versions = [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)].into_iter();
-    let versions: Vec<_> =
-        versions.filter_map(|(name, version)| allows("ssl.enabled.protocols", name).then_some(version)).collect();
+
+    let mut versions = Vec::new();
+    for (name, version) in [("TLSv1.3", &TLS13), ("TLSv1.2", &TLS12)] {
+        if allows("ssl.enabled.protocols", name) {
+            versions.push(version);
+        }
+    }
     if versions.is_empty() {
         return Err(settings.error("ssl.enabled.protocols", "includes neither TLSv1.2 nor TLSv1.3"));
     }
-    let mut provider = provider();
+
+    let mut provider = crypto::provider();
     provider.cipher_suites.retain(|suite| versions.contains(&suite.version()));
     let name = |suite: &rustls::SupportedCipherSuite| format!("{:?}", suite.suite()).replace("TLS13_", "TLS_");
     let supported: Vec<String> = provider.cipher_suites.iter().map(name).collect();

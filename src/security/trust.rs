@@ -17,7 +17,7 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
 use super::chain::{self, Role};
-use super::{tls, x509};
+use super::{crypto, x509};
 
 #[derive(Debug)]
 struct TrustStore {
@@ -30,7 +30,7 @@ struct TrustStore {
 
 impl TrustStore {
     fn new(certificates: Vec<CertificateDer<'static>>) -> Self {
-        let algorithms = tls::provider().signature_verification_algorithms;
+        let algorithms = crypto::provider().signature_verification_algorithms;
         let mut anchors = certificates.clone();
         anchors.retain(|der| x509::parse(der).is_some_and(|parsed| chain::is_anchor(&parsed, algorithms.all)));
         let mut roots = RootCertStore::empty();
@@ -111,14 +111,18 @@ fn check_name(leaf: &CertificateDer<'_>, name: &ServerName<'_>) -> Result<(), Er
     let mut general_names = san.iter().flat_map(|names| &names.value.general_names);
     let has_dns_name = general_names.any(|name| matches!(name, GeneralName::DNSName(_)));
     let common = parsed.subject().iter_common_name().last().and_then(|common| common.as_str().ok());
-    match (name, common) {
-        (ServerName::DnsName(host), Some(common)) if !has_dns_name && matches_host(common, host.as_ref()) => Ok(()),
-        _ if san.is_some() => verify_server_name(&ParsedCertificate::try_from(leaf)?, name),
-        _ => {
-            let presented = common.iter().map(|common| format!("CN={}", common.escape_debug())).collect();
-            Err(CertificateError::NotValidForNameContext { expected: name.to_owned(), presented }.into())
-        }
+
+    if !has_dns_name
+        && let ServerName::DnsName(host) = name
+        && common.is_some_and(|common| matches_host(common, host.as_ref()))
+    {
+        return Ok(());
     }
+    if san.is_some() {
+        return verify_server_name(&ParsedCertificate::try_from(leaf)?, name);
+    }
+    let presented = common.iter().map(|common| format!("CN={}", common.escape_debug())).collect();
+    Err(CertificateError::NotValidForNameContext { expected: name.to_owned(), presented }.into())
 }
 
 /// Matches a host name against a pattern, in which a wildcard covers only the first label.
@@ -186,14 +190,17 @@ pub(super) struct ClientVerifier {
 impl ClientVerifier {
     pub(super) fn new(certificates: Vec<CertificateDer<'static>>, is_mandatory: bool) -> Self {
         let store = TrustStore::new(certificates);
-        let standard = WebPkiClientVerifier::builder_with_provider(Arc::clone(&store.roots), tls::provider().into());
+        let standard = WebPkiClientVerifier::builder_with_provider(Arc::clone(&store.roots), crypto::provider().into());
+
         // Java and Go clients send a certificate only if the server names its issuer.
-        let hint = |der: &CertificateDer<'static>| {
-            let parsed = x509::parse(der)?;
-            Some(if store.anchors.contains(der) { parsed.subject() } else { parsed.issuer() }.as_raw().to_vec())
-        };
-        let hints: BTreeSet<Vec<u8>> = store.certificates.iter().filter_map(hint).collect();
+        let mut hints = BTreeSet::new();
+        for der in &store.certificates {
+            let Some(parsed) = x509::parse(der) else { continue };
+            let issuer = if store.anchors.contains(der) { parsed.subject() } else { parsed.issuer() };
+            hints.insert(issuer.as_raw().to_vec());
+        }
         let hints = hints.into_iter().map(DistinguishedName::from).collect();
+
         Self { store, standard: standard.build().ok(), hints, is_mandatory, ca_warning: Once::new() }
     }
 }

@@ -1,8 +1,6 @@
 //! Parses X.509 certificates and formats their subjects as Java does (RFC 2253). ACLs written for Kafka apply only if
 //! the formats match exactly.
 
-use std::fmt::Write;
-
 use x509_parser::asn1_rs::{Tag, ToDer};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::x509::AttributeTypeAndValue;
@@ -28,15 +26,18 @@ pub(super) fn parse(der: &[u8]) -> Option<X509Certificate<'_>> {
 /// Formats the subject as a distinguished name. RFC 2253 lists the relative distinguished names (RDNs) in reverse
 /// order.
 pub(super) fn subject(certificate: &X509Certificate<'_>) -> String {
-    let formatted_rdns =
-        certificate.subject().iter().map(|rdn| rdn.iter().map(attribute).collect::<Vec<_>>().join("+"));
-    let mut rdns: Vec<String> = formatted_rdns.collect();
+    let mut rdns = Vec::new();
+    for rdn in certificate.subject().iter() {
+        let attributes: Vec<String> = rdn.iter().map(attribute).collect();
+        rdns.push(attributes.join("+"));
+    }
     rdns.reverse();
     rdns.join(",")
 }
 
 fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
-    let (oid, value) = (attribute.attr_type().to_id_string(), attribute.attr_value());
+    let oid = attribute.attr_type().to_id_string();
+    let value = attribute.attr_value();
     let keyword = KEYWORDS.iter().find(|(keyword_oid, _)| *keyword_oid == oid).map(|(_, keyword)| *keyword);
     let text = match value.tag() {
         Tag::Utf8String | Tag::PrintableString | Tag::Ia5String => String::from_utf8(value.data.to_vec()).ok(),
@@ -47,15 +48,13 @@ fn attribute(attribute: &AttributeTypeAndValue<'_>) -> String {
     if let Some((keyword, text)) = keyword.zip(text) {
         return format!("{keyword}={}", escaped(&text));
     }
-    let mut out = format!("{}=#", keyword.unwrap_or(&oid));
-    for byte in value.to_der_vec().unwrap_or_default() {
-        let _ = write!(out, "{byte:02x}");
-    }
-    out
+    let der = value.to_der_vec().unwrap_or_default();
+    format!("{}=#{}", keyword.unwrap_or(&oid), hex::encode(der))
 }
 
 fn escaped(text: &str) -> String {
-    let trimmed_range = text.len() - text.trim_start_matches(' ').len()..text.trim_end_matches(' ').len();
+    let leading_spaces = text.len() - text.trim_start_matches(' ').len();
+    let trimmed_range = leading_spaces..text.trim_end_matches(' ').len();
     let mut out = String::new();
     for (at, char) in text.char_indices() {
         if ",=+<>#;\"\\".contains(char) || !trimmed_range.contains(&at) {

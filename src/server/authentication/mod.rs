@@ -126,7 +126,7 @@ mod tests {
 
     #[tokio::test]
     async fn no_step_of_a_tls_handshake_runs_on_the_worker() {
-        let builder = ServerConfig::builder_with_provider(tls::provider().into());
+        let builder = ServerConfig::builder_with_provider(crate::security::crypto::provider().into());
         let builder = builder.with_safe_default_protocol_versions().unwrap().with_no_client_auth();
         let config = builder.with_cert_resolver(Arc::new(ResolvesServerCertUsingSni::new()));
         let (mut client, server) = tokio::io::duplex(1024);
