@@ -2,7 +2,7 @@
 
 use prometheus::{IntCounter, IntCounterVec, Opts, Registry};
 
-use super::counter;
+use super::instruments::{counter, register};
 
 const MECHANISMS: [&str; 5] = ["SSL", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "OAUTHBEARER"];
 
@@ -17,8 +17,7 @@ impl AuthenticationMetrics {
             "streamkeeper_logins_total",
             "SASL authentications and TLS handshakes (mechanism SSL) by result: ok, renewed or failed",
         );
-        let attempts = IntCounterVec::new(options, &["mechanism", "result"])?;
-        registry.register(Box::new(attempts.clone()))?;
+        let attempts = register(registry, IntCounterVec::new(options, &["mechanism", "result"])?)?;
         // Create the series at 0, because `rate()` misses the increment that creates a series.
         for mechanism in MECHANISMS {
             attempts.with_label_values(&[mechanism, "failed"]);

@@ -2,7 +2,7 @@
 
 use prometheus::{IntCounter, IntGauge, Registry};
 
-use super::{counter, gauge};
+use super::instruments::{counter, gauge};
 use crate::types::TimestampMs;
 
 pub(crate) struct BackupMetrics {

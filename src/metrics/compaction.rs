@@ -2,7 +2,7 @@
 
 use prometheus::{IntCounter, IntGauge, Registry};
 
-use super::{counter, gauge};
+use super::instruments::{counter, gauge, set_saturating};
 
 pub(crate) struct CompactionMetrics {
     segments: IntCounter,
@@ -54,7 +54,7 @@ impl CompactionMetrics {
     }
 
     pub(crate) fn set_blocked(&self, partitions: usize, needed_bytes: u64) {
-        self.blocked_partitions.set(i64::try_from(partitions).unwrap_or(i64::MAX));
-        self.needed_bytes.set(i64::try_from(needed_bytes).unwrap_or(i64::MAX));
+        set_saturating(&self.blocked_partitions, partitions);
+        set_saturating(&self.needed_bytes, needed_bytes);
     }
 }

@@ -2,7 +2,7 @@
 
 use prometheus::{IntGauge, Registry};
 
-use super::gauge;
+use super::instruments::{gauge, set_saturating};
 
 pub(crate) struct DiskMetrics {
     usable_bytes: IntGauge,
@@ -34,8 +34,8 @@ impl DiskMetrics {
 
     /// Records the result of a disk space check.
     pub(crate) fn update(&self, usable_bytes: u64, floor_bytes: u64, is_low: bool) {
-        self.usable_bytes.set(i64::try_from(usable_bytes).unwrap_or(i64::MAX));
-        self.floor_bytes.set(i64::try_from(floor_bytes).unwrap_or(i64::MAX));
+        set_saturating(&self.usable_bytes, usable_bytes);
+        set_saturating(&self.floor_bytes, floor_bytes);
         self.is_low.set(i64::from(is_low));
     }
 }

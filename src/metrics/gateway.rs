@@ -2,7 +2,8 @@
 
 use prometheus::{IntCounter, IntGauge, Registry};
 
-use super::{Metrics, counter, gauge};
+use super::Metrics;
+use super::instruments::{counter, gauge};
 
 pub(crate) struct GatewayMetrics {
     pub(crate) is_active: IntGauge,

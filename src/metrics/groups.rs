@@ -1,9 +1,9 @@
 //! Group and offset metrics, named as in Kafka's JMX exporter.
 
-use prometheus::{IntCounter, IntGauge, IntGaugeVec, Opts, Registry};
+use prometheus::{IntCounter, IntGauge, Registry};
 
+use super::instruments::{counter, gauge, kafka_name, labelled};
 use super::shares::{ShareCounts, ShareMetrics};
-use super::{counter, gauge};
 
 /// Label values for streams group states. They include `initializing` and `dead`, although Kafka 4.4 always reports 0
 /// for those two states.
@@ -67,7 +67,8 @@ impl GroupMetrics {
         Ok(Self {
             classic_by_state: labelled(
                 registry,
-                ("classic_group_count", "Classic groups by state"),
+                "classic_group_count",
+                "Classic groups by state",
                 "state",
                 CLASSIC_STATES,
             )?,
@@ -77,21 +78,20 @@ impl GroupMetrics {
             )?,
             streams_by_state: labelled(
                 registry,
-                (
-                    "streams_group_count",
-                    "Streams groups by state; Kafka's tools report initializing and not_ready together as NotReady",
-                ),
+                "streams_group_count",
+                "Streams groups by state; Kafka's tools report initializing and not_ready together as NotReady",
                 "state",
                 STREAMS_STATES,
             )?,
             consumers_by_state: labelled(
                 registry,
-                ("consumer_group_count", "Consumer groups by state"),
+                "consumer_group_count",
+                "Consumer groups by state",
                 "state",
                 CONSUMER_STATES,
             )?,
             shares: ShareMetrics::register(registry)?,
-            by_protocol: labelled(registry, ("group_count", "Groups by protocol"), "protocol", PROTOCOLS)?,
+            by_protocol: labelled(registry, "group_count", "Groups by protocol", "protocol", PROTOCOLS)?,
             committed_offsets: kafka_gauge("offset_count", "Committed offsets across all groups")?,
             consumer_rebalances: kafka_gauge(
                 "consumer_group_rebalance_count",
@@ -127,13 +127,10 @@ impl GroupMetrics {
 
     pub(super) fn update(&self, counts: &GroupCounts) {
         self.classic_rebalances.set(counts.classic_rebalances);
-        let classic = self.classic_by_state.iter().zip(counts.classic_by_state);
-        let streams = self.streams_by_state.iter().zip(counts.streams_by_state);
-        let consumers = self.consumers_by_state.iter().zip(counts.consumers_by_state);
-        let by_state = streams.chain(consumers).chain(classic);
-        for (gauge, count) in by_state.chain(self.by_protocol.iter().zip(counts.by_protocol)) {
-            gauge.set(count);
-        }
+        set_each(&self.streams_by_state, counts.streams_by_state);
+        set_each(&self.consumers_by_state, counts.consumers_by_state);
+        set_each(&self.classic_by_state, counts.classic_by_state);
+        set_each(&self.by_protocol, counts.by_protocol);
         self.shares.update(&counts.shares);
         self.committed_offsets.set(counts.committed_offsets);
         self.consumer_rebalances.set(counts.consumer_rebalances);
@@ -148,18 +145,8 @@ impl GroupMetrics {
     }
 }
 
-pub(super) fn kafka_name(name: &str) -> String {
-    format!("kafka_server_group_coordinator_metrics_{name}")
-}
-
-/// Registers one gauge per label value, so that every series exists from the first scrape.
-pub(super) fn labelled<const N: usize>(
-    registry: &Registry,
-    (name, help): (&str, &str),
-    label: &str,
-    values: [&str; N],
-) -> Result<[IntGauge; N], prometheus::Error> {
-    let gauges = IntGaugeVec::new(Opts::new(kafka_name(name), help), &[label])?;
-    registry.register(Box::new(gauges.clone()))?;
-    Ok(values.map(|value| gauges.with_label_values(&[value])))
+fn set_each<const N: usize>(gauges: &[IntGauge; N], counts: [i64; N]) {
+    for (gauge, count) in gauges.iter().zip(counts) {
+        gauge.set(count);
+    }
 }

@@ -1,10 +1,10 @@
 //! Metrics for the pools of the memory budget, updated on each scrape.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use prometheus::{CounterVec, IntCounterVec, IntGaugeVec, Opts, Registry};
 use serde::Serialize;
 
+use super::instruments::{register, set_saturating};
 use crate::memory::{Budget, Purpose, Usage};
 
 const LABELS: &[&str] = &["pool"];
@@ -32,23 +32,16 @@ pub(super) struct PoolSnapshot {
 
 impl MemoryMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let gauge = |name, help| {
-            let gauge = IntGaugeVec::new(Opts::new(name, help), LABELS)?;
-            registry.register(Box::new(gauge.clone())).map(|()| gauge)
-        };
+        let gauge = |name, help| register(registry, IntGaugeVec::new(Opts::new(name, help), LABELS)?);
         let waits = Opts::new("streamkeeper_memory_waits_total", "Reservations that had to wait for memory");
-        let waits = IntCounterVec::new(waits, LABELS)?;
-        registry.register(Box::new(waits.clone()))?;
         let wait_seconds =
             Opts::new("streamkeeper_memory_wait_seconds_total", "Total time that reservations have waited for memory");
-        let wait_seconds = CounterVec::new(wait_seconds, LABELS)?;
-        registry.register(Box::new(wait_seconds.clone()))?;
         let metrics = Self {
             limit_bytes: gauge("streamkeeper_memory_limit_bytes", "Capacity of a memory pool")?,
             used_bytes: gauge("streamkeeper_memory_used_bytes", "Bytes reserved in a memory pool")?,
             waiting: gauge("streamkeeper_memory_waiting", "Reservations currently waiting for memory")?,
-            waits,
-            wait_seconds,
+            waits: register(registry, IntCounterVec::new(waits, LABELS)?)?,
+            wait_seconds: register(registry, CounterVec::new(wait_seconds, LABELS)?)?,
             observed: Mutex::new(None),
         };
         for purpose in Purpose::ALL {
@@ -59,35 +52,35 @@ impl MemoryMetrics {
 
     /// Sets the budget to report on.
     pub(crate) fn observe(&self, budget: &Budget) {
-        *self.observed.lock().unwrap_or_else(PoisonError::into_inner) = Some((budget.clone(), Default::default()));
+        *self.observed.lock() = Some((budget.clone(), Default::default()));
     }
 
     /// Updates the metrics and returns their new values.
     pub(super) fn refresh(&self) -> Vec<PoolSnapshot> {
-        let mut observed = self.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut observed = self.observed.lock();
         let Some((budget, last)) = &mut *observed else { return Vec::new() };
-        let pools = Purpose::ALL.into_iter().zip(last).map(|(purpose, last)| {
+        let mut pools = Vec::new();
+        for (purpose, last) in Purpose::ALL.into_iter().zip(last) {
             let usage = budget.pool(purpose).usage();
-            self.update_pool(purpose, usage, std::mem::replace(last, usage));
-            PoolSnapshot {
+            self.update_pool(purpose, usage, *last);
+            *last = usage;
+            pools.push(PoolSnapshot {
                 pool: purpose.name(),
                 limit_bytes: usage.capacity,
                 used_bytes: usage.used,
                 waiting: usage.waiting,
                 waits: usage.waits,
                 wait_seconds: usage.waited.as_secs_f64(),
-            }
-        });
-        pools.collect()
+            });
+        }
+        pools
     }
 
     fn update_pool(&self, purpose: Purpose, usage: Usage, last: Usage) {
         let labels = &[purpose.name()];
-        for (gauge, value) in
-            [(&self.limit_bytes, usage.capacity), (&self.used_bytes, usage.used), (&self.waiting, usage.waiting)]
-        {
-            gauge.with_label_values(labels).set(i64::try_from(value).unwrap_or(i64::MAX));
-        }
+        set_saturating(&self.limit_bytes.with_label_values(labels), usage.capacity);
+        set_saturating(&self.used_bytes.with_label_values(labels), usage.used);
+        set_saturating(&self.waiting.with_label_values(labels), usage.waiting);
         self.waits.with_label_values(labels).inc_by(usage.waits.saturating_sub(last.waits));
         self.wait_seconds.with_label_values(labels).inc_by(usage.waited.saturating_sub(last.waited).as_secs_f64());
     }

@@ -10,6 +10,7 @@ mod compaction;
 mod disk;
 mod gateway;
 mod groups;
+mod instruments;
 mod memory;
 mod process;
 mod requests;
@@ -31,15 +32,12 @@ use disk::DiskMetrics;
 pub(crate) use gateway::GatewayMetrics;
 use groups::GroupMetrics;
 pub(crate) use groups::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES};
+use instruments::{counter, float_gauge, gauge, histogram, register, set_saturating};
 use process::ProcessMetrics;
 pub(crate) use requests::{RequestMetrics, RequestTimer};
 use schema_registry::SchemaRegistryMetrics;
 pub(crate) use shares::ShareCounts;
 pub(crate) use states::StateNames;
-
-/// Bucket bounds in seconds, from 50 microseconds to 5 seconds.
-const LATENCY_BUCKETS_SECONDS: &[f64] =
-    &[0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0];
 
 /// All metrics of one broker.
 pub(crate) struct Metrics {
@@ -182,13 +180,13 @@ impl Metrics {
     }
 
     pub(crate) fn set_journal_live_bytes(&self, live_bytes: u64) {
-        self.journal_live_bytes.set(i64::try_from(live_bytes).unwrap_or(i64::MAX));
+        set_saturating(&self.journal_live_bytes, live_bytes);
     }
 
     /// Records the duration of the startup load and the number of keys loaded.
     pub(crate) fn record_load(&self, seconds: f64, records: usize) {
         self.load_seconds.set(seconds);
-        self.loaded_records.set(i64::try_from(records).unwrap_or(i64::MAX));
+        set_saturating(&self.loaded_records, records);
     }
 
     /// Encodes all metrics in the Prometheus text format, with the given naming style for group states.
@@ -252,27 +250,6 @@ impl Drop for Timing<'_> {
     }
 }
 
-fn gauge(registry: &Registry, name: &str, help: &str) -> Result<IntGauge, prometheus::Error> {
-    let gauge = IntGauge::new(name, help)?;
-    registry.register(Box::new(gauge.clone())).map(|()| gauge)
-}
-
-fn float_gauge(registry: &Registry, name: &str, help: &str) -> Result<Gauge, prometheus::Error> {
-    let gauge = Gauge::new(name, help)?;
-    registry.register(Box::new(gauge.clone())).map(|()| gauge)
-}
-
-fn counter(registry: &Registry, name: &str, help: &str) -> Result<IntCounter, prometheus::Error> {
-    let counter = IntCounter::new(name, help)?;
-    registry.register(Box::new(counter.clone())).map(|()| counter)
-}
-
-fn histogram(registry: &Registry, name: &str, help: &str) -> Result<Histogram, prometheus::Error> {
-    let options = HistogramOpts::new(name, help).buckets(LATENCY_BUCKETS_SECONDS.to_vec());
-    let histogram = Histogram::with_opts(options)?;
-    registry.register(Box::new(histogram.clone())).map(|()| histogram)
-}
-
 fn time_to_stable(registry: &Registry) -> Result<HistogramVec, prometheus::Error> {
     let help = "Time from when a group was last stable or empty until it becomes stable";
     let options = HistogramOpts::new("streamkeeper_group_time_to_stable_seconds", help)
@@ -281,5 +258,5 @@ fn time_to_stable(registry: &Registry) -> Result<HistogramVec, prometheus::Error
     for protocol in PROTOCOLS {
         histogram.with_label_values(&[protocol]);
     }
-    registry.register(Box::new(histogram.clone())).map(|()| histogram)
+    register(registry, histogram)
 }

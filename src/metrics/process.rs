@@ -1,10 +1,9 @@
 //! The standard Prometheus process metrics, read on each scrape.
 
-use std::sync::{Mutex, PoisonError};
-
+use parking_lot::Mutex;
 use prometheus::{Counter, Gauge, IntGauge, Registry};
 
-use super::{float_gauge, gauge};
+use super::instruments::{float_counter, float_gauge, gauge, set_saturating};
 use crate::platform;
 
 pub(super) struct ProcessMetrics {
@@ -21,10 +20,12 @@ pub(super) struct ProcessMetrics {
 
 impl ProcessMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let cpu_seconds = Counter::new("process_cpu_seconds_total", "Total user and system CPU time spent in seconds")?;
-        registry.register(Box::new(cpu_seconds.clone()))?;
         let metrics = Self {
-            cpu_seconds,
+            cpu_seconds: float_counter(
+                registry,
+                "process_cpu_seconds_total",
+                "Total user and system CPU time spent in seconds",
+            )?,
             resident_bytes: gauge(registry, "process_resident_memory_bytes", "Resident memory size in bytes")?,
             virtual_bytes: gauge(registry, "process_virtual_memory_bytes", "Virtual memory size in bytes")?,
             open_fds: gauge(registry, "process_open_fds", "Number of open file descriptors")?,
@@ -43,7 +44,7 @@ impl ProcessMetrics {
 
     /// Re-reads the values. A value that the system does not report stays unchanged.
     pub(super) fn refresh(&self) {
-        let _guard = self.refreshing.lock().unwrap_or_else(PoisonError::into_inner);
+        let _guard = self.refreshing.lock();
         let usage = platform::system::usage();
         set(&self.open_fds, usage.open_files);
         set(&self.max_fds, usage.open_files_max);
@@ -61,7 +62,7 @@ impl ProcessMetrics {
 
 fn set(gauge: &IntGauge, value: Option<u64>) {
     if let Some(value) = value {
-        gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
+        set_saturating(gauge, value);
     }
 }
 

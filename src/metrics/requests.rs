@@ -7,7 +7,7 @@ use prometheus::{
     Counter, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts, Registry,
 };
 
-use super::{LATENCY_BUCKETS_SECONDS, counter, gauge};
+use super::instruments::{LATENCY_BUCKETS_SECONDS, counter, float_counter, gauge, register, set_saturating};
 
 /// Storage errors and the APIs that can return them. These series are created at 0, because `rate()` misses the
 /// increment that creates a series.
@@ -42,39 +42,33 @@ pub(crate) struct RequestMetrics {
 
 impl RequestMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
-        let seconds = HistogramVec::new(
-            HistogramOpts::new(
-                "streamkeeper_request_duration_seconds",
-                "Time from receiving a complete request until its response is ready, by API",
-            )
-            .buckets(LATENCY_BUCKETS_SECONDS.to_vec()),
-            &["api"],
-        )?;
-        registry.register(Box::new(seconds.clone()))?;
-        let errors = IntCounterVec::new(
-            Opts::new(
-                "streamkeeper_request_errors_total",
-                "Responses that contain an error code at any level, by API and error",
-            ),
-            &["api", "error"],
-        )?;
-        registry.register(Box::new(errors.clone()))?;
+        let seconds = HistogramOpts::new(
+            "streamkeeper_request_duration_seconds",
+            "Time from receiving a complete request until its response is ready, by API",
+        );
+        let seconds = seconds.buckets(LATENCY_BUCKETS_SECONDS.to_vec());
+        let seconds = register(registry, HistogramVec::new(seconds, &["api"])?)?;
+
+        let errors = Opts::new(
+            "streamkeeper_request_errors_total",
+            "Responses that contain an error code at any level, by API and error",
+        );
+        let errors = register(registry, IntCounterVec::new(errors, &["api", "error"])?)?;
         for (api, error) in DISK_ERRORS {
             errors.with_label_values(&[api, error]);
         }
-        let throttled_seconds = Counter::new(
-            "streamkeeper_throttled_seconds_total",
-            "Total time that connections were throttled by client quotas",
-        )?;
-        registry.register(Box::new(throttled_seconds.clone()))?;
-        let connections_blocked_seconds = Counter::new(
-            "streamkeeper_connections_blocked_seconds_total",
-            "Time spent at the connection limit, during which new clients wait in the listen queue",
-        )?;
-        registry.register(Box::new(connections_blocked_seconds.clone()))?;
+
         Ok(Self {
-            throttled_seconds,
-            connections_blocked_seconds,
+            throttled_seconds: float_counter(
+                registry,
+                "streamkeeper_throttled_seconds_total",
+                "Total time that connections were throttled by client quotas",
+            )?,
+            connections_blocked_seconds: float_counter(
+                registry,
+                "streamkeeper_connections_blocked_seconds_total",
+                "Time spent at the connection limit, during which new clients wait in the listen queue",
+            )?,
             seconds,
             seconds_by_api: vec![OnceLock::new(); APIS_MAX],
             errors,
@@ -132,13 +126,14 @@ impl RequestMetrics {
     }
 
     pub(crate) fn set_connection_limit(&self, max: usize) {
-        self.connections_max.set(i64::try_from(max).unwrap_or(i64::MAX));
+        set_saturating(&self.connections_max, max);
     }
 
     /// Returns the connection limit if it has been reached.
     pub(crate) fn reached_connection_limit(&self) -> Option<usize> {
         let max = self.connections_max.get();
-        usize::try_from(max).ok().filter(|_| (1..=self.connections.get()).contains(&max))
+        let is_reached = max > 0 && self.connections.get() >= max;
+        if is_reached { usize::try_from(max).ok() } else { None }
     }
 
     /// Counts time spent at the connection limit.

@@ -108,14 +108,19 @@ impl Series<'_> {
     /// Writes a series, or omits it if the family is full or a label value is too long.
     pub(crate) fn add(&mut self, labels: &[&str], value: impl Display) {
         assert_eq!(labels.len(), self.family.labels.len(), "each label has a value");
-        if self.count >= self.exposition.series_max || labels.iter().any(|label| label.len() > LABEL_BYTES_MAX) {
-            return self.omit(1);
+        let is_full = self.count >= self.exposition.series_max;
+        if is_full || labels.iter().any(|label| label.len() > LABEL_BYTES_MAX) {
+            self.omit(1);
+            return;
         }
         self.count += 1;
+
         let text = &mut self.exposition.text;
         text.push_str(self.family.name);
         for (index, (name, label)) in self.family.labels.iter().zip(labels).enumerate() {
-            text.extend([if index == 0 { "{" } else { "," }, name, "=\""]);
+            text.push(if index == 0 { '{' } else { ',' });
+            text.push_str(name);
+            text.push_str("=\"");
             if label.contains(['\\', '"', '\n']) {
                 text.push_str(&label.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n"));
             } else {

@@ -2,13 +2,14 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry};
 
-use super::{counter, gauge};
+use super::instruments::{counter, gauge, register, set_saturating};
 
 pub(crate) struct SchemaRegistryMetrics {
     requests: IntCounter,
     errors: IntCounterVec,
-    /// Subjects, versions and schemas.
-    counts: [IntGauge; 3],
+    subjects: IntGauge,
+    versions: IntGauge,
+    schemas: IntGauge,
     size_bytes: IntGauge,
     limit_bytes: IntGauge,
 }
@@ -18,16 +19,13 @@ impl SchemaRegistryMetrics {
         let name = |suffix| format!("streamkeeper_schema_registry_{suffix}");
         let gauge = |suffix, help| gauge(registry, &name(suffix), help);
         let errors = Opts::new(name("errors_total"), "Error responses of the schema registry, by `error_code`");
-        let errors = IntCounterVec::new(errors, &["code"])?;
-        registry.register(Box::new(errors.clone()))?;
+        let errors = register(registry, IntCounterVec::new(errors, &["code"])?)?;
         Ok(Self {
             requests: counter(registry, &name("requests_total"), "Requests to the schema registry")?,
             errors,
-            counts: [
-                gauge("subjects", "Subjects, including the soft-deleted ones")?,
-                gauge("versions", "Versions of all subjects, including the soft-deleted ones")?,
-                gauge("schemas", "Schema ids that resolve")?,
-            ],
+            subjects: gauge("subjects", "Subjects, including the soft-deleted ones")?,
+            versions: gauge("versions", "Versions of all subjects, including the soft-deleted ones")?,
+            schemas: gauge("schemas", "Schema ids that resolve")?,
             size_bytes: gauge("size_bytes", "Size of all schemas, subjects and configs")?,
             limit_bytes: gauge("limit_bytes", "The limit on that size, or 0 if the registry is off")?,
         })
@@ -42,9 +40,11 @@ impl SchemaRegistryMetrics {
 
     /// `counts` has the numbers of subjects, versions and schemas.
     pub(crate) fn set_contents(&self, counts: [usize; 3], size_bytes: usize, limit_bytes: i64) {
-        for (gauge, value) in self.counts.iter().zip(counts).chain([(&self.size_bytes, size_bytes)]) {
-            gauge.set(i64::try_from(value).unwrap_or(i64::MAX));
-        }
+        let [subjects, versions, schemas] = counts;
+        set_saturating(&self.subjects, subjects);
+        set_saturating(&self.versions, versions);
+        set_saturating(&self.schemas, schemas);
+        set_saturating(&self.size_bytes, size_bytes);
         self.limit_bytes.set(limit_bytes);
     }
 }

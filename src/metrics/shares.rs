@@ -2,8 +2,7 @@
 
 use prometheus::{IntCounter, IntCounterVec, IntGauge, Opts, Registry};
 
-use super::gauge;
-use super::groups::{kafka_name, labelled};
+use super::instruments::{gauge, kafka_name, labelled, register};
 
 /// Label values for record delivery events.
 const EVENTS: [&str; 8] =
@@ -34,10 +33,9 @@ pub(super) struct ShareMetrics {
 impl ShareMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
         let states = ["empty", "stable", "dead"];
-        let [empty, stable, _] = labelled(registry, ("share_group_count", "Share groups by state"), "state", states)?;
+        let [empty, stable, _] = labelled(registry, "share_group_count", "Share groups by state", "state", states)?;
         let events = Opts::new("streamkeeper_share_records_total", "Share group records by delivery event");
-        let events = IntCounterVec::new(events, &["event"])?;
-        registry.register(Box::new(events.clone()))?;
+        let events = register(registry, IntCounterVec::new(events, &["event"])?)?;
         Ok(Self {
             empty,
             stable,

@@ -69,8 +69,12 @@ impl MetricsSnapshot {
     fn add(&mut self, name: &str, kind: MetricType, metric: &Metric) {
         let count = metric.get_counter().get_value();
         match (name, kind, metric.get_label()) {
-            (_, MetricType::COUNTER, []) => self.values.extend([(name.to_owned(), count)]),
-            (_, MetricType::GAUGE, []) => self.values.extend([(name.to_owned(), metric.get_gauge().get_value())]),
+            (_, MetricType::COUNTER, []) => {
+                self.values.insert(name.to_owned(), count);
+            }
+            (_, MetricType::GAUGE, []) => {
+                self.values.insert(name.to_owned(), metric.get_gauge().get_value());
+            }
             (_, MetricType::HISTOGRAM, []) => {
                 self.durations.insert(name.to_owned(), summarize(metric.get_histogram()));
             }
@@ -87,7 +91,8 @@ impl MetricsSnapshot {
 
 fn summarize(histogram: &Histogram) -> DurationSummary {
     let count = histogram.get_sample_count();
-    let bucket = histogram.get_bucket().iter().find(|bucket| bucket.cumulative_count() >= count - count / 100);
+    let p99_rank = count - count / 100;
+    let bucket = histogram.get_bucket().iter().find(|bucket| bucket.cumulative_count() >= p99_rank);
     let p99_seconds = bucket.map(prometheus::proto::Bucket::upper_bound);
     DurationSummary { count, seconds: histogram.get_sample_sum(), p99_seconds }
 }

@@ -103,8 +103,9 @@ fn state_labels_can_use_kafkas_names() {
         let samples = text.lines().filter_map(|line| line.split_once("_streams_group_count{state="));
         samples.map(|(_, sample)| sample.to_owned()).collect::<Vec<_>>()
     };
-    let (snake_case, kafka, both) =
-        (samples(StateNames::SnakeCase), samples(StateNames::Kafka), samples(StateNames::Both));
+    let snake_case = samples(StateNames::SnakeCase);
+    let kafka = samples(StateNames::Kafka);
+    let both = samples(StateNames::Both);
     assert!(snake_case.contains(&"\"not_ready\"} 2".to_owned()) && snake_case.len() == 7, "{snake_case:?}");
     assert!(kafka.contains(&"\"NotReady\"} 2".to_owned()) && kafka.contains(&"\"Stable\"} 3".to_owned()), "{kafka:?}");
     assert!(kafka.len() == 7 && snake_case.iter().all(|sample| !kafka.contains(sample)), "{kafka:?}");
