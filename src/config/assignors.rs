@@ -13,8 +13,13 @@ const CLASSES: [(&str, &str, &str); 4] = [
 
 /// Replaces the class names of Kafka's assignors in a setting's value with their short names.
 pub(super) fn with_short_names(key: &str, value: &str) -> String {
-    let classes = CLASSES.iter().filter(|(setting, ..)| *setting == key);
-    classes.fold(value.to_owned(), |value, (_, class, name)| value.replace(&format!("{PACKAGE}{class}"), name))
+    let mut value = value.to_owned();
+    for (setting, class, name) in CLASSES {
+        if setting == key {
+            value = value.replace(&format!("{PACKAGE}{class}"), name);
+        }
+    }
+    value
 }
 
 #[cfg(test)]

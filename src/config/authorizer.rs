@@ -23,9 +23,12 @@ impl Config {
     }
 
     pub(crate) fn authorizer(&self) -> Option<AuthorizerConfig> {
+        if !self.has_authorizer() {
+            return None;
+        }
         // Separated by semicolons because certificate subjects contain commas.
         let super_users = self.super_users.split(';').map(str::trim).filter(|user| !user.is_empty());
-        self.has_authorizer().then(|| AuthorizerConfig {
+        Some(AuthorizerConfig {
             super_users: super_users.map(str::to_owned).collect(),
             allows_without_acls: self.allow_everyone_if_no_acl_found.eq_ignore_ascii_case("true"),
         })
@@ -35,28 +38,26 @@ impl Config {
     pub(super) fn authorizer_warning(&self) -> Option<(&'static str, String)> {
         const NO_AUTHORIZER_ADVICE: &str = "all clients have full access; set authorizer.class.name=StandardAuthorizer";
         let class = &self.authorizer_class_name;
-        match self.authorizer() {
-            None if !class.is_empty() => Some((
-                "authorizer.class.name",
-                format!("no effect: the Java class {class} cannot be loaded, so {NO_AUTHORIZER_ADVICE}"),
-            )),
-            None if !self.super_users.is_empty() => Some((
-                "super.users",
-                format!("no effect: super.users is set but no authorizer is configured, so {NO_AUTHORIZER_ADVICE}"),
-            )),
-            None => None,
-            Some(AuthorizerConfig { super_users, allows_without_acls: false }) if super_users.is_empty() => {
-                let text = "super.users is empty: clients can only do what the existing ACLs allow";
-                Some(("authorizer.class.name", text.to_owned()))
+        let Some(AuthorizerConfig { super_users, allows_without_acls }) = self.authorizer() else {
+            if !class.is_empty() {
+                let text = format!("no effect: the Java class {class} cannot be loaded, so {NO_AUTHORIZER_ADVICE}");
+                return Some(("authorizer.class.name", text));
             }
-            Some(AuthorizerConfig { super_users, .. }) => {
-                let invalid = super_users.iter().find(|user| !user.starts_with("User:") || user.contains(",User:"))?;
-                Some((
-                    "super.users",
-                    format!("super.users: {invalid} is not a valid principal; use the form User:alice;User:bob"),
-                ))
+            if !self.super_users.is_empty() {
+                let text =
+                    format!("no effect: super.users is set but no authorizer is configured, so {NO_AUTHORIZER_ADVICE}");
+                return Some(("super.users", text));
             }
+            return None;
+        };
+
+        if super_users.is_empty() && !allows_without_acls {
+            let text = "super.users is empty: clients can only do what the existing ACLs allow";
+            return Some(("authorizer.class.name", text.to_owned()));
         }
+        let invalid = super_users.iter().find(|user| !user.starts_with("User:") || user.contains(",User:"))?;
+        let text = format!("super.users: {invalid} is not a valid principal; use the form User:alice;User:bob");
+        Some(("super.users", text))
     }
 }
 

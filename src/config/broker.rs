@@ -8,9 +8,8 @@ use std::collections::BTreeMap;
 use super::ConfigError;
 use super::assignors::with_short_names;
 use super::key::Bounds;
-use super::security::is_security;
+use super::security::{IP_OVERRIDES, is_security};
 use super::table::{ClassName, config_table};
-use super::volume::VolumeDefaults;
 use crate::memory::{Budget, process_limit};
 
 config_table! {
@@ -421,6 +420,13 @@ config_table! {
     }
 }
 
+/// The defaults on a small volume. [`Config::fit_to_volume`] computes them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct VolumeDefaults {
+    pub(super) journal_bytes: i32,
+    pub(super) segment_bytes: i32,
+}
+
 /// Groups of synonymous keys in order of precedence. The first key that is set applies.
 const RETENTION: [&str; 3] = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
 const ROLL: [&str; 2] = ["log.roll.ms", "log.roll.hours"];
@@ -459,8 +465,11 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if the value has the wrong type or is out of bounds. The configuration is then unchanged.
     pub fn set(&mut self, name: &str, value: &str) -> Option<Result<(), ConfigError>> {
-        let outcome =
-            self.assign(name, &with_short_names(name, value)).or_else(|| is_security(name).then_some(Ok(())))?;
+        let outcome = match self.assign(name, &with_short_names(name, value)) {
+            Some(outcome) => outcome,
+            None if is_security(name) => Ok(()),
+            None => return None,
+        };
         if outcome.is_ok() {
             self.explicit.insert(name.to_owned(), value.trim().to_owned());
         }
@@ -495,7 +504,7 @@ impl Config {
         for (name, value) in dynamic {
             if Self::key(name).is_some_and(|key| key.is_dynamic) {
                 let _ = config.assign(name, value);
-            } else if name == super::IP_OVERRIDES {
+            } else if name == IP_OVERRIDES {
                 config.explicit.insert(name.clone(), value.clone());
             }
         }

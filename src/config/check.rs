@@ -63,15 +63,14 @@ impl Config {
     /// client.
     fn check_cluster_id(&self) -> Result<(), ConfigError> {
         let is_allowed = |char: char| char.is_ascii_alphanumeric() || matches!(char, '-' | '_' | '=' | '.');
-        match self.cluster_id.as_deref() {
-            Some(id) if !(1..=CLUSTER_ID_CHARS_MAX).contains(&id.len()) || !id.chars().all(is_allowed) => {
-                let text = format!(
-                    "Invalid value {id} for configuration cluster.id: must be 1 to {CLUSTER_ID_CHARS_MAX} letters, digits, - or _"
-                );
-                Err(ConfigError::new("cluster.id", text))
-            }
-            _ => Ok(()),
+        let Some(id) = &self.cluster_id else { return Ok(()) };
+        if (1..=CLUSTER_ID_CHARS_MAX).contains(&id.len()) && id.chars().all(is_allowed) {
+            return Ok(());
         }
+        let text = format!(
+            "Invalid value {id} for configuration cluster.id: must be 1 to {CLUSTER_ID_CHARS_MAX} letters, digits, - or _"
+        );
+        Err(ConfigError::new("cluster.id", text))
     }
 
     fn check_streams_groups(&self) -> Result<(), ConfigError> {

@@ -1,6 +1,7 @@
 //! Reads settings from environment variables with the naming rules of Kafka's container images, so that existing
 //! container configurations work unchanged.
 
+use super::properties::last_setting;
 use super::{JAAS_FILE, Setting, parse_address};
 
 /// Prefixes of variables that configure Kafka's start scripts or the JVM, not the broker.
@@ -32,12 +33,16 @@ const HTTP_LISTEN: &str = "0.0.0.0:9464";
 /// `_` and `___` for `-`. The prefix `KAFKA_CFG_` of Bitnami's images is accepted as well.
 #[must_use]
 pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)>) -> Vec<Setting> {
-    let setting = |(name, value): (String, String)| {
-        let (key, value) =
-            if name == "KAFKA_OPTS" { (JAAS_FILE.to_owned(), jaas_file(&value)?) } else { (key(&name)?, value) };
-        Some(Setting { key, value, place: name })
-    };
-    let mut settings: Vec<Setting> = variables.into_iter().filter_map(setting).collect();
+    let mut settings = Vec::new();
+    for (name, value) in variables {
+        if name == "KAFKA_OPTS" {
+            if let Some(path) = jaas_file(&value) {
+                settings.push(Setting { key: JAAS_FILE.to_owned(), value: path, place: name });
+            }
+        } else if let Some(key) = key(&name) {
+            settings.push(Setting { key, value, place: name });
+        }
+    }
     // The order of environment variables is unspecified, so sort them for a deterministic result.
     settings.sort_by(|left, right| left.place.cmp(&right.place));
     settings
@@ -53,14 +58,13 @@ pub(crate) fn jaas_file(options: &str) -> Option<String> {
 /// them. By default, the broker listens on the advertised ports on all interfaces.
 #[must_use]
 pub fn container_listeners(settings: &[Setting]) -> Vec<Setting> {
-    let last_setting = |key: &str| settings.iter().rfind(|setting| setting.key == key);
     let mut defaults = Vec::new();
-    match (last_setting("listeners"), last_setting("advertised.listeners")) {
+    match (last_setting(settings, "listeners"), last_setting(settings, "advertised.listeners")) {
         (Some(_), _) => {}
         (None, Some(advertised)) => defaults.extend(listeners_for(advertised)),
         (None, None) => defaults.extend(LISTENERS.map(|(key, value)| default_setting(key, value))),
     }
-    if last_setting("http.listen").is_none() {
+    if last_setting(settings, "http.listen").is_none() {
         defaults.push(default_setting("http.listen", HTTP_LISTEN));
     }
     defaults
@@ -73,11 +77,11 @@ fn default_setting(key: &str, value: &str) -> Setting {
 /// Derives listeners on all interfaces from the advertised ports. Returns `None` for a malformed value, which
 /// validation reports later.
 fn listeners_for(advertised: &Setting) -> Option<Setting> {
-    let listener = |entry: &str| {
+    let mut listeners = Vec::new();
+    for entry in advertised.value.split(',') {
         let (name, address) = entry.trim().split_once("://")?;
-        Some(format!("{name}://:{}", parse_address(address)?.port))
-    };
-    let listeners: Vec<String> = advertised.value.split(',').map(listener).collect::<Option<_>>()?;
+        listeners.push(format!("{name}://:{}", parse_address(address)?.port));
+    }
     Some(Setting { key: "listeners".to_owned(), value: listeners.join(","), place: advertised.place.clone() })
 }
 
@@ -86,13 +90,17 @@ fn key(variable: &str) -> Option<String> {
     if let Some((_, key)) = SPECIAL_VARIABLES.iter().find(|(name, _)| *name == variable) {
         return Some((*key).to_owned());
     }
-    let is_setting = variable != "KAFKA_PORT"
-        && !IGNORED_PREFIXES.iter().any(|start| variable.starts_with(start))
-        && !KUBERNETES_SERVICE_PARTS.iter().any(|part| variable.contains(part));
-    let name =
-        variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_")).filter(|_| is_setting)?;
-    let words = |part: &str| part.split("__").map(|word| word.replace('_', ".")).collect::<Vec<_>>().join("_");
-    Some(name.to_lowercase().split("___").map(words).collect::<Vec<_>>().join("-"))
+    let is_ignored = IGNORED_PREFIXES.iter().any(|start| variable.starts_with(start));
+    let is_from_kubernetes =
+        variable == "KAFKA_PORT" || KUBERNETES_SERVICE_PARTS.iter().any(|part| variable.contains(part));
+    if is_ignored || is_from_kubernetes {
+        return None;
+    }
+
+    let name = variable.strip_prefix("KAFKA_CFG_").or_else(|| variable.strip_prefix("KAFKA_"))?;
+    let name = name.to_lowercase().replace("___", "-");
+    let parts: Vec<String> = name.split("__").map(|part| part.replace('_', ".")).collect();
+    Some(parts.join("_"))
 }
 
 #[cfg(test)]

@@ -36,6 +36,7 @@ pub(super) fn suggestion(key: &Key, value: &str) -> String {
     if plain != value.trim() && key.check(plain).is_ok() {
         return format!("; write {plain}, without quotes");
     }
+
     let max = match key.kind {
         Kind::Short => i64::from(i16::MAX),
         Kind::Int => i64::from(i32::MAX),
@@ -46,18 +47,15 @@ pub(super) fn suggestion(key: &Key, value: &str) -> String {
         // The value is a valid number, so the error already names the violated bound.
         return String::new();
     }
-    match whole_number(key.name, plain) {
-        Some(number) if number > max => format!("; that is {number}, but the maximum is {max}"),
-        Some(number) => match key.check(&number.to_string()) {
-            Ok(()) => format!("; write {number}"),
-            Err(error) => {
-                // For a valid number, the error message ends with the violated bound.
-                let bound = error.message.rsplit_once(": ").map_or("", |(_, bound)| bound).to_owned();
-                format!("; that is {number}. {bound}")
-            }
-        },
-        None => String::new(),
+
+    let Some(number) = whole_number(key.name, plain) else { return String::new() };
+    if number > max {
+        return format!("; that is {number}, but the maximum is {max}");
     }
+    let Err(error) = key.check(&number.to_string()) else { return format!("; write {number}") };
+    // For a valid number, the error message ends with the violated bound.
+    let bound = error.message.rsplit_once(": ").map_or("", |(_, bound)| bound);
+    format!("; that is {number}. {bound}")
 }
 
 /// Converts a number with a unit or digit separators to an integer in the key's unit.
@@ -67,24 +65,40 @@ fn whole_number(key: &str, text: &str) -> Option<i64> {
     if let Ok(number) = text.parse() {
         return Some(number);
     }
+
     let unit_at = text.find(|char: char| char.is_ascii_alphabetic())?;
     let (number, unit) = text.split_at(unit_at);
     let number: f64 = number.parse().ok().filter(|number: &f64| number.is_finite())?;
     let unit = unit.to_ascii_lowercase();
-    let factor_in = |units: &[(&[&str], f64)]| {
-        units.iter().find(|(names, _)| names.contains(&unit.as_str())).map(|(_, factor)| *factor)
-    };
-    let key_units = [("ms", 1.0), ("seconds", SECOND_MS), ("minutes", MINUTE_MS), ("hours", HOUR_MS)];
-    let key_unit_ms =
-        key_units.into_iter().find(|(name, _)| key.ends_with(&format!(".{name}"))).map(|(_, factor)| factor);
-    let converted = match key_unit_ms {
-        Some(key_unit_ms) => number * factor_in(TIMES)? / key_unit_ms,
-        None if key.contains("bytes") || key.contains("size") => number * factor_in(BYTES)?,
+    let converted = match time_unit_ms(key) {
+        Some(key_unit_ms) => number * factor_of(&unit, TIMES)? / key_unit_ms,
+        None if key.contains("bytes") || key.contains("size") => number * factor_of(&unit, BYTES)?,
         None => return None,
     };
+
     // Below this bound an `f64` represents every integer exactly.
     let is_whole = converted.fract() == 0.0 && converted.abs() < 9e15;
-    is_whole.then(|| format!("{converted:.0}").parse().ok()).flatten()
+    if !is_whole {
+        return None;
+    }
+    format!("{converted:.0}").parse().ok()
+}
+
+fn factor_of(unit: &str, units: &[(&[&str], f64)]) -> Option<f64> {
+    let (_, factor) = units.iter().find(|(names, _)| names.contains(&unit))?;
+    Some(*factor)
+}
+
+/// The time unit with which a key's name ends, in milliseconds.
+fn time_unit_ms(key: &str) -> Option<f64> {
+    let (_, last_word) = key.rsplit_once('.')?;
+    match last_word {
+        "ms" => Some(1.0),
+        "seconds" => Some(SECOND_MS),
+        "minutes" => Some(MINUTE_MS),
+        "hours" => Some(HOUR_MS),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

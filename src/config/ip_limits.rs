@@ -1,25 +1,31 @@
 //! `max.connections.per.ip.overrides`: per-host connection limits.
 
+use super::security::IP_OVERRIDES;
 use super::{Config, ConfigError};
-
-pub(crate) const IP_OVERRIDES: &str = "max.connections.per.ip.overrides";
 
 /// Parses `host:limit,...`. Entries are split at the last colon, so an IPv6 address needs no brackets.
 pub(crate) fn parse_ip_overrides(text: &str) -> Result<Vec<(&str, usize)>, ConfigError> {
-    let entries = text.split(',').map(str::trim).filter(|entry| !entry.is_empty());
-    let invalid = |entry| {
-        let message = format!("{IP_OVERRIDES}: '{entry}' is not of the form host:limit, as in 127.0.0.1:200");
-        ConfigError::new(IP_OVERRIDES, message)
-    };
-    entries.map(|entry| parse_entry(entry).ok_or_else(|| invalid(entry))).collect()
+    let mut overrides = Vec::new();
+    for entry in text.split(',').map(str::trim).filter(|entry| !entry.is_empty()) {
+        let Some(parsed) = parse_entry(entry) else {
+            let message = format!("{IP_OVERRIDES}: '{entry}' is not of the form host:limit, as in 127.0.0.1:200");
+            return Err(ConfigError::new(IP_OVERRIDES, message));
+        };
+        overrides.push(parsed);
+    }
+    Ok(overrides)
 }
 
 fn parse_entry(entry: &str) -> Option<(&str, usize)> {
     let (host, limit) = entry.rsplit_once(':')?;
     let host = host.trim().trim_start_matches('[').trim_end_matches(']');
     let is_host = !host.is_empty() && host.chars().all(|char| char.is_ascii_alphanumeric() || "-%._:".contains(char));
+    if !is_host {
+        return None;
+    }
     let limit: i32 = limit.trim().parse().ok()?;
-    is_host.then_some((host, usize::try_from(limit).unwrap_or(0)))
+    // A negative limit allows no connections.
+    Some((host, usize::try_from(limit).unwrap_or(0)))
 }
 
 impl Config {

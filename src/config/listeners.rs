@@ -105,7 +105,10 @@ impl Config {
     /// [`ConfigError`] if `advertised.listeners` is malformed or has a host that clients cannot reach.
     pub fn advertised_listener(&self) -> Result<Option<Address>, ConfigError> {
         let advertised = self.advertised()?;
-        (!advertised.is_empty()).then(|| self.first_plaintext("advertised.listeners", advertised)).transpose()
+        if advertised.is_empty() {
+            return Ok(None);
+        }
+        self.first_plaintext("advertised.listeners", advertised).map(Some)
     }
 
     /// All client listeners with their advertised addresses, in the order of `listeners`.
@@ -115,22 +118,36 @@ impl Config {
     pub fn client_listeners(&self) -> Result<Vec<Listener>, ConfigError> {
         let listeners = self.named_addresses("listeners", &self.listeners)?;
         let advertised = self.advertised()?;
-        let listener = |(name, address): NamedAddress| {
-            let by_name = advertised.iter().find(|(other, _)| other.eq_ignore_ascii_case(&name));
-            // If no advertised address has this listener's name, use one with the same security protocol, provided that
-            // no other listener has that protocol.
-            let has_same_protocol = |(other, _): &&NamedAddress| self.protocol_of(other) == self.protocol_of(&name);
-            let is_unique = listeners.iter().filter(has_same_protocol).count() == 1;
-            let matched = by_name.or_else(|| advertised.iter().find(has_same_protocol).filter(|_| is_unique));
-            Listener { name, address, advertised: matched.map(|(_, address)| address.clone()) }
-        };
-        Ok(listeners.iter().cloned().map(listener).collect())
+        let mut client_listeners = Vec::new();
+        for (name, address) in &listeners {
+            let advertised = self.advertised_address(name, &listeners, &advertised).cloned();
+            client_listeners.push(Listener { name: name.clone(), address: address.clone(), advertised });
+        }
+        Ok(client_listeners)
+    }
+
+    /// The advertised address with the listener's name. If there is none, the one with the same security protocol is
+    /// used, provided that no other listener has that protocol.
+    fn advertised_address<'a>(
+        &self,
+        name: &str,
+        listeners: &[NamedAddress],
+        advertised: &'a [NamedAddress],
+    ) -> Option<&'a Address> {
+        if let Some((_, address)) = advertised.iter().find(|(other, _)| other.eq_ignore_ascii_case(name)) {
+            return Some(address);
+        }
+        let has_same_protocol = |(other, _): &&NamedAddress| self.protocol_of(other) == self.protocol_of(name);
+        if listeners.iter().filter(has_same_protocol).count() != 1 {
+            return None;
+        }
+        advertised.iter().find(has_same_protocol).map(|(_, address)| address)
     }
 
     /// Whether any client listener uses TLS or SASL.
     pub(crate) fn has_secured_listener(&self) -> bool {
-        self.client_listeners()
-            .is_ok_and(|listeners| listeners.iter().any(|listener| !self.is_plaintext(&listener.name)))
+        let Ok(listeners) = self.client_listeners() else { return false };
+        listeners.iter().any(|listener| !self.is_plaintext(&listener.name))
     }
 
     /// Whether the named listener uses neither TLS nor SASL.
@@ -141,13 +158,13 @@ impl Config {
     /// The address of the first plaintext listener. Secured listeners are skipped, because a caller that gets only an
     /// address would serve it without TLS or SASL.
     fn first_plaintext(&self, key: &str, listeners: Vec<NamedAddress>) -> Result<Address, ConfigError> {
-        let first = listeners.into_iter().find(|(name, _)| self.is_plaintext(name));
-        first
-            .map(|(_, address)| address)
-            .ok_or_else(|| ConfigError::new(key, format!("{key} has no PLAINTEXT listener")))
+        match listeners.into_iter().find(|(name, _)| self.is_plaintext(name)) {
+            Some((_, address)) => Ok(address),
+            None => Err(ConfigError::new(key, format!("{key} has no PLAINTEXT listener"))),
+        }
     }
 
-    fn advertised(&self) -> Result<Vec<(String, Address)>, ConfigError> {
+    fn advertised(&self) -> Result<Vec<NamedAddress>, ConfigError> {
         let Some(listeners) = &self.advertised_listeners else { return Ok(Vec::new()) };
         let key = "advertised.listeners";
         let mut addresses = self.named_addresses(key, listeners)?;
@@ -240,7 +257,8 @@ mod tests {
             ("controller.listener.names", "C"),
             ("listener.security.protocol.map", "INSIDE:PLAINTEXT,OUTSIDE:PLAINTEXT,SSL:SSL"),
         ]);
-        let (inside, outside) = (Some(("broker", 9092)), Some(("localhost", 9093)));
+        let inside = Some(("broker", 9092));
+        let outside = Some(("localhost", 9093));
         let expected = [
             listener("INSIDE", ("", 9092), inside),
             listener("SSL", ("", 9094), None),

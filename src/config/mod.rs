@@ -56,11 +56,11 @@ pub(crate) use authorizer::AuthorizerConfig;
 pub(crate) use dev::DEV_SETTINGS;
 pub(crate) use environment::jaas_file;
 pub(crate) use images::{ImageSettings, Variables};
-pub(crate) use ip_limits::{IP_OVERRIDES, parse_ip_overrides};
+pub(crate) use ip_limits::parse_ip_overrides;
 pub(crate) use key::{OffsetReset, list_elements};
 pub(crate) use known::{THROTTLES, listener_key};
 pub(crate) use listeners::{SecurityProtocol, host_name};
-pub(crate) use security::{JAAS_FILE, security_key};
+pub(crate) use security::{IP_OVERRIDES, JAAS_FILE, security_key};
 pub(crate) use text::{LIST_BYTES_MAX, PROPERTIES_BYTES_MAX, read_bounded, unicode_text};
 
 /// Iterates over stored configs as name-value pairs.

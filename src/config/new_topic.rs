@@ -55,23 +55,28 @@ impl NewTopic {
     /// [`ConfigError`] with the file and line number of the first invalid line.
     pub fn parse_file(file: &str, text: &str) -> Result<Vec<Self>, ConfigError> {
         let text = strip_bom(text).replace("\r\n", "\n").replace('\r', "\n");
-        let lines = text.split('\n').map(without_comment).zip(1..).filter(|(line, _)| !line.is_empty());
-        lines
-            .map(|(line, number)| {
-                line.parse().map_err(|error: ConfigError| error.at(&format!("{file}, line {number}")))
-            })
-            .collect()
+        let mut topics = Vec::new();
+        for (index, line) in text.split('\n').map(without_comment).enumerate() {
+            if line.is_empty() {
+                continue;
+            }
+            let topic = Self::from_str(line).map_err(|error| error.at(&format!("{file}, line {}", index + 1)))?;
+            topics.push(topic);
+        }
+        Ok(topics)
     }
 }
 
 /// Strips a comment. `#` starts one only at the start of the line or after whitespace, because names and values may
 /// contain it.
 fn without_comment(line: &str) -> &str {
-    let comment = line.match_indices('#').map(|(at, _)| at);
-    let end = comment
-        .map(|at| line.get(..at).unwrap_or_default())
-        .find(|before| before.is_empty() || before.ends_with(char::is_whitespace));
-    end.unwrap_or(line).trim()
+    for (at, _) in line.match_indices('#') {
+        let (before, _) = line.split_at(at);
+        if before.is_empty() || before.ends_with(char::is_whitespace) {
+            return before.trim();
+        }
+    }
+    line.trim()
 }
 
 /// Parses `NAME[:PARTITIONS[:KEY=VALUE,...]]`.
@@ -88,19 +93,24 @@ impl FromStr for NewTopic {
         if topic.name.is_empty() {
             return invalid("the topic name is missing");
         }
-        if let Some(count) = parts.next().filter(|count| !count.is_empty()) {
+        if let Some(count) = parts.next()
+            && !count.is_empty()
+        {
             match count.parse() {
                 Ok(count @ 1..) => topic.partition_count = Some(count),
                 _ => return invalid(&format!("'{count}' is not a valid partition count")),
             }
         }
+
         let mut rest = parts.next().unwrap_or_default();
         // In Kafka container images such as wurstmeister's, `KAFKA_CREATE_TOPICS` has `REPLICAS[:POLICY]` here. A
         // single node ignores the replica count.
         let (replicas, policy) = rest.split_once(':').unwrap_or((rest, ""));
         let mut configs: Vec<(&str, String)> = Vec::new();
         if replicas.trim().parse::<std::num::NonZeroU16>().is_ok() {
-            configs.extend((!policy.is_empty()).then(|| ("cleanup.policy", policy.trim().to_owned())));
+            if !policy.is_empty() {
+                configs.push(("cleanup.policy", policy.trim().to_owned()));
+            }
             rest = "";
         }
         for part in rest.split(',').map(str::trim).filter(|part| !part.is_empty()) {
@@ -122,16 +132,17 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] for the first invalid topic.
     pub fn new_topics(&self) -> Result<Vec<NewTopic>, ConfigError> {
-        let parts = self.create_topics.split([';', '\n']);
-        // Commas separate a topic's configs. In a part without configs, they separate topics.
-        let topics = parts.flat_map(|part| if part.contains('=') { vec![part] } else { part.split(',').collect() });
-        let topics = topics.map(str::trim).filter(|topic| !topic.is_empty());
         let key = "create.topics";
-        topics
-            .map(|topic| {
-                topic.parse().map_err(|error: ConfigError| ConfigError::new(key, format!("{key}: {}", error.message)))
-            })
-            .collect()
+        let invalid = |error: ConfigError| ConfigError::new(key, format!("{key}: {}", error.message));
+        let mut topics = Vec::new();
+        for part in self.create_topics.split([';', '\n']) {
+            // Commas separate a topic's configs. In a part without configs, they separate topics.
+            let texts = if part.contains('=') { vec![part] } else { part.split(',').collect() };
+            for text in texts.into_iter().map(str::trim).filter(|text| !text.is_empty()) {
+                topics.push(text.parse().map_err(invalid)?);
+            }
+        }
+        Ok(topics)
     }
 }
 
@@ -184,7 +195,8 @@ mod tests {
             let config = Config { create_topics: text.to_owned(), ..Config::default() };
             config.new_topics().map_err(|error| error.to_string())
         };
-        let (orders, payments) = (NewTopic::new("orders").partitions(6), NewTopic::new("payments"));
+        let orders = NewTopic::new("orders").partitions(6);
+        let payments = NewTopic::new("payments");
         assert_eq!(topics(""), Ok(vec![]));
         assert_eq!(topics("orders:6, payments"), Ok(vec![orders.clone(), payments.clone()]));
         let compacted = orders.config("cleanup.policy", "compact").config("retention.ms", "5");

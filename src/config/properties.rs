@@ -15,6 +15,11 @@ pub struct Setting {
     pub place: String,
 }
 
+/// The setting of `key` that applies, which is the last one.
+pub(super) fn last_setting<'a>(settings: &'a [Setting], key: &str) -> Option<&'a Setting> {
+    settings.iter().rfind(|setting| setting.key == key)
+}
+
 /// Parses the contents of a properties file. `file` is the name to use in source locations.
 ///
 /// A key ends at `=`, `:` or whitespace. A trailing `\` continues the line. `\t`, `\n`, `\r`, `\f` and `\uXXXX` are
@@ -28,12 +33,10 @@ pub fn parse_properties(file: &str, text: &str) -> Result<Vec<Setting>, ConfigEr
     for (number, line) in logical_lines(strip_bom(text)) {
         let place = format!("{file}, line {number}");
         let (key, value) = split(&line);
-        let read = |part: &str| {
-            unescape(part).ok_or_else(|| {
-                ConfigError::new("", "\\u must be followed by four hexadecimal digits, as in \\u00e9").at(&place)
-            })
+        let (Some(key), Some(value)) = (unescape(key), unescape(value)) else {
+            let message = "\\u must be followed by four hexadecimal digits, as in \\u00e9";
+            return Err(ConfigError::new("", message).at(&place));
         };
-        let (key, value) = (read(key)?, read(value)?);
         if key.is_empty() {
             return Err(ConfigError::new("", format!("a value without a key: '{}'", line.trim())).at(&place));
         }
@@ -71,48 +74,56 @@ fn is_whitespace(char: char) -> bool {
 
 /// Splits a line at the first unescaped separator.
 fn split(line: &str) -> (&str, &str) {
-    let mut is_escaped = false;
-    let ends_key = |char: char| {
-        let ends = !is_escaped && (is_whitespace(char) || matches!(char, '=' | ':'));
-        is_escaped = char == '\\' && !is_escaped;
-        ends
-    };
-    let end = line.find(ends_key).unwrap_or(line.len());
-    let (key, rest) = line.split_at(end);
+    let (key, rest) = line.split_at(key_length(line));
     let rest = rest.trim_start_matches(is_whitespace);
     let value = rest.strip_prefix(['=', ':']).unwrap_or(rest);
     (key, value.trim_start_matches(is_whitespace))
+}
+
+fn key_length(line: &str) -> usize {
+    let mut is_escaped = false;
+    for (at, char) in line.char_indices() {
+        let is_separator = is_whitespace(char) || matches!(char, '=' | ':');
+        if is_separator && !is_escaped {
+            return at;
+        }
+        is_escaped = char == '\\' && !is_escaped;
+    }
+    line.len()
 }
 
 /// Resolves escapes. Returns `None` for a malformed `\u` escape.
 fn unescape(text: &str) -> Option<String> {
     let mut units: Vec<u16> = Vec::with_capacity(text.len());
     let mut chars = text.chars();
-    while let Some(char) = chars.next() {
-        let char = match (char, chars.clone().next()) {
-            ('\\', None) => continue,
-            ('\\', Some('u')) => {
-                let digits: String = chars.by_ref().skip(1).take(4).collect();
-                let is_hex = digits.len() == 4 && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
-                units.push(u16::from_str_radix(&digits, 16).ok().filter(|_| is_hex)?);
-                continue;
-            }
-            ('\\', Some(escaped)) => {
-                chars.next();
-                match escaped {
-                    't' => '\t',
-                    'n' => '\n',
-                    'r' => '\r',
-                    'f' => '\x0c',
-                    other => other,
+    while let Some(mut char) = chars.next() {
+        if char == '\\' {
+            char = match chars.next() {
+                None => break,
+                Some('u') => {
+                    units.push(code_unit(&mut chars)?);
+                    continue;
                 }
-            }
-            (plain, _) => plain,
-        };
+                Some('t') => '\t',
+                Some('n') => '\n',
+                Some('r') => '\r',
+                Some('f') => '\x0c',
+                Some(other) => other,
+            };
+        }
         units.extend_from_slice(char.encode_utf16(&mut [0; 2]));
     }
     // Java keeps an unpaired surrogate, but a Rust string cannot.
     Some(String::from_utf16_lossy(&units))
+}
+
+/// Reads the four hexadecimal digits after `\u`.
+fn code_unit(chars: &mut std::str::Chars<'_>) -> Option<u16> {
+    let digits: String = chars.take(4).collect();
+    if digits.len() != 4 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return None;
+    }
+    u16::from_str_radix(&digits, 16).ok()
 }
 
 /// The name in `candidates` with the smallest edit distance to `name`.

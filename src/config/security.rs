@@ -6,6 +6,9 @@ use super::key::{Bounds, Key, Kind};
 /// The key for the path of the JAAS file. It is a JVM system property in Kafka, but an ordinary setting here.
 pub(crate) const JAAS_FILE: &str = "java.security.auth.login.config";
 
+/// The key for per-host connection limits.
+pub(crate) const IP_OVERRIDES: &str = "max.connections.per.ip.overrides";
+
 macro_rules! security_keys {
     ($(#[doc = $doc:literal] $update:ident $kind:ident $name:literal $(= $default:literal)? $(, from $least:literal)?;)+) => {
         /// The broker's settings for TLS, SASL and HTTP access.
@@ -126,7 +129,13 @@ pub(crate) fn security_key(name: &str) -> Option<&'static Key> {
 
 /// Whether `name` is a security setting, with or without a listener or `http.` prefix.
 pub(super) fn is_security(name: &str) -> bool {
-    let ends_with_key = || name.match_indices('.').any(|(at, _)| name.get(at + 1..).and_then(security_key).is_some());
-    security_key(name).is_some()
-        || ((name.starts_with("listener.name.") || name.starts_with("http.ssl.")) && ends_with_key())
+    if security_key(name).is_some() {
+        return true;
+    }
+    if !name.starts_with("listener.name.") && !name.starts_with("http.ssl.") {
+        return false;
+    }
+    // A listener's name may contain dots, so try the text after each dot.
+    let mut suffixes = name.match_indices('.').filter_map(|(at, _)| name.get(at + 1..));
+    suffixes.any(|suffix| security_key(suffix).is_some())
 }

@@ -4,6 +4,7 @@
 
 use std::fmt;
 
+use super::properties::last_setting;
 use super::security::is_security;
 use super::{BROKER_KEYS, Config, ConfigError, SECURITY_KEYS, Setting, hints, known, nearest};
 
@@ -47,6 +48,7 @@ impl Config {
             place: "--override".to_owned(),
         });
         let settings: Vec<Setting> = file.iter().cloned().chain(overrides).collect();
+
         let mut config = Self::default();
         let mut warnings = Vec::new();
         for setting in &settings {
@@ -56,30 +58,37 @@ impl Config {
                 None => warnings.push(unknown_key_warning(setting)),
             }
         }
-        warnings.extend(
-            config
-                .authorizer_warning()
-                .and_then(|(key, text)| Some(Warning::new(settings.iter().rfind(|setting| setting.key == key)?, text))),
-        );
+        if let Some((key, text)) = config.authorizer_warning()
+            && let Some(setting) = last_setting(&settings, key)
+        {
+            warnings.push(Warning::new(setting, text));
+        }
+
         config.apply_aliases(&settings)?;
         config.check().map_err(|error| config.with_values(error, &settings))?;
         config.client_listeners().map_err(|error| with_location(error, &settings))?;
+
         warnings.extend(config.adapt_to_single_node(&settings));
-        warnings.extend(unused_security_warning(&settings).filter(|_| !config.uses_security()));
+        if !config.uses_security() {
+            warnings.extend(unused_security_warning(&settings));
+        }
         Ok((config, warnings))
     }
 
     /// The explicitly set keys that have no effect. They are still stored and reported by `DescribeConfigs`.
     #[must_use]
     pub fn without_effect(&self) -> Vec<&str> {
-        let has_no_effect = |name: &&str| match Self::key(name) {
+        self.explicit.keys().map(String::as_str).filter(|name| self.has_no_effect(name)).collect()
+    }
+
+    fn has_no_effect(&self, name: &str) -> bool {
+        match Self::key(name) {
             Some(key) => key.doc.trim_start().starts_with("Accepted, no effect"),
             None if is_security(name) => false,
             // If nothing uses TLS or SASL, a separate warning already reports these keys.
             None if known::implies_security(name) => self.uses_security(),
-            None => !ALIASES.iter().any(|(alias, _)| alias == name),
-        };
-        self.explicit.keys().map(String::as_str).filter(has_no_effect).collect()
+            None => !ALIASES.iter().any(|(alias, _)| *alias == name),
+        }
     }
 
     fn uses_security(&self) -> bool {
@@ -105,12 +114,13 @@ impl Config {
 
     fn apply_aliases(&mut self, settings: &[Setting]) -> Result<(), ConfigError> {
         for (alias, key) in ALIASES {
-            let aliased = settings.iter().rfind(|setting| setting.key == *alias);
+            let Some(setting) = last_setting(settings, alias) else { continue };
             // The default `broker.id` of -1 lets the broker choose.
-            if let Some(setting) = aliased.filter(|setting| (*alias, setting.value.trim()) != ("broker.id", "-1"))
-                && self.explicit_text(key).is_none()
-                && let Some(outcome) = self.set(key, &setting.value)
-            {
+            let is_automatic_id = *alias == "broker.id" && setting.value.trim() == "-1";
+            if is_automatic_id || self.explicit_text(key).is_some() {
+                continue;
+            }
+            if let Some(outcome) = self.set(key, &setting.value) {
                 outcome.map_err(|error| error.at(&setting.place))?;
             }
         }
@@ -119,7 +129,7 @@ impl Config {
 
     /// Adapts settings that assume a multi-node cluster, and returns a warning for each.
     fn adapt_to_single_node(&mut self, settings: &[Setting]) -> Vec<Warning> {
-        let last = |key: &str| settings.iter().rfind(|setting| setting.key == key);
+        let last = |key: &str| last_setting(settings, key);
         let mut warnings = Vec::new();
         if self.default_replication_factor > 1
             && let Some(setting) = last("default.replication.factor")
@@ -128,7 +138,8 @@ impl Config {
             warnings.push(Warning::new(setting, text));
             self.default_replication_factor = 1;
         }
-        if let Some(setting) = last("controller.quorum.voters").filter(|setting| setting.value.matches('@').count() > 1)
+        if let Some(setting) = last("controller.quorum.voters")
+            && setting.value.matches('@').count() > 1
         {
             let text = "controller.quorum.voters lists several nodes, but this broker joins no cluster: each instance has \
              its own topics and groups";
@@ -154,7 +165,7 @@ impl Config {
 
 /// Adds the source location of the error's key, unless the error already has a location.
 fn with_location(error: ConfigError, settings: &[Setting]) -> ConfigError {
-    match settings.iter().rfind(|setting| setting.key == error.key) {
+    match last_setting(settings, &error.key) {
         Some(setting) if error.place.is_none() => error.at(&setting.place),
         _ => error,
     }
@@ -177,9 +188,11 @@ fn unknown_key_warning(setting: &Setting) -> Warning {
         return Warning::new(setting, message.to_owned());
     }
     let names = BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(known::KNOWN_WITHOUT_EFFECT).map(|key| key.name);
-    let hint =
-        nearest(&setting.key, names).map(|name| format!("; the closest known key is {name}")).unwrap_or_default();
-    Warning::new(setting, format!("unknown key {}{hint}", setting.key))
+    let message = match nearest(&setting.key, names) {
+        Some(name) => format!("unknown key {}; the closest known key is {name}", setting.key),
+        None => format!("unknown key {}", setting.key),
+    };
+    Warning::new(setting, message)
 }
 
 /// Returns one warning for all TLS and SASL settings. Used when no listener has TLS or SASL.

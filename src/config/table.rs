@@ -83,7 +83,13 @@ impl Value for Vec<String> {
     const KIND: Kind = Kind::List;
     fn read(text: &str) -> Option<Self> {
         let mut seen = BTreeSet::new();
-        Some(list_elements(text).filter(|element| seen.insert(*element)).map(str::to_owned).collect())
+        let mut distinct = Vec::new();
+        for element in list_elements(text) {
+            if seen.insert(element) {
+                distinct.push(element.to_owned());
+            }
+        }
+        Some(distinct)
     }
     fn write(&self) -> Option<String> {
         Some(self.join(","))

@@ -38,8 +38,11 @@ pub(crate) fn unicode_text(bytes: &[u8]) -> Option<String> {
 
 fn utf16(bytes: &[u8], read: fn([u8; 2]) -> u16) -> Option<String> {
     let (units, rest) = bytes.as_chunks::<2>();
-    let text = char::decode_utf16(units.iter().map(|unit| read(*unit))).collect::<Result<String, _>>();
-    text.ok().filter(|_| rest.is_empty())
+    if !rest.is_empty() {
+        return None;
+    }
+    let units = units.iter().map(|unit| read(*unit));
+    char::decode_utf16(units).collect::<Result<String, _>>().ok()
 }
 
 /// Strips the byte order mark that some editors prepend.

@@ -128,7 +128,12 @@ impl TopicConfig {
             // Stored values were validated when they were set. Ignore any that no longer parses.
             let _ = effective.assign(name, value);
         }
-        if !is_segment_size_set && let Some(bytes) = broker.fitted_segment_bytes(&effective) {
+
+        let has_size_limit = effective.retention_bytes >= 0 && effective.is_delete();
+        let size_limit = has_size_limit.then_some(effective.retention_bytes);
+        if !is_segment_size_set
+            && let Some(bytes) = broker.fitted_segment_bytes(size_limit, effective.max_message_bytes)
+        {
             effective.segment_bytes = bytes;
         }
         effective
@@ -188,8 +193,7 @@ impl TopicConfig {
                 key.check(value)?;
             }
         }
-        let overrides = overrides.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        Self::effective(broker, dynamic, overrides).check_conflicts()
+        Self::effective(broker, dynamic, pairs(overrides)).check_conflicts()
     }
 
     /// Checks that every name is a topic setting.

@@ -1,6 +1,7 @@
 //! Scales default sizes down for a small data volume, which a single segment of Kafka's default 1 GiB could fill.
 
-use super::{Config, TopicConfig};
+use super::Config;
+use super::broker::VolumeDefaults;
 
 const MIB: u64 = 1024 * 1024;
 /// Volumes of at least this size use the regular defaults.
@@ -16,13 +17,6 @@ const BYTES_MIN: i32 = 1024 * 1024;
 const JOURNAL_KEY: &str = "journal.max.bytes";
 const SEGMENT_KEY: &str = "log.segment.bytes";
 
-/// The defaults on a small volume.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct VolumeDefaults {
-    journal_bytes: i32,
-    segment_bytes: i32,
-}
-
 impl Config {
     /// Lowers the default journal and segment sizes to fit a volume of `total_bytes`. Explicit settings are kept.
     pub(crate) fn fit_to_volume(&mut self, total_bytes: u64) {
@@ -30,9 +24,11 @@ impl Config {
         if !(1..SMALL_VOLUME_BYTES).contains(&total_bytes) {
             return;
         }
-        let fraction = |divisor| i32::try_from(total_bytes / divisor / MIB * MIB).unwrap_or(i32::MAX).max(BYTES_MIN);
-        let fitted =
-            VolumeDefaults { journal_bytes: fraction(JOURNAL_DIVISOR), segment_bytes: fraction(SEGMENT_DIVISOR) };
+        let fitted = VolumeDefaults {
+            journal_bytes: fraction_of(total_bytes, JOURNAL_DIVISOR),
+            segment_bytes: fraction_of(total_bytes, SEGMENT_DIVISOR),
+        };
+
         // Also compare each field with its default, because an embedding application may have set the public field
         // directly.
         let defaults = Self::default();
@@ -55,16 +51,25 @@ impl Config {
         }
     }
 
-    /// The default segment size for `topic`, if the volume is small and `log.segment.bytes` is not set.
-    pub(super) fn fitted_segment_bytes(&self, topic: &TopicConfig) -> Option<i32> {
-        let is_default = |bytes: &i32| *bytes == self.log_segment_bytes && self.explicit_text(SEGMENT_KEY).is_none();
-        let mut bytes = self.volume_default(SEGMENT_KEY).filter(is_default)?;
-        if topic.is_delete() && topic.retention_bytes >= 0 {
-            bytes = bytes.min(i32::try_from(topic.retention_bytes / RETENTION_DIVISOR).unwrap_or(i32::MAX));
+    /// The default segment size, if the volume is small and `log.segment.bytes` is not set. `retention_bytes` is the
+    /// topic's size limit, if it has one.
+    pub(super) fn fitted_segment_bytes(&self, retention_bytes: Option<i64>, max_message_bytes: i32) -> Option<i32> {
+        let mut bytes = self.volume_default(SEGMENT_KEY)?;
+        if bytes != self.log_segment_bytes || self.explicit_text(SEGMENT_KEY).is_some() {
+            return None;
+        }
+        if let Some(retention_bytes) = retention_bytes {
+            bytes = bytes.min(i32::try_from(retention_bytes / RETENTION_DIVISOR).unwrap_or(i32::MAX));
         }
         // A segment must hold the largest allowed batch, because a batch larger than a segment is rejected.
-        Some(bytes.max(topic.max_message_bytes).max(BYTES_MIN))
+        Some(bytes.max(max_message_bytes).max(BYTES_MIN))
     }
+}
+
+/// A fraction of a small volume, rounded down to whole MiB.
+fn fraction_of(total_bytes: u64, divisor: u64) -> i32 {
+    let bytes = total_bytes / divisor / MIB * MIB;
+    i32::try_from(bytes).expect("a fraction of a small volume is below 2 GiB").max(BYTES_MIN)
 }
 
 #[cfg(test)]
@@ -72,6 +77,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
+    use crate::config::TopicConfig;
 
     fn fitted(volume_mib: u64, settings: &[(&str, &str)]) -> Config {
         let mut config = Config::default();

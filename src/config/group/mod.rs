@@ -76,12 +76,6 @@ config_table! {
     }
 }
 
-const SESSION_AND_HEARTBEAT: [(&str, &str); 3] = [
-    ("consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"),
-    ("share.session.timeout.ms", "share.heartbeat.interval.ms"),
-    ("streams.session.timeout.ms", "streams.heartbeat.interval.ms"),
-];
-
 /// The range that the broker allows for a group setting. Either bound may be absent.
 #[derive(Clone, Copy)]
 struct Limits {
@@ -116,26 +110,29 @@ impl Limits {
 /// The group settings that the broker bounds, with their limits, in validation order.
 fn bounded_settings<'a>(group: &'a mut GroupConfig, broker: &Config) -> [(&'static str, &'a mut i32, Limits); 15] {
     let between = Limits::between;
-    let (consumer_session, consumer_heartbeat, consumer_interval) = (
-        between(broker.group_consumer_min_session_timeout_ms, broker.group_consumer_max_session_timeout_ms),
-        between(broker.group_consumer_min_heartbeat_interval_ms, broker.group_consumer_max_heartbeat_interval_ms),
-        between(broker.group_consumer_min_assignment_interval_ms, broker.group_consumer_max_assignment_interval_ms),
-    );
-    let (share_session, share_heartbeat, share_interval) = (
-        between(broker.group_share_min_session_timeout_ms, broker.group_share_max_session_timeout_ms),
-        between(broker.group_share_min_heartbeat_interval_ms, broker.group_share_max_heartbeat_interval_ms),
-        between(broker.group_share_min_assignment_interval_ms, broker.group_share_max_assignment_interval_ms),
-    );
-    let (lock_duration, delivery_count, record_locks) = (
-        between(broker.group_share_min_record_lock_duration_ms, broker.group_share_max_record_lock_duration_ms),
-        between(broker.group_share_min_delivery_count_limit, broker.group_share_max_delivery_count_limit),
-        between(broker.group_share_min_partition_max_record_locks, broker.group_share_max_partition_max_record_locks),
-    );
-    let (streams_session, streams_heartbeat, streams_interval) = (
-        between(broker.group_streams_min_session_timeout_ms, broker.group_streams_max_session_timeout_ms),
-        between(broker.group_streams_min_heartbeat_interval_ms, broker.group_streams_max_heartbeat_interval_ms),
-        between(broker.group_streams_min_assignment_interval_ms, broker.group_streams_max_assignment_interval_ms),
-    );
+    let consumer_session =
+        between(broker.group_consumer_min_session_timeout_ms, broker.group_consumer_max_session_timeout_ms);
+    let consumer_heartbeat =
+        between(broker.group_consumer_min_heartbeat_interval_ms, broker.group_consumer_max_heartbeat_interval_ms);
+    let consumer_interval =
+        between(broker.group_consumer_min_assignment_interval_ms, broker.group_consumer_max_assignment_interval_ms);
+    let share_session = between(broker.group_share_min_session_timeout_ms, broker.group_share_max_session_timeout_ms);
+    let share_heartbeat =
+        between(broker.group_share_min_heartbeat_interval_ms, broker.group_share_max_heartbeat_interval_ms);
+    let share_interval =
+        between(broker.group_share_min_assignment_interval_ms, broker.group_share_max_assignment_interval_ms);
+    let lock_duration =
+        between(broker.group_share_min_record_lock_duration_ms, broker.group_share_max_record_lock_duration_ms);
+    let delivery_count =
+        between(broker.group_share_min_delivery_count_limit, broker.group_share_max_delivery_count_limit);
+    let record_locks =
+        between(broker.group_share_min_partition_max_record_locks, broker.group_share_max_partition_max_record_locks);
+    let streams_session =
+        between(broker.group_streams_min_session_timeout_ms, broker.group_streams_max_session_timeout_ms);
+    let streams_heartbeat =
+        between(broker.group_streams_min_heartbeat_interval_ms, broker.group_streams_max_heartbeat_interval_ms);
+    let streams_interval =
+        between(broker.group_streams_min_assignment_interval_ms, broker.group_streams_max_assignment_interval_ms);
     let standbys = Limits { low: None, high: Some(broker.group_streams_max_standby_replicas) };
     let warmups = Limits { low: None, high: Some(broker.group_streams_max_warmup_replicas) };
     let task_offsets = Limits { low: Some(broker.group_streams_min_task_offset_interval_ms), high: None };
@@ -179,8 +176,8 @@ impl GroupConfig {
         for (_, number, limits) in bounded_settings(&mut effective, broker) {
             *number = limits.clamp(*number);
         }
-        let assignor_name = effective.streams_assignor_name.as_ref();
-        if !assignor_name.is_some_and(|name| broker.streams_assignors().any(|assignor| assignor == name)) {
+        let is_available = |name: &String| broker.streams_assignors().any(|assignor| assignor == name);
+        if !effective.streams_assignor_name.as_ref().is_some_and(is_available) {
             effective.streams_assignor_name = broker.streams_assignors().next().cloned();
         }
         effective
@@ -267,18 +264,31 @@ impl GroupConfig {
     /// The session timeout must exceed the heartbeat interval. If a group sets only one of them, the broker's default
     /// is used for the other.
     fn check_timeouts(&self, overrides: &BTreeMap<String, String>) -> Result<(), String> {
-        let pairs = [
-            (self.consumer_session_timeout_ms, self.consumer_heartbeat_interval_ms),
-            (self.share_session_timeout_ms, self.share_heartbeat_interval_ms),
-            (self.streams_session_timeout_ms, self.streams_heartbeat_interval_ms),
-        ];
-        for ((session_key, heartbeat_key), (session_ms, heartbeat_ms)) in SESSION_AND_HEARTBEAT.into_iter().zip(pairs) {
+        let check = |session_key: &str, session_ms: i32, heartbeat_key: &str, heartbeat_ms: i32| {
             let is_set = overrides.contains_key(session_key) || overrides.contains_key(heartbeat_key);
             if is_set && session_ms <= heartbeat_ms {
                 return Err(format!("{session_key} must be greater than {heartbeat_key}"));
             }
-        }
-        Ok(())
+            Ok(())
+        };
+        check(
+            "consumer.session.timeout.ms",
+            self.consumer_session_timeout_ms,
+            "consumer.heartbeat.interval.ms",
+            self.consumer_heartbeat_interval_ms,
+        )?;
+        check(
+            "share.session.timeout.ms",
+            self.share_session_timeout_ms,
+            "share.heartbeat.interval.ms",
+            self.share_heartbeat_interval_ms,
+        )?;
+        check(
+            "streams.session.timeout.ms",
+            self.streams_session_timeout_ms,
+            "streams.heartbeat.interval.ms",
+            self.streams_heartbeat_interval_ms,
+        )
     }
 
     /// Checks that the assignor is available and that the dead-letter topic's name is allowed.

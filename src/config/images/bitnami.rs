@@ -2,10 +2,10 @@
 //!
 //! That image's default passwords are public, so a user is created only with an explicit password.
 
-use std::path::Path;
+use std::{fs, io};
 
 use super::ImageSettings;
-use crate::config::{Config, ConfigError, JAAS_FILE, Listener, SecurityProtocol, list_elements, properties_text};
+use crate::config::{Config, ConfigError, JAAS_FILE, Listener, list_elements, properties_text};
 
 /// Prefixes of the image's own variables, none of which maps directly to a Kafka setting.
 const PREFIXES: &[&str] = &[
@@ -45,11 +45,18 @@ pub(super) fn is_variable(name: &str) -> bool {
 pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
     let config = image.config()?;
     let listeners = config.client_listeners()?;
-    let listeners_with = |has: fn(SecurityProtocol) -> bool| -> Vec<&Listener> {
-        listeners.iter().filter(|listener| config.protocol_of(&listener.name).is_ok_and(has)).collect()
-    };
-    let (with_sasl, with_tls) =
-        (listeners_with(|protocol| protocol.has_sasl), listeners_with(|protocol| protocol.has_tls));
+    let mut with_sasl = Vec::new();
+    let mut with_tls = Vec::new();
+    for listener in &listeners {
+        let Ok(protocol) = config.protocol_of(&listener.name) else { continue };
+        if protocol.has_sasl {
+            with_sasl.push(listener);
+        }
+        if protocol.has_tls {
+            with_tls.push(listener);
+        }
+    }
+
     if !with_sasl.is_empty() {
         apply_sasl(image, &config, &with_sasl)?;
     }
@@ -64,6 +71,7 @@ fn apply_sasl(image: &mut ImageSettings<'_>, config: &Config, listeners: &[&List
         image.set_default(JAAS_FILE, &file, &file);
         image.set_default(MECHANISMS, DEFAULT_MECHANISMS, &file);
     }
+
     let mut clients = take_users(image, CLIENT_USERS, "KAFKA_CLIENT_PASSWORDS")?;
     clients.extend(take_users(image, "KAFKA_BROKER_USER", "KAFKA_BROKER_PASSWORD")?);
     let brokers = take_users(image, "KAFKA_INTER_BROKER_USER", "KAFKA_INTER_BROKER_PASSWORD")?;
@@ -71,24 +79,31 @@ fn apply_sasl(image: &mut ImageSettings<'_>, config: &Config, listeners: &[&List
         return Ok(());
     }
     image.set_default(MECHANISMS, DEFAULT_MECHANISMS, CLIENT_USERS);
+
     let inter_broker = config.explicit_text("inter.broker.listener.name").unwrap_or("INTERNAL");
     let mut has_scram = false;
     for Listener { name, .. } in listeners {
         let mechanisms =
             listener_setting(image, name, MECHANISMS).or_else(|| image.current_value(MECHANISMS)).unwrap_or_default();
         has_scram |= list_elements(mechanisms).any(|mechanism| mechanism.starts_with("SCRAM-"));
-        let listener_brokers = brokers.iter().filter(|_| name.eq_ignore_ascii_case(inter_broker));
-        let options: Vec<String> = clients.iter().chain(listener_brokers).map(jaas_option).collect();
+
+        let mut options: Vec<String> = clients.iter().map(jaas_option).collect();
+        if name.eq_ignore_ascii_case(inter_broker) {
+            options.extend(brokers.iter().map(jaas_option));
+        }
         if !options.is_empty() && listener_setting(image, name, "plain.sasl.jaas.config").is_none() {
             let key = format!("listener.name.{}.plain.sasl.jaas.config", name.to_lowercase());
             image.set(&key, &format!("PlainLoginModule required {};", options.join(" ")), CLIENT_USERS);
         }
     }
+
     if has_scram {
-        let brokers_use_scram =
-            config.explicit_text("sasl.mechanism.inter.broker.protocol").is_some_and(|name| name.starts_with("SCRAM-"));
-        let users = clients.iter().chain(brokers.iter().filter(|_| brokers_use_scram));
-        let mut entries: Vec<String> = users.map(|(name, password)| format!("{name}:{password}")).collect();
+        let mut users = clients;
+        let inter_broker_mechanism = config.explicit_text("sasl.mechanism.inter.broker.protocol");
+        if inter_broker_mechanism.is_some_and(|name| name.starts_with("SCRAM-")) {
+            users.extend(brokers);
+        }
+        let mut entries: Vec<String> = users.iter().map(|(name, password)| format!("{name}:{password}")).collect();
         entries.extend(image.current_value("create.users").map(str::to_owned));
         image.set("create.users", &entries.join(";"), CLIENT_USERS);
     }
@@ -103,28 +118,33 @@ fn jaas_option((name, password): &User) -> String {
 /// Removes the variables `names` and `passwords`, and pairs the user names in the first with the passwords in the
 /// second. Errors never include a password.
 fn take_users(image: &mut ImageSettings<'_>, names: &str, passwords: &str) -> Result<Vec<User>, ConfigError> {
-    let list = |text: Option<String>| -> Vec<String> {
-        let text = text.unwrap_or_default();
-        let words = text.split(|char: char| char == ',' || char == ';' || char.is_whitespace());
-        words.filter(|word| !word.is_empty()).map(str::to_owned).collect()
-    };
-    let (mut users, secrets) = (list(take(image, names)?), list(take(image, passwords)?));
+    let mut users = take_list(image, names)?;
+    let secrets = take_list(image, passwords)?;
     if users.is_empty() && secrets.len() == 1 {
         users.push(DEFAULT_USER.to_owned());
     }
-    let message = if users.len() != secrets.len() {
-        format!(
+
+    if users.len() != secrets.len() {
+        let message = format!(
             "the number of users ({}) does not match the number of passwords ({}) in {passwords}; separate them \
              with commas, semicolons or spaces; there is no default password",
             users.len(),
             secrets.len()
-        )
-    } else if users.iter().any(|name| name.contains(':')) {
-        format!("a user name cannot contain ':'; put passwords in {passwords}")
-    } else {
-        return Ok(users.into_iter().zip(secrets).collect());
-    };
-    Err(ConfigError::new("", message).at(names))
+        );
+        return Err(ConfigError::new("", message).at(names));
+    }
+    if users.iter().any(|name| name.contains(':')) {
+        let message = format!("a user name cannot contain ':'; put passwords in {passwords}");
+        return Err(ConfigError::new("", message).at(names));
+    }
+    Ok(users.into_iter().zip(secrets).collect())
+}
+
+/// Removes a variable and splits its value at commas, semicolons and whitespace.
+fn take_list(image: &mut ImageSettings<'_>, name: &str) -> Result<Vec<String>, ConfigError> {
+    let text = take(image, name)?.unwrap_or_default();
+    let words = text.split(|char: char| char == ',' || char == ';' || char.is_whitespace());
+    Ok(words.filter(|word| !word.is_empty()).map(str::to_owned).collect())
 }
 
 fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(), ConfigError> {
@@ -142,30 +162,34 @@ fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(
             image.set_default(key, &password, CERTIFICATE_PASSWORD);
         }
     }
+
     let is_pem = image.variables.remove("KAFKA_TLS_TYPE").is_some_and(|kind| kind.eq_ignore_ascii_case("PEM"));
     let extension = if is_pem { "pem" } else { "jks" };
-    let has_store = |image: &ImageSettings<'_>, store: &str, inline: &str| {
-        ["location", "filename", inline].iter().any(|key| image.current_value(&format!("ssl.{store}.{key}")).is_some())
-    };
     if !has_store(image, "truststore", "certificates") {
         let configured = image.variables.remove("KAFKA_TLS_TRUSTSTORE_FILE");
         if let Some(file) = configured.or_else(|| mounted(image, &format!("certs/kafka.truststore.{extension}"))) {
             image.set("ssl.truststore.location", &file, &file);
         }
     }
+
     let Some(store) = mounted(image, &format!("certs/kafka.keystore.{extension}")) else { return Ok(()) };
     // Unlike Kafka, this image requires client certificates by default.
     image.set_default("ssl.client.auth", "required", &store);
-    if !has_store(image, "keystore", "key") {
-        match mounted(image, "certs/kafka.keystore.key").filter(|_| is_pem) {
-            Some(key) => {
-                image.set("ssl.keystore.key", &read(&key)?, &key);
-                image.set("ssl.keystore.certificate.chain", &read(&store)?, &store);
-            }
-            None => image.set("ssl.keystore.location", &store, &store),
-        }
+    if has_store(image, "keystore", "key") {
+        return Ok(());
+    }
+    if is_pem && let Some(key) = mounted(image, "certs/kafka.keystore.key") {
+        image.set("ssl.keystore.key", &read(&key)?, &key);
+        image.set("ssl.keystore.certificate.chain", &read(&store)?, &store);
+    } else {
+        image.set("ssl.keystore.location", &store, &store);
     }
     Ok(())
+}
+
+/// Whether `store` is already configured, as a file or in its inline setting `ssl.STORE.INLINE`.
+fn has_store(image: &ImageSettings<'_>, store: &str, inline: &str) -> bool {
+    ["location", "filename", inline].iter().any(|key| image.current_value(&format!("ssl.{store}.{key}")).is_some())
 }
 
 /// Looks up `listener.name.LISTENER.KEY`. Also tries that key with dots in place of underscores, because the conversion
@@ -180,8 +204,8 @@ fn listener_setting<'a>(image: &'a ImageSettings<'_>, listener: &str, key: &str)
 fn take(image: &mut ImageSettings<'_>, name: &str) -> Result<Option<String>, ConfigError> {
     let variable = format!("{name}_FILE");
     let value = image.variables.remove(name);
-    let content = image.variables.remove(&variable).map(|file| read(&file).map_err(|error| error.at(&variable)));
-    Ok(content.transpose()?.or(value))
+    let Some(file) = image.variables.remove(&variable) else { return Ok(value) };
+    read(&file).map(Some).map_err(|error| error.at(&variable))
 }
 
 /// The path of a mounted file, if it exists in one of the image's config directories.
@@ -191,13 +215,11 @@ fn mounted(image: &ImageSettings<'_>, name: &str) -> Option<String> {
 }
 
 fn read(file: &str) -> Result<String, ConfigError> {
-    let bytes = Path::new(file).metadata().and_then(|metadata| {
-        if metadata.is_file() && metadata.len() <= FILE_BYTES_MAX {
-            std::fs::read(file)
-        } else {
-            Err(std::io::Error::other("not a regular file, or larger than 1 MiB"))
-        }
-    });
-    let bytes = bytes.map_err(|error| ConfigError::new("", format!("cannot read {file}: {error}")))?;
+    let unreadable = |error: io::Error| ConfigError::new("", format!("cannot read {file}: {error}"));
+    let metadata = fs::metadata(file).map_err(unreadable)?;
+    if !metadata.is_file() || metadata.len() > FILE_BYTES_MAX {
+        return Err(unreadable(io::Error::other("not a regular file, or larger than 1 MiB")));
+    }
+    let bytes = fs::read(file).map_err(unreadable)?;
     Ok(properties_text(&bytes).trim().to_owned())
 }

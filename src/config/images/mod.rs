@@ -8,6 +8,7 @@ mod wurstmeister;
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use super::properties::last_setting;
 use super::{Address, Config, ConfigError, Setting, container_listeners, environment_settings, list_elements};
 
 /// Environment variables by name.
@@ -36,11 +37,14 @@ impl ImageSettings<'_> {
         let mut image_variables = Variables::new();
         for (name, value) in std::mem::take(&mut self.variables) {
             if bitnami::is_variable(&name) || wurstmeister::is_variable(&name, &value) {
-                image_variables.extend((!value.is_empty()).then_some((name, value)));
+                if !value.is_empty() {
+                    image_variables.insert(name, value);
+                }
             } else {
                 self.settings.extend(environment_settings([(name, value)]).into_iter().filter(is_set));
             }
         }
+
         // Each step removes the variables that it uses.
         self.variables = image_variables;
         wurstmeister::apply(&mut self)?;
@@ -56,23 +60,20 @@ impl ImageSettings<'_> {
     /// Treats a listener named `CONTROLLER` as a controller listener, as the default properties file of several images
     /// does. This applies only if that listener is not advertised and is not the only one.
     fn default_controller_listener(&mut self) {
-        let controller_flags = |key: &str| {
-            let is_controller = |listener: &str| listener.starts_with("CONTROLLER://");
-            self.current_value(key)
-                .map(|text| list_elements(text).map(is_controller).collect::<Vec<_>>())
-                .unwrap_or_default()
-        };
-        let listeners = controller_flags("listeners");
-        if listeners.contains(&true) && listeners.len() > 1 && !controller_flags("advertised.listeners").contains(&true)
-        {
+        let elements = |key| list_elements(self.current_value(key).unwrap_or(""));
+        let has_controller = |key| elements(key).any(|listener| listener.starts_with("CONTROLLER://"));
+        let has_several = elements("listeners").count() > 1;
+        if has_several && has_controller("listeners") && !has_controller("advertised.listeners") {
             self.set_default("controller.listener.names", "CONTROLLER", "--env");
         }
     }
 
     /// The value of `key` with the highest precedence so far.
     fn current_value(&self, key: &str) -> Option<&str> {
-        let overridden = self.overrides.iter().rfind(|(name, _)| name.trim() == key).map(|(_, value)| value.as_str());
-        overridden.or_else(|| self.settings.iter().rfind(|setting| setting.key == key).map(|setting| &*setting.value))
+        if let Some((_, value)) = self.overrides.iter().rfind(|(name, _)| name.trim() == key) {
+            return Some(value);
+        }
+        last_setting(self.settings, key).map(|setting| setting.value.as_str())
     }
 
     fn set(&mut self, key: &str, value: &str, place: &str) {
@@ -94,6 +95,11 @@ impl ImageSettings<'_> {
 /// Whether a variable counts as set. Docker Compose expands `${UNSET}` to an empty value, so an empty value counts as
 /// unset for a setting that cannot be empty.
 fn is_set(setting: &Setting) -> bool {
-    let rejects_empty = || Config::key(&setting.key).is_some_and(|key| key.check("").is_err());
-    !(setting.value.trim().is_empty() && (NEVER_EMPTY.contains(&setting.key.as_str()) || rejects_empty()))
+    if !setting.value.trim().is_empty() {
+        return true;
+    }
+    if NEVER_EMPTY.contains(&setting.key.as_str()) {
+        return false;
+    }
+    Config::key(&setting.key).is_none_or(|key| key.check("").is_ok())
 }

@@ -13,7 +13,8 @@ const DEFAULT_PORT: u16 = 9092;
 
 pub(super) fn is_variable(name: &str, value: &str) -> bool {
     // Kubernetes sets KAFKA_PORT to a URL if a service is named `kafka`.
-    [HOST, ADVERTISED_HOST, ADVERTISED_PORT, SEPARATOR].contains(&name) || name == PORT && !value.contains("://")
+    let is_port = name == PORT && !value.contains("://");
+    is_port || [HOST, ADVERTISED_HOST, ADVERTISED_PORT, SEPARATOR].contains(&name)
 }
 
 pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
@@ -21,40 +22,45 @@ pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
     if image.current_value("advertised.listeners").is_some() {
         return Ok(());
     }
-    let has = |names: [&'static str; 2]| names.into_iter().find(|name| image.variables.contains_key(*name));
-    let (advertising, listening) = (has([ADVERTISED_HOST, ADVERTISED_PORT]), has([HOST, PORT]));
+    let first_set = |names: [&'static str; 2]| names.into_iter().find(|name| image.variables.contains_key(*name));
+    let advertising = first_set([ADVERTISED_HOST, ADVERTISED_PORT]);
+    let listening = first_set([HOST, PORT]);
     let Some(source) = advertising.or(listening) else { return Ok(()) };
+
     let mut default_host = None;
     if image.current_value("listeners").is_none() && image.listen.is_none() {
         let host = image.variables.remove(HOST).unwrap_or_default();
         let address = Address { host, port: take_port(image, PORT)?.unwrap_or(DEFAULT_PORT) };
         image.set("listeners", &format!("PLAINTEXT://{address}"), source);
-        default_host = (advertising.is_none() && address.is_everywhere()).then(|| "localhost".to_owned());
+        if advertising.is_none() && address.is_everywhere() {
+            default_host = Some("localhost".to_owned());
+        }
     }
     if advertising.is_none() && default_host.is_none() {
         return Ok(());
     }
+
     let config = image.config()?;
-    let Some(listener) = config.client_listeners()?.into_iter().find(|listener| config.is_plaintext(&listener.name))
-    else {
-        return Ok(());
-    };
+    let plaintext = config.client_listeners()?.into_iter().find(|listener| config.is_plaintext(&listener.name));
+    let Some(listener) = plaintext else { return Ok(()) };
     let bound = image.listen.cloned().unwrap_or(listener.address);
     let port = take_port(image, ADVERTISED_PORT)?.unwrap_or(bound.port);
-    let host = image.variables.remove(ADVERTISED_HOST).or(default_host);
-    let host = host.unwrap_or_else(|| if bound.is_everywhere() { String::new() } else { bound.host });
+    let host = match image.variables.remove(ADVERTISED_HOST).or(default_host) {
+        Some(host) => host,
+        None if bound.is_everywhere() => String::new(),
+        None => bound.host,
+    };
     let address = Address { host: host.trim().to_owned(), port };
     image.set("advertised.listeners", &format!("{}://{address}", listener.name), source);
     Ok(())
 }
 
 fn take_port(image: &mut ImageSettings<'_>, name: &str) -> Result<Option<u16>, ConfigError> {
-    let parse = |text: String| {
-        text.trim()
-            .parse()
-            .map_err(|_| ConfigError::new("", format!("'{text}' is not a port from 0 to 65535")).at(name))
-    };
-    image.variables.remove(name).map(parse).transpose()
+    let Some(text) = image.variables.remove(name) else { return Ok(None) };
+    match text.trim().parse() {
+        Ok(port) => Ok(Some(port)),
+        Err(_) => Err(ConfigError::new("", format!("'{text}' is not a port from 0 to 65535")).at(name)),
+    }
 }
 
 /// Converts `KAFKA_CREATE_TOPICS` to the syntax of `create.topics` if it uses a custom separator. Users need a
@@ -63,15 +69,21 @@ fn split_topics(image: &mut ImageSettings<'_>) {
     let Some(topics) = image.settings.iter_mut().rfind(|setting| setting.place == "KAFKA_CREATE_TOPICS") else {
         return;
     };
+    let Some(separators) = image.variables.remove(SEPARATOR) else { return };
+    let separators = separators.replace("\\n", "\n");
     // As with a shell's IFS, each character is a separator.
-    let Some(separators) = image.variables.remove(SEPARATOR).map(|text| text.replace("\\n", "\n")) else { return };
-    let rewrite = |topic: &str| match topic.trim().splitn(4, ':').collect::<Vec<_>>()[..] {
+    let is_separator = |char| char == '\n' || separators.contains(char);
+    let rewritten: Vec<String> = topics.value.split(is_separator).map(with_named_policy).collect();
+    topics.value = rewritten.join(";");
+}
+
+/// Rewrites `NAME:PARTITIONS:REPLICAS:POLICY` so that the cleanup policy is a `KEY=VALUE` config.
+fn with_named_policy(topic: &str) -> String {
+    let parts: Vec<&str> = topic.trim().splitn(4, ':').collect();
+    match parts[..] {
         [name, partitions, _replicas, policy] if !policy.is_empty() => {
             format!("{name}:{partitions}:cleanup.policy={policy}")
         }
         _ => topic.to_owned(),
-    };
-    let rewritten: Vec<String> =
-        topics.value.split(|char| char == '\n' || separators.contains(char)).map(rewrite).collect();
-    topics.value = rewritten.join(";");
+    }
 }

@@ -3,6 +3,7 @@
 //! Kafka's counterpart is `ConfigDef`. The error messages match those of Kafka 4.4.0.
 
 use std::fmt;
+use std::str::FromStr;
 
 /// A setting's type, as reported by `DescribeConfigs`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -151,19 +152,19 @@ impl Key {
         let text = value.trim();
         let checked = match self.kind {
             Kind::Boolean => check_boolean(text),
-            Kind::Short => text.parse::<i16>().map_err(|_| "Not a number of type SHORT".to_owned()).map(i64::from),
-            Kind::Int => text.parse::<i32>().map_err(|_| "Not a number of type INT".to_owned()).map(i64::from),
-            Kind::Long => text.parse::<i64>().map_err(|_| "Not a number of type LONG".to_owned()),
-            Kind::Double => return self.check_double(value),
+            Kind::Short => self.check_integer::<i16>(text, "SHORT"),
+            Kind::Int => self.check_integer::<i32>(text, "INT"),
+            Kind::Long => self.check_integer::<i64>(text, "LONG"),
+            Kind::Double => self.check_double(text),
             Kind::List => return self.check_list(value),
             Kind::String | Kind::Class | Kind::Password => return self.check_string(text),
         };
-        checked
-            .and_then(|number| self.check_number(number))
-            .map_err(|reason| ConfigError::invalid_value(self.name, value, &reason))
+        checked.map_err(|reason| ConfigError::invalid_value(self.name, value, &reason))
     }
 
-    fn check_number(&self, number: i64) -> Result<(), String> {
+    fn check_integer<N: FromStr + Into<i64>>(&self, text: &str, type_name: &str) -> Result<(), String> {
+        let number: N = text.parse().map_err(|_| format!("Not a number of type {type_name}"))?;
+        let number: i64 = number.into();
         match self.bounds {
             Bounds::AtLeast(low) | Bounds::Between(low, _) if number < low => {
                 Err(format!("Value must be at least {low}"))
@@ -176,15 +177,14 @@ impl Key {
         }
     }
 
-    fn check_double(&self, value: &str) -> Result<(), ConfigError> {
-        let invalid = |reason: &str| Err(ConfigError::invalid_value(self.name, value, reason));
-        let number = value.trim().parse::<f64>().unwrap_or(f64::NAN);
-        if number.is_nan() {
-            return invalid("Not a number of type DOUBLE");
-        }
+    fn check_double(&self, text: &str) -> Result<(), String> {
+        let number = match text.parse::<f64>() {
+            Ok(number) if !number.is_nan() => number,
+            _ => return Err("Not a number of type DOUBLE".to_owned()),
+        };
         match self.bounds {
-            Bounds::BetweenDoubles(low, _) if number < low => invalid(&format!("Value must be at least {low}")),
-            Bounds::BetweenDoubles(_, high) if number > high => invalid(&format!("Value must be no more than {high}")),
+            Bounds::BetweenDoubles(low, _) if number < low => Err(format!("Value must be at least {low}")),
+            Bounds::BetweenDoubles(_, high) if number > high => Err(format!("Value must be no more than {high}")),
             _ => Ok(()),
         }
     }
@@ -192,21 +192,12 @@ impl Key {
     fn check_list(&self, value: &str) -> Result<(), ConfigError> {
         let elements: Vec<&str> = list_elements(value).collect();
         if elements.iter().any(|element| element.is_empty()) {
-            return Err(ConfigError::new(
-                self.name,
-                format!("Configuration '{}' values must not be empty.", self.name),
-            ));
+            let message = format!("Configuration '{}' values must not be empty.", self.name);
+            return Err(ConfigError::new(self.name, message));
         }
         match self.bounds {
-            Bounds::NotEmpty | Bounds::SomeOf(_) if elements.is_empty() => Err(ConfigError::new(
-                self.name,
-                format!(
-                    "Configuration '{}' must not be empty. Valid values include: {}",
-                    self.name,
-                    self.allowed_values()
-                        .map_or_else(|| "any non-empty value".to_owned(), |allowed| allowed.join(", "))
-                ),
-            )),
+            Bounds::NotEmpty if elements.is_empty() => Err(self.empty_list_error("any non-empty value")),
+            Bounds::SomeOf(allowed) if elements.is_empty() => Err(self.empty_list_error(&allowed.join(", "))),
             Bounds::ThrottledReplicas if !is_throttled_replicas(&elements) => {
                 let reason = format!(
                     "{} must be the literal '*' or a list of replicas in the following format: \
@@ -219,11 +210,9 @@ impl Key {
         }
     }
 
-    fn allowed_values(&self) -> Option<&'static [&'static str]> {
-        match self.bounds {
-            Bounds::OneOf(allowed) | Bounds::SomeOf(allowed) | Bounds::OneOfAnyCase(allowed) => Some(allowed),
-            _ => None,
-        }
+    fn empty_list_error(&self, valid_values: &str) -> ConfigError {
+        let message = format!("Configuration '{}' must not be empty. Valid values include: {valid_values}", self.name);
+        ConfigError::new(self.name, message)
     }
 
     fn check_string(&self, value: &str) -> Result<(), ConfigError> {
@@ -245,10 +234,9 @@ impl Key {
     }
 }
 
-/// Returns 0 for either boolean, so that the caller can treat the result like a parsed number.
-fn check_boolean(text: &str) -> Result<i64, String> {
+fn check_boolean(text: &str) -> Result<(), String> {
     if text.eq_ignore_ascii_case("true") || text.eq_ignore_ascii_case("false") {
-        return Ok(0);
+        return Ok(());
     }
     Err("Expected value to be either true or false".to_owned())
 }
@@ -256,7 +244,12 @@ fn check_boolean(text: &str) -> Result<i64, String> {
 /// Splits a list value. An empty string is an empty list, but individual elements may be empty, as in `a,,b`.
 pub(crate) fn list_elements(text: &str) -> impl Iterator<Item = &str> {
     let text = text.trim();
-    text.split(',').map(str::trim).filter(move |_| !text.is_empty())
+    let mut elements = text.split(',');
+    if text.is_empty() {
+        // Splitting an empty string yields one empty element.
+        elements.next();
+    }
+    elements.map(str::trim)
 }
 
 fn is_throttled_replicas(elements: &[&str]) -> bool {
@@ -280,9 +273,11 @@ impl OffsetReset {
         match value {
             "earliest" => Some(Self::Earliest),
             "latest" => Some(Self::Latest),
-            _ => crate::types::duration::parse_ms(value.strip_prefix("by_duration:")?)
-                .filter(|ms| *ms >= 0)
-                .map(Self::ByDuration),
+            _ => {
+                let duration = value.strip_prefix("by_duration:")?;
+                let ms = crate::types::duration::parse_ms(duration)?;
+                (ms >= 0).then_some(Self::ByDuration(ms))
+            }
         }
     }
 }
