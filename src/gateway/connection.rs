@@ -11,13 +11,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes};
-use tokio::io::{AsyncWriteExt, ReadHalf, WriteHalf, split};
+use tokio::io::{AsyncWriteExt, ReadHalf, split};
 use tokio::sync::{SemaphorePermit, mpsc, oneshot};
 use tokio::time::timeout;
-use tokio_util::sync::CancellationToken;
 
 use super::active::ActiveGateway;
-use super::frames::{FrameReader, PREFIX_BYTES, invalid, send};
+use super::broker_channel::{BrokerChannel, PendingResponse, Writer};
+use super::frames::{FrameReader, PREFIX_BYTES, invalid, send, starts_without_error};
 use super::handlers::{self, Session};
 use super::rewrite;
 use crate::protocol::apis::produce_acks;
@@ -43,71 +43,12 @@ const ACKS_PEEK_BYTES: [usize; 2] = [256, 128 * 1024];
 const IN_FLIGHT_MAX: usize = 64;
 /// How long a buffered request may take to arrive.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
-/// The timeout for a handler's request to the broker. It is short enough that a member can find another broker before
-/// its session expires.
-const BROKER_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long a client may take to read one response.
 const SEND_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long the TLS shutdown may take.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 type Reader = FrameReader<ReadHalf<Box<dyn Stream>>>;
-type Writer = WriteHalf<Box<dyn Stream>>;
-
-/// What the response loop does for one request.
-enum PendingResponse {
-    /// Forward the broker's response unchanged.
-    Forward,
-    /// Forward the broker's response unchanged and send a copy to the channel.
-    Copy(oneshot::Sender<Bytes>),
-    /// Forward the broker's response with the gateway's addresses and API versions.
-    Rewrite(ApiKey, i16),
-    /// Deliver the broker's response to the handler that sent the request, not to the client.
-    Internal(oneshot::Sender<Bytes>),
-    /// Send a response built by the gateway, then notify the channel.
-    Local(Bytes, oneshot::Sender<()>),
-}
-
-/// The request side of a client's broker connection.
-pub(super) struct BrokerChannel {
-    writer: Writer,
-    pending: mpsc::Sender<PendingResponse>,
-    closed: CancellationToken,
-    /// Cancelled when the client disconnects. Requests that it has already sent are still handled.
-    pub(super) client_closed: CancellationToken,
-}
-
-impl BrokerChannel {
-    /// Sends a frame and returns the response without its length prefix. On failure, closes the connection and returns
-    /// `None`.
-    pub(super) async fn exchange(&mut self, frame: &[u8]) -> Option<Bytes> {
-        let closed = self.closed.clone();
-        let round_trip = async {
-            let (sender, response) = oneshot::channel();
-            self.enqueue(PendingResponse::Internal(sender)).await.ok()?;
-            send(&mut self.writer, frame).await.ok()?;
-            response.await.ok()
-        };
-        let response =
-            closed.run_until_cancelled(timeout(BROKER_TIMEOUT, round_trip)).await.and_then(Result::ok).flatten();
-        if response.is_none() {
-            closed.cancel();
-        }
-        response
-    }
-
-    async fn enqueue(&self, pending: PendingResponse) -> io::Result<()> {
-        self.pending.send(pending).await.map_err(|_| io::ErrorKind::BrokenPipe.into())
-    }
-
-    /// Sends a locally built response and waits until it is written. A client that stops reading therefore keeps at
-    /// most one such response in memory.
-    async fn respond(&self, frame: Bytes) -> io::Result<()> {
-        let (sender, sent) = oneshot::channel();
-        self.enqueue(PendingResponse::Local(frame, sender)).await?;
-        sent.await.map_err(|_| io::ErrorKind::BrokenPipe.into())
-    }
-}
 
 /// Proxies until the client or the broker disconnects.
 pub(super) async fn run(
@@ -116,14 +57,13 @@ pub(super) async fn run(
     client: Box<dyn Stream>,
     broker: Box<dyn Stream>,
 ) -> io::Result<()> {
-    let ((from_client, mut to_client), (from_broker, to_broker)) = (split(client), split(broker));
+    let (from_client, mut to_client) = split(client);
+    let (from_broker, to_broker) = split(broker);
     let (pending, pending_rx) = mpsc::channel(IN_FLIGHT_MAX);
-    let closed = CancellationToken::new();
-    let session = Session::new(
-        gateway,
-        ip,
-        BrokerChannel { writer: to_broker, pending, closed: closed.clone(), client_closed: CancellationToken::new() },
-    );
+    let channel = BrokerChannel::new(to_broker, pending);
+    let closed = channel.closed.clone();
+    let session = Session::new(gateway, ip, channel);
+
     let inbound = async {
         let result = request_loop(gateway, FrameReader::new(from_client), session).await;
         closed.cancel();
@@ -138,6 +78,7 @@ pub(super) async fn run(
         let _ = timeout(CLOSE_TIMEOUT, to_client.shutdown()).await;
         result.unwrap_or(Ok(()))
     };
+
     let (request_result, response_result) = tokio::join!(biased; inbound, outbound);
     if request_result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidData) {
         gateway.metrics.requests.record_malformed();
@@ -146,7 +87,8 @@ pub(super) async fn run(
 }
 
 async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: Session<'_>) -> io::Result<()> {
-    let (closed, client_closed) = (session.broker.closed.clone(), session.broker.client_closed.clone());
+    let closed = session.broker.closed.clone();
+    let client_closed = session.broker.client_closed.clone();
     while let Some(next) =
         closed.run_until_cancelled(forward_until_intercepted(gateway, &mut client, &mut session.broker)).await
     {
@@ -161,6 +103,7 @@ async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: 
             never = watch_client_eof => never,
             handled = Box::pin(session.handle(frame.slice(PREFIX_BYTES..))) => handled.map_err(invalid)?,
         };
+
         let broker = &mut session.broker;
         let respond_or_forward = async {
             if let Some(local) = response {
@@ -183,15 +126,18 @@ async fn forward_until_intercepted<'a>(
 ) -> io::Result<(Bytes, Option<SemaphorePermit<'a>>)> {
     loop {
         let len = client.next_len().await?;
-        if len < HEAD_BYTES || i32::try_from(len).is_ok_and(|len| len > gateway.options.config.socket_request_max_bytes)
-        {
+        let is_too_large = i32::try_from(len).is_ok_and(|len| len > gateway.options.config.socket_request_max_bytes);
+        if len < HEAD_BYTES || is_too_large {
             return Err(invalid(format!(
                 "invalid request size of {len} bytes; the client may speak TLS or another protocol"
             )));
         }
         gateway.metrics.requests.record_received(PREFIX_BYTES + len);
+
         let mut head = client.peek(HEAD_BYTES).await?;
-        let (api, version, correlation_id) = (ApiKey::from_code(head.get_i16()), head.get_i16(), head.get_i32());
+        let api = ApiKey::from_code(head.get_i16());
+        let version = head.get_i16();
+        let correlation_id = head.get_i32();
         let pending = match api {
             Some(ApiKey::ApiVersions) if version > rewrite::max_version(ApiKey::ApiVersions) => {
                 client.forward(len, &mut tokio::io::sink()).await?;
@@ -235,9 +181,12 @@ async fn forward_unframed_sasl(client: &mut Reader, broker: &mut BrokerChannel, 
     let (sender, response) = oneshot::channel();
     broker.enqueue(PendingResponse::Copy(sender)).await?;
     send(&mut broker.writer, &request).await?;
-    // The error code follows the correlation id.
-    let is_accepted = response.await.is_ok_and(|response| response.get(4..6) == Some(&[0, 0]));
-    for _ in 0..if is_accepted { message_count } else { 0 } {
+    let is_accepted = response.await.is_ok_and(|response| starts_without_error(&response));
+    if !is_accepted {
+        return Ok(());
+    }
+
+    for _ in 0..message_count {
         let len = client.next_len().await?;
         broker.enqueue(PendingResponse::Forward).await?;
         client.forward(len, &mut broker.writer).await?;
@@ -247,7 +196,8 @@ async fn forward_unframed_sasl(client: &mut Reader, broker: &mut BrokerChannel, 
 
 async fn peek_acks(client: &mut Reader, len: usize) -> io::Result<i16> {
     for peek_len in ACKS_PEEK_BYTES {
-        if let Some(acks) = produce_acks(&Bytes::copy_from_slice(client.peek(len.min(peek_len)).await?)) {
+        let start = Bytes::copy_from_slice(client.peek(len.min(peek_len)).await?);
+        if let Some(acks) = produce_acks(&start) {
             return Ok(acks);
         }
     }
@@ -287,7 +237,10 @@ async fn response_loop(
             biased;
             entry = pending_rx.recv() => entry.ok_or(io::ErrorKind::BrokenPipe)?,
             // Detects when the broker closes an idle connection.
-            len = broker.next_len() => len.and_then(|_| pending_rx.try_recv().map_err(|_| invalid("the broker sent a response without a request")))?,
+            len = broker.next_len() => {
+                len?;
+                pending_rx.try_recv().map_err(|_| invalid("the broker sent a response without a request"))?
+            }
         };
         let (frame, sent) = match pending {
             PendingResponse::Forward => {
@@ -297,7 +250,8 @@ async fn response_loop(
                 continue;
             }
             PendingResponse::Internal(caller) => {
-                let _ = caller.send(read_response(&mut broker).await?.slice(PREFIX_BYTES..));
+                let frame = read_response(&mut broker).await?;
+                let _ = caller.send(frame.slice(PREFIX_BYTES..));
                 continue;
             }
             PendingResponse::Copy(observer) => {
@@ -306,7 +260,8 @@ async fn response_loop(
                 (frame, None)
             }
             PendingResponse::Rewrite(api, version) => {
-                (rewrite::rewrite_response(gateway, api, version, read_response(&mut broker).await?).await?, None)
+                let frame = read_response(&mut broker).await?;
+                (rewrite::rewrite_response(gateway, api, version, frame).await?, None)
             }
             PendingResponse::Local(frame, sent) => (frame, Some(sent)),
         };
@@ -319,8 +274,9 @@ async fn response_loop(
 }
 
 async fn read_response(broker: &mut Reader) -> io::Result<Bytes> {
-    match broker.next_len().await? {
-        len @ ..=RESPONSE_BYTES_MAX => broker.read_frame(len).await,
-        len => Err(invalid(format!("a response of {len} bytes is too large"))),
+    let len = broker.next_len().await?;
+    if len > RESPONSE_BYTES_MAX {
+        return Err(invalid(format!("a response of {len} bytes is too large")));
     }
+    broker.read_frame(len).await
 }

@@ -30,7 +30,7 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
     /// Returns the first `len` bytes after the frame's prefix, without consuming them.
     pub(super) async fn peek(&mut self, len: usize) -> io::Result<&[u8]> {
         self.fill(PREFIX_BYTES + len).await?;
-        Ok(self.buffer.get(PREFIX_BYTES..PREFIX_BYTES + len).unwrap_or_default())
+        Ok(self.buffer.get(PREFIX_BYTES..PREFIX_BYTES + len).expect("`fill` has buffered these bytes"))
     }
 
     /// Reads the whole frame, including its prefix.
@@ -88,6 +88,11 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
 pub(super) async fn send(out: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
     out.write_all(bytes).await?;
     out.flush().await
+}
+
+/// Whether a response, without its length prefix, has the error code `NONE` right after its correlation id.
+pub(super) fn starts_without_error(response: &[u8]) -> bool {
+    response.get(4..6) == Some(&[0, 0])
 }
 
 /// Builds an `InvalidData` error for a protocol violation.

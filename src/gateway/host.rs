@@ -48,7 +48,9 @@ pub(crate) struct SystemHost {
 impl SystemHost {
     /// Returns a host whose listeners use TLS, configured by the `ssl.*` settings.
     pub(crate) fn with_tls(config: &Config) -> Result<Self, ConfigError> {
-        let load = |settings: &Settings| ServerTls::new(settings, ClientAuth::from_settings(settings, false)?);
+        let requires_prefix = false;
+        let load =
+            move |settings: &Settings| ServerTls::new(settings, ClientAuth::from_settings(settings, requires_prefix)?);
         let tls = Reloadable::new("TLS of the gateway".to_owned(), Settings::for_listener(config, "SSL"), load)?;
         Ok(Self { tls: Some(Arc::new(tls)), handshakes: Offload::default() })
     }
@@ -71,9 +73,11 @@ impl Host for SystemHost {
             let host = if address.host.is_empty() { "0.0.0.0" } else { &address.host };
             let listener = crate::platform::net::listen(host, address.port).await?;
             let port = listener.local_addr()?.port();
-            let incoming = poll_fn(move |context| listener.poll_accept(context).map(Some)).map(move |accepted| {
+            let accepts = poll_fn(move |context| listener.poll_accept(context).map(Some));
+            let incoming = accepts.map(move |accepted| {
                 let (stream, peer) = accepted?;
-                let handshake = handshakes.run(handshake(stream, tls.as_ref().map(|tls| tls.get())));
+                let current_tls = tls.as_ref().map(|tls| tls.get());
+                let handshake = handshakes.run(handshake(stream, current_tls));
                 let connection: Incoming = (peer.ip().to_canonical(), Box::pin(handshake));
                 Ok(connection)
             });

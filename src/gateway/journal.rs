@@ -71,6 +71,7 @@ impl Journal {
         let writer = writer.map_err(GatewayError::cannot(format!("initialize transactional id {topic}")))?;
         let mut journal =
             Self { topic, writer, keys: BTreeSet::new(), clock: options.clock.clone(), request_bytes_max };
+
         // Find the end offset by writing a transaction. `ListOffsets` could reach a former leader and return a stale
         // offset.
         let end = journal.write(&BTreeMap::new()).await?;
@@ -84,17 +85,19 @@ impl Journal {
     async fn write(&mut self, changes: &BTreeMap<Bytes, Option<Bytes>>) -> Result<i64, GatewayError> {
         let format = format!("{FORMAT_KEY_PREFIX}{OLDEST_GATEWAY_READER}");
         let records = changes.iter().map(|(key, value)| (&**key, value.as_deref()));
+        let format_record = (format.as_bytes(), Some(env!("CARGO_PKG_VERSION").as_bytes()));
         let timestamp = self.clock.wall();
+
         let new_batch = || BatchBuilder::new().compression(Compression::Lz4);
-        let (mut batches, mut batch) = (Vec::new(), new_batch());
-        for (key, value) in records.chain([(format.as_bytes(), Some(env!("CARGO_PKG_VERSION").as_bytes()))]) {
-            if batch.record_count() > 0 && batch.records_len() + key.len() + value.map_or(0, <[u8]>::len) > BATCH_BYTES
-            {
+        let mut batches = Vec::new();
+        let mut batch = new_batch();
+        for (key, value) in records.chain([format_record]) {
+            let record_bytes = key.len() + value.map_or(0, <[u8]>::len);
+            if batch.record_count() > 0 && batch.records_len() + record_bytes > BATCH_BYTES {
                 batches.push(std::mem::replace(&mut batch, new_batch()));
             }
-            batch
-                .push(&NewRecord { timestamp, key: Some(key), value, headers: &[] })
-                .map_err(GatewayError::internal)?;
+            let record = NewRecord { timestamp, key: Some(key), value, headers: &[] };
+            batch.push(&record).map_err(GatewayError::internal)?;
         }
         batches.push(batch);
         self.writer.write(batches).await.map_err(GatewayError::cannot("write to the journal"))
@@ -122,7 +125,12 @@ impl RemoteJournal for Journal {
                     return Err(GatewayError::internal("a gateway stores no committed offsets and no partitions"));
                 }
             };
-            changes.extend(deleted.into_iter().filter(|key| self.keys.remove(key)).map(|key| (key, None)));
+            for key in deleted {
+                let had_value = self.keys.remove(&key);
+                if had_value {
+                    changes.insert(key, None);
+                }
+            }
         }
         self.write(&changes).await.map(drop)
     }
@@ -140,12 +148,14 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
     if topic_exists(admin, topic).await? {
         return Ok(());
     }
+
     // Infer the size of the upstream cluster from the existing topics' replica counts too. The broker list omits
     // brokers that are down or still starting.
     admin.await_transaction_coordinator(topic).await?;
     let partitions = admin.list_topics().await?.into_values().flat_map(|topic| topic.partitions.into_values());
-    let replicas =
-        partitions.map(|partition| partition.replicas.len()).fold(admin.nodes().len(), usize::max).min(REPLICAS);
+    let most_replicas = partitions.map(|partition| partition.replicas.len()).max().unwrap_or(0);
+    let replicas = most_replicas.max(admin.nodes().len()).min(REPLICAS);
+
     let configs = [
         ("cleanup.policy", "compact".to_owned()),
         ("min.insync.replicas", if replicas == REPLICAS { "2" } else { "1" }.to_owned()),
@@ -160,8 +170,10 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
         replication_factor: replicas.try_into().ok(),
         configs: configs.map(|(key, value)| (key.to_owned(), value)).into(),
     };
+
     let mut created = admin.create_topics(std::slice::from_ref(&new_topic)).await.and_then(all);
-    if let Err(Some(ErrorCode::PolicyViolation | ErrorCode::InvalidConfig)) = created.as_ref().map_err(AdminError::code)
+    if let Err(error) = &created
+        && matches!(error.code(), Some(ErrorCode::PolicyViolation | ErrorCode::InvalidConfig))
     {
         // A managed service may forbid this topic config, so retry without it. `validate_topic` then checks the
         // broker's default value.
@@ -173,6 +185,7 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
         Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {}
         Err(error) => return Err(error),
     }
+
     let started = Instant::now();
     while !topic_exists(admin, topic).await? && started.elapsed() < PROGRESS_TIMEOUT {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -182,8 +195,9 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
 
 async fn topic_exists(admin: &mut Admin, topic: &str) -> Result<bool, AdminError> {
     match admin.describe_topics(&[topic]).await.and_then(all) {
+        Ok(_) => Ok(true),
         Err(error) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(false),
-        described => described.map(|_| true),
+        Err(error) => Err(error),
     }
 }
 
@@ -194,8 +208,8 @@ async fn validate_topic(admin: &mut Admin, topic: &str) -> Result<usize, Gateway
     if described.values().any(|topic| topic.partitions.len() != 1) {
         return Err(invalid_journal(topic, "it has more than one partition; choose another --name"));
     }
-    let replicas: usize =
-        described.values().flat_map(|topic| topic.partitions.values()).map(|partition| partition.replicas.len()).sum();
+    let partitions = described.values().flat_map(|topic| topic.partitions.values());
+    let replicas: usize = partitions.map(|partition| partition.replicas.len()).sum();
     if replicas < admin.nodes().len().min(REPLICAS) {
         tracing::warn!(
             topic,
@@ -203,22 +217,23 @@ async fn validate_topic(admin: &mut Admin, topic: &str) -> Result<usize, Gateway
             "the journal has few replicas for the upstream cluster's size; add some with kafka-reassign-partitions"
         );
     }
+
     let configs = admin.topic_configs(&[topic]).await.and_then(all).map_err(read_failed())?;
     let value = |key: &str| configs.values().flatten().find(|config| config.name == key)?.value.as_deref();
     for (key, required) in [("cleanup.policy", "compact"), (UNCLEAN_ELECTION, "false")] {
-        if let Some(other) = value(key).filter(|value| *value != required) {
-            return Err(invalid_journal(
-                topic,
-                format!("its {key} is {other}; set it to {required}, or choose another --name"),
-            ));
+        if let Some(other) = value(key)
+            && other != required
+        {
+            let reason = format!("its {key} is {other}; set it to {required}, or choose another --name");
+            return Err(invalid_journal(topic, reason));
         }
     }
-    match value("max.message.bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(MESSAGE_BYTES_MIN) {
-        ..MESSAGE_BYTES_MIN => {
-            Err(invalid_journal(topic, format!("raise its max.message.bytes to {MESSAGE_BYTES_MIN} or more")))
-        }
-        bytes => Ok(bytes),
+
+    let message_bytes = value("max.message.bytes").and_then(|bytes| bytes.parse().ok()).unwrap_or(MESSAGE_BYTES_MIN);
+    if message_bytes < MESSAGE_BYTES_MIN {
+        return Err(invalid_journal(topic, format!("raise its max.message.bytes to {MESSAGE_BYTES_MIN} or more")));
     }
+    Ok(message_bytes)
 }
 
 /// Loads the records committed before `end`, or all committed records if `end` is `None`.
@@ -230,19 +245,24 @@ async fn load(
     let topic = topic_name(options);
     let mut records = read(admin, &topic, end).await?;
     for (key, version) in records.extract_if(.., |key, _| key.starts_with(FORMAT_KEY_PREFIX.as_bytes())) {
-        if !String::from_utf8_lossy(&key).trim_start_matches(FORMAT_KEY_PREFIX).parse().is_ok_and(is_readable) {
+        let format = String::from_utf8_lossy(&key).trim_start_matches(FORMAT_KEY_PREFIX).parse();
+        if !format.is_ok_and(is_readable) {
             let version = String::from_utf8_lossy(&version);
-            return Err(invalid_journal(
-                &topic,
-                format!("version {version:?} wrote it in a newer format; run that version or a later one"),
-            ));
+            let reason = format!("version {version:?} wrote it in a newer format; run that version or a later one");
+            return Err(invalid_journal(&topic, reason));
         }
     }
+
     let runtime = RemoteRuntime::load(&records, &options.config, options.clock.clone(), options.seed);
     let loaded = runtime.map_err(|error| {
         invalid_journal(&topic, format!("{error}. If other clients write to it, choose another --name"))
     })?;
     Ok((records.into_keys().collect(), loaded))
+}
+
+/// Apart from the format keys, journal keys start with their key space number, which is a control character.
+fn is_journal_key(key: &[u8]) -> bool {
+    key.first().is_some_and(u8::is_ascii_control) || key.starts_with(FORMAT_KEY_PREFIX.as_bytes())
 }
 
 /// Reads the latest value of each key.
@@ -251,27 +271,30 @@ async fn read(admin: &mut Admin, topic: &str, end: Option<i64>) -> Result<BTreeM
     let partition = TopicPartition::new(topic, 0);
     let mut reader = RecordReader::new(Isolation::ReadCommitted);
     let mut last_progress = Instant::now();
-    [reader.positions, reader.ends] = loop {
-        match earliest_and_latest_offsets(admin, std::slice::from_ref(&partition), Isolation::ReadCommitted).await {
-            // The leader of a new topic may be the last broker to get its metadata.
-            Err(error)
-                if error.code() == Some(ErrorCode::UnknownTopicOrPartition)
-                    && last_progress.elapsed() < PROGRESS_TIMEOUT => {}
-            result => break result.map_err(read_failed())?,
+    let [earliest, latest] = loop {
+        let offsets =
+            earliest_and_latest_offsets(admin, std::slice::from_ref(&partition), Isolation::ReadCommitted).await;
+        // The leader of a new topic may be the last broker to get its metadata.
+        let is_unknown = offsets.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition));
+        if !is_unknown || last_progress.elapsed() >= PROGRESS_TIMEOUT {
+            break offsets.map_err(read_failed())?;
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     };
-    reader.ends.extend(end.map(|end| (partition.clone(), end)));
+    reader.positions = earliest;
+    reader.ends = latest;
+    if let Some(end) = end {
+        reader.ends.insert(partition.clone(), end);
+    }
+
     let mut records = BTreeMap::new();
     while !reader.is_done() {
         let previous_positions = reader.positions.clone();
         let mut is_foreign = false;
         let on_record = |fetched: &FetchedRecord<'_>| {
             let key = Bytes::copy_from_slice(fetched.record.key.unwrap_or_default());
-            // Journal keys start with their key space number, a control character. Detect a foreign topic early,
-            // because it may be too large to read in full.
-            is_foreign |= key.first().is_none_or(|first| !first.is_ascii_control())
-                && !key.starts_with(FORMAT_KEY_PREFIX.as_bytes());
+            // Detect a foreign topic early, because it may be too large to read in full.
+            is_foreign |= !is_journal_key(&key);
             match fetched.record.value {
                 Some(value) => records.insert(key, Bytes::copy_from_slice(value)),
                 None => records.remove(&key),
@@ -280,10 +303,8 @@ async fn read(admin: &mut Admin, topic: &str, end: Option<i64>) -> Result<BTreeM
         };
         match reader.poll(admin, POLL_INTERVAL, on_record).await {
             Ok(_) if is_foreign => {
-                return Err(invalid_journal(
-                    topic,
-                    "it contains records from another application; choose another --name",
-                ));
+                let reason = "it contains records from another application; choose another --name";
+                return Err(invalid_journal(topic, reason));
             }
             Ok(resets) if !resets.is_empty() => {
                 return Err(invalid_journal(topic, "it lost records while it was being read"));

@@ -23,6 +23,9 @@ const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
 /// because an empty group would make the next holder wait for the initial rebalance delay.
 const VACANT: &[u8] = b"vacant";
 
+/// Maximum `DescribeGroups` version to send. Version 6 reports a group that does not exist as an error.
+const DESCRIBE_GROUPS_VERSION: i16 = 5;
+
 pub(super) struct Lease {
     admin: Admin,
     group: String,
@@ -99,7 +102,11 @@ impl Lease {
     /// Like [`Lease::hand_over`], but for the watchdog, which does not know the member id. Does nothing unless this
     /// instance holds the lease.
     pub(super) async fn release(&mut self) -> Result<(), AdminError> {
-        if self.holder().await?.as_ref() == Some(&self.options.metadata) { self.vacate().await } else { Ok(()) }
+        let holder = self.holder().await?;
+        if holder.as_ref() != Some(&self.options.metadata) {
+            return Ok(());
+        }
+        self.vacate().await
     }
 
     async fn vacate(&mut self) -> Result<(), AdminError> {
@@ -116,7 +123,8 @@ impl Lease {
     async fn holder(&mut self) -> Result<Option<Bytes>, AdminError> {
         let request = message!(DescribeGroupsRequest { groups: vec![self.group.as_str().into()] });
         let code_of = |response: &DescribeGroupsResponse| response.groups.first().map_or(-1, |group| group.error_code);
-        let described = self.admin.send_to_coordinator(&mut self.route, (&request, 5), code_of).await?;
+        let described =
+            self.admin.send_to_coordinator(&mut self.route, (&request, DESCRIBE_GROUPS_VERSION), code_of).await?;
         let gateway_groups = described.groups.iter().filter(|group| group.protocol_type == self.options.protocol_type);
         let mut metadata = gateway_groups.flat_map(|group| &group.members).map(|member| &member.member_metadata);
         Ok(metadata.find(|metadata| **metadata != VACANT).cloned())

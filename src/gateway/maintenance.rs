@@ -12,7 +12,6 @@ use tokio::time::sleep;
 
 use super::active::ActiveGateway;
 use super::pool;
-use crate::protocol::message;
 use crate::protocol::messages::DeleteGroupsRequest;
 use crate::runtime::{Input, remote};
 use crate::state::RequestContext;
@@ -30,6 +29,8 @@ const CONCURRENT_JOINS_MAX: usize = 4 * pool::CALLS_MAX;
 const CONFIRM_INTERVAL: Duration = Duration::from_secs(30);
 /// Maximum number of groups whose offsets are fetched together when checking for expired groups.
 const EXPIRY_BATCH_GROUPS_MAX: usize = 100;
+/// The version of the requests with which expired groups are deleted.
+const DELETE_GROUPS_VERSION: i16 = 2;
 
 pub(super) fn start(gateway: &Arc<ActiveGateway>) {
     gateway.spawn(reconcile_memberships(Arc::clone(gateway)));
@@ -66,8 +67,8 @@ async fn heartbeat_memberships(gateway: Arc<ActiveGateway>) {
         sleep(MEMBERSHIPS_INTERVAL).await;
         let mut per_broker = Vec::new();
         for (broker, groups) in gateway.memberships.by_broker() {
-            let (memberships, mut admin) =
-                (&gateway.memberships, admins.remove(&broker).unwrap_or_else(|| template.fork()));
+            let memberships = &gateway.memberships;
+            let mut admin = admins.remove(&broker).unwrap_or_else(|| template.fork());
             per_broker.push(async move {
                 memberships.send_heartbeats(&mut admin, groups).await;
                 (broker, admin)
@@ -84,7 +85,8 @@ async fn refresh_topics(gateway: Arc<ActiveGateway>) {
         // On failure, the cached metadata stays in use.
         let _ = gateway.refresh_topics(&inventory.topics).await;
         let mut topics = gateway.topics.lock().await;
-        gateway.coordinator.notify(Input::Remote(remote::Input::Topics(topics.evict(&inventory.topics)))).await;
+        let evicted = topics.evict(&inventory.topics);
+        gateway.coordinator.notify(Input::Remote(remote::Input::Topics(evicted))).await;
     }
 }
 
@@ -99,12 +101,20 @@ async fn expire_groups(gateway: Arc<ActiveGateway>) {
             // Fork the client, because a pooled one would cache every group's coordinator.
             let mut admin = gateway.pool.get().await.admin.fork();
             let Ok(offsets) = admin.committed_offsets(&groups, None).await else { break };
-            let expired =
-                offsets.into_iter().filter(|(_, offsets)| matches!(offsets, Ok(offsets) if offsets.is_empty()));
-            let request =
-                message!(DeleteGroupsRequest { groups_names: expired.map(|(group, _)| group.into()).collect() });
-            let (client_id, client_host, authorizer) = (Arc::default(), Arc::default(), Authorizer::default());
-            let context = |to| RequestContext { to, version: 2, client_id, client_host, authorizer, request };
+            let mut request = DeleteGroupsRequest::default();
+            for (group, offsets) in offsets {
+                if offsets.is_ok_and(|offsets| offsets.is_empty()) {
+                    request.groups_names.push(group.into());
+                }
+            }
+            let context = |to| RequestContext {
+                to,
+                version: DELETE_GROUPS_VERSION,
+                client_id: Arc::default(),
+                client_host: Arc::default(),
+                authorizer: Authorizer::default(),
+                request,
+            };
             // If a group has gained members since the inventory was taken, the coordinator rejects its deletion.
             let _ = gateway.coordinator.request(|to| Input::Coordinator(Groups::DeleteGroups(context(to)))).await;
         }

@@ -18,9 +18,8 @@ use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
 use super::coordinator::Coordinator;
 use super::error::is_membership_fenced;
-use super::handlers::RequestError;
-use super::lock;
 use super::pool::Pool;
+use super::request_error::RequestError;
 use crate::client::admin::{Admin, AdminError, CoordinatorRoute, StaticMembership, StaticMembershipOptions};
 use crate::metrics::GatewayMetrics;
 use crate::runtime::{Input, remote};
@@ -39,7 +38,7 @@ pub(super) struct Memberships {
     coordinator: Coordinator,
     metrics: GatewayMetrics,
     options: StaticMembershipOptions,
-    slots: std::sync::Mutex<BTreeMap<GroupId, Arc<Mutex<Slot>>>>,
+    slots: parking_lot::Mutex<BTreeMap<GroupId, Arc<Mutex<Slot>>>>,
 }
 
 /// The membership state of one group. It is locked during a join or leave, so that all callers wait for the result.
@@ -103,7 +102,7 @@ impl Memberships {
             metadata: Bytes::new(),
             session_timeout_ms: SESSION_TIMEOUT_MS,
         };
-        Self { pool, coordinator, metrics, options, slots: std::sync::Mutex::default() }
+        Self { pool, coordinator, metrics, options, slots: parking_lot::Mutex::default() }
     }
 
     /// Returns the membership for a group with members, joining if necessary. Every failure maps to a retriable error.
@@ -119,18 +118,23 @@ impl Memberships {
 
     async fn get_or_join(&self, group: &str) -> Result<Arc<HeldMembership>, RequestError> {
         let new_slot = || Arc::new(Mutex::new(Slot { route: CoordinatorRoute::to_group(group), current: None }));
-        let slot = Arc::clone(lock(&self.slots).entry(group.into()).or_insert_with(new_slot));
+        let slot = Arc::clone(self.slots.lock().entry(group.into()).or_insert_with(new_slot));
         let mut locked = slot.lock().await;
-        if let Some(held) = locked.current.as_ref().filter(|held| !held.needs_rejoin()) {
+        if let Some(held) = &locked.current
+            && !held.needs_rejoin()
+        {
             return Ok(Arc::clone(held));
         }
+
         let joined = self.pool.get().await.admin.join_static(&mut locked.route, &self.options).await;
         let member = joined.map_err(|error| join_error(group, &error))?;
         self.coordinator.confirm_ownership().await?;
+
         let held =
             Arc::new(HeldMembership { member, commits: RwLock::default(), needs_rejoin: AtomicBool::new(false) });
         self.metrics.memberships_acquired.inc();
-        if locked.current.replace(Arc::clone(&held)).is_none() {
+        let previous = locked.current.replace(Arc::clone(&held));
+        if previous.is_none() {
             self.metrics.memberships.inc();
         }
         Ok(held)
@@ -150,30 +154,37 @@ impl Memberships {
     /// Leaves the classic group if the streams group has no members, so that tools can alter the group's offsets.
     /// Returns `true` if the streams group is empty and no request is using its static membership.
     pub(super) async fn leave_if_empty(&self, group: &str) -> bool {
-        let is_empty =
-            || async { self.coordinator.group_status(group).await.is_ok_and(|status| status != GroupStatus::Live) };
-        if !is_empty().await {
+        if !self.has_no_members(group).await {
             return false;
         }
         let Some(shared) = self.slot(group) else { return true };
         let mut slot = shared.lock().await;
         // Check the reference count before the group status: a joining member holds a reference until it has been added
         // to the streams group.
-        if slot.current.as_ref().is_some_and(|held| Arc::strong_count(held) > 1) || !is_empty().await {
+        let is_in_use = slot.current.as_ref().is_some_and(|held| Arc::strong_count(held) > 1);
+        if is_in_use || !self.has_no_members(group).await {
             return false;
         }
+
         if let Some(held) = slot.current.take() {
             self.metrics.memberships.dec();
             if let Err(error) = self.pool.get().await.admin.leave_static(&mut slot.route, &held.member).await {
                 tracing::info!(group_id = group, %error, "cannot leave the classic group; the static membership will expire with its session");
             }
         }
-        let mut slots = lock(&self.slots);
+
+        let mut slots = self.slots.lock();
+        // The map and `shared` each hold one reference.
         let has_waiters = Arc::strong_count(&shared) > 2;
         if !has_waiters {
             slots.remove(group);
         }
         true
+    }
+
+    /// Whether the streams group is known to be empty or not to exist.
+    async fn has_no_members(&self, group: &str) -> bool {
+        self.coordinator.group_status(group).await.is_ok_and(|status| status != GroupStatus::Live)
     }
 
     /// Joins or leaves the classic group, depending on whether the streams group has members.
@@ -187,7 +198,7 @@ impl Memberships {
     /// The groups that need a heartbeat, by coordinator broker.
     pub(super) fn by_broker(&self) -> BTreeMap<Option<i32>, Vec<GroupId>> {
         let mut by_broker: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (group, slot) in &*lock(&self.slots) {
+        for (group, slot) in &*self.slots.lock() {
             if let Ok(locked) = slot.try_lock()
                 && locked.current.is_some()
             {
@@ -202,49 +213,59 @@ impl Memberships {
     pub(super) async fn send_heartbeats(&self, admin: &mut Admin, groups: Vec<GroupId>) {
         let mut is_unreachable = false;
         for group in groups {
-            let Some(Some((member, mut route))) =
-                self.try_with_slot(&group, |slot| Some((slot.current.as_ref()?.member.clone(), slot.route.clone())))
-            else {
-                continue;
-            };
-            let result = if is_unreachable {
-                Err(None)
-            } else {
-                admin.heartbeat_static(&mut route, &member).await.map_err(|error| error.code())
-            };
-            is_unreachable = result == Err(None);
-            let is_fenced = matches!(result, Err(Some(code)) if is_membership_fenced(code));
+            let Some((member, mut route)) = self.member_and_route(&group) else { continue };
+            let mut error_code = None;
+            if !is_unreachable && let Err(error) = admin.heartbeat_static(&mut route, &member).await {
+                error_code = error.code();
+                is_unreachable = error_code.is_none();
+            }
+
+            let is_fenced = error_code.is_some_and(is_membership_fenced);
             self.try_with_slot(&group, |slot| {
                 slot.route = if is_unreachable { CoordinatorRoute::to_group(&group) } else { route };
-                if let Some(held) =
-                    slot.current.as_ref().filter(|held| is_fenced && held.member.member_id == member.member_id)
+                if is_fenced
+                    && let Some(held) = &slot.current
+                    && held.member.member_id == member.member_id
                 {
                     held.require_rejoin();
                 }
             });
-            if result.is_err_and(|code| code.is_none_or(is_coordinator_unavailable)) {
+            if is_unreachable || error_code.is_some_and(is_coordinator_unavailable) {
                 self.coordinator.notify(Input::Remote(remote::Input::ResetSessions(group))).await;
             }
         }
     }
 
+    /// What a heartbeat needs, or `None` if the group has no membership or a join or leave is in progress.
+    fn member_and_route(&self, group: &str) -> Option<(StaticMembership, CoordinatorRoute)> {
+        let shared = self.slot(group)?;
+        let slot = shared.try_lock().ok()?;
+        let held = slot.current.as_ref()?;
+        Some((held.member.clone(), slot.route.clone()))
+    }
+
     /// The groups that have a membership or recently tried to acquire one.
     pub(super) fn groups(&self) -> Vec<GroupId> {
-        lock(&self.slots).keys().cloned().collect()
+        self.slots.lock().keys().cloned().collect()
     }
 
     /// Whether the gateway holds the group's static membership, or is joining or leaving.
     pub(super) fn holds(&self, group: &str) -> bool {
-        self.slot(group).is_some() && self.try_with_slot(group, |slot| slot.current.is_some()) != Some(false)
+        let Some(shared) = self.slot(group) else { return false };
+        let Ok(slot) = shared.try_lock() else { return true };
+        slot.current.is_some()
     }
 
-    /// Applies `f` to the group's slot. Returns `None` if there is no slot, or if a join or leave has it locked.
-    fn try_with_slot<T>(&self, group: &str, f: impl FnOnce(&mut Slot) -> T) -> Option<T> {
-        Some(f(&mut *self.slot(group)?.try_lock().ok()?))
+    /// Applies `change` to the group's slot. Does nothing if there is no slot, or if a join or leave has it locked.
+    fn try_with_slot(&self, group: &str, change: impl FnOnce(&mut Slot)) {
+        let Some(shared) = self.slot(group) else { return };
+        if let Ok(mut slot) = shared.try_lock() {
+            change(&mut slot);
+        }
     }
 
     fn slot(&self, group: &str) -> Option<Arc<Mutex<Slot>>> {
-        lock(&self.slots).get(group).cloned()
+        self.slots.lock().get(group).cloned()
     }
 }
 

@@ -20,6 +20,7 @@
 //! repeatedly.
 
 mod active;
+mod broker_channel;
 mod connection;
 mod coordinator;
 mod error;
@@ -28,11 +29,14 @@ mod handlers;
 mod host;
 mod journal;
 mod lease;
+mod listeners;
 mod maintenance;
 mod memberships;
 mod pool;
 mod ports;
+mod request_error;
 mod rewrite;
+mod serve;
 #[cfg(test)]
 mod tests;
 mod topics;
@@ -40,7 +44,7 @@ mod upstream;
 pub(crate) mod watchdog;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -102,13 +106,18 @@ pub(crate) enum Role {
 /// been standby or active, it logs errors and retries instead.
 pub(crate) async fn run(options: Options, stop: CancellationToken) -> Result<(), GatewayError> {
     let options = Arc::new(options);
-    let Some(upstream) = stop.run_until_cancelled(Upstream::check(&options)).await.transpose()? else { return Ok(()) };
-    let standby = ServerState::Standby(Arc::new(Metrics::for_gateway().map_err(GatewayError::internal)?.0));
+    let Some(checked) = stop.run_until_cancelled(Upstream::check(&options)).await else { return Ok(()) };
+    let upstream = checked?;
+
+    let (standby_metrics, _) = Metrics::for_gateway().map_err(GatewayError::internal)?;
+    let standby = ServerState::Standby(Arc::new(standby_metrics));
     let enter_standby = || {
-        if !matches!(options.state.send_replace(standby.clone()), ServerState::Standby(_)) {
+        let previous = options.state.send_replace(standby.clone());
+        if !matches!(previous, ServerState::Standby(_)) {
             (options.on_role_change)(Role::Standby);
         }
     };
+
     let mut lease = Lease::new(upstream.admin.fork(), &options.name, options.instance);
     while let Some(acquired) = stop.run_until_cancelled(lease.acquire(&enter_standby)).await {
         let result = match acquired {
@@ -116,7 +125,7 @@ pub(crate) async fn run(options: Options, stop: CancellationToken) -> Result<(),
                 let serve_result = tokio::select! {
                     biased;
                     lease_error = lease.keep_alive(&mut membership) => Err(lease_error),
-                    outcome = Box::pin(active::serve(&options, &upstream, &stop)) => outcome,
+                    outcome = Box::pin(serve::serve(&options, &upstream, &stop)) => outcome,
                 };
                 if matches!(*options.state.borrow(), ServerState::Running(_)) {
                     enter_standby();
@@ -127,7 +136,8 @@ pub(crate) async fn run(options: Options, stop: CancellationToken) -> Result<(),
             Err(error) => Err(error),
         };
         let Err(error) = result else { break };
-        if matches!(*options.state.borrow(), ServerState::Loading) && !error.is_retriable() {
+        let is_starting = matches!(*options.state.borrow(), ServerState::Loading);
+        if is_starting && !error.is_retriable() {
             return Err(error);
         }
         tracing::warn!("not active: {error}");
@@ -135,8 +145,4 @@ pub(crate) async fn run(options: Options, stop: CancellationToken) -> Result<(),
         stop.run_until_cancelled(tokio::time::sleep(STEP_DOWN_BACKOFF)).await;
     }
     Ok(())
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

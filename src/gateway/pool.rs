@@ -1,11 +1,9 @@
 //! A pool of the gateway's own admin clients. Each serves one call at a time, because a broker processes a connection's
 //! requests serially.
 
-use std::sync::Mutex;
-
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use super::lock;
 use crate::client::Admin;
 
 /// Maximum number of concurrent calls, which also limits the pooled connections per broker.
@@ -33,21 +31,19 @@ impl Pool {
 
     pub(super) async fn get(&self) -> PooledAdmin<'_> {
         let permit = self.permits.acquire().await.ok();
-        PooledAdmin {
-            admin: lock(&self.idle).pop().unwrap_or_else(|| self.template.fork()),
-            pool: self,
-            _permit: permit,
-        }
+        let admin = self.idle.lock().pop().unwrap_or_else(|| self.template.fork());
+        PooledAdmin { admin, pool: self, _permit: permit }
     }
 
     /// Closes the surplus clients left over from a burst.
     pub(super) fn shrink(&self) {
-        lock(&self.idle).truncate(IDLE_KEPT);
+        self.idle.lock().truncate(IDLE_KEPT);
     }
 }
 
 impl Drop for PooledAdmin<'_> {
     fn drop(&mut self) {
-        lock(&self.pool.idle).push(std::mem::replace(&mut self.admin, self.pool.template.fork()));
+        let admin = std::mem::replace(&mut self.admin, self.pool.template.fork());
+        self.pool.idle.lock().push(admin);
     }
 }

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::active::ActiveGateway;
-use super::frames::{PREFIX_BYTES, invalid};
-use super::{handlers, ports};
+use super::frames::{PREFIX_BYTES, invalid, starts_without_error};
+use super::{handlers, listeners};
 use crate::protocol::messages::ApiVersionsResponse;
 use crate::protocol::messages::api_versions_response::ApiVersion;
 use crate::protocol::{ApiKey, Response, StrBytes, WireError, message};
@@ -47,8 +47,11 @@ pub(super) fn applies(api: ApiKey, version: i16) -> bool {
 /// The `UNSUPPORTED_VERSION` response to an `ApiVersions` request that is too new. The client retries with an older
 /// version.
 pub(super) fn unsupported_version(correlation_id: i32) -> Result<Bytes, WireError> {
-    let (code, own) = (ErrorCode::UnsupportedVersion.code(), supported_versions(ApiKey::ApiVersions));
-    Response::from(message!(ApiVersionsResponse { error_code: code, api_keys: vec![own] })).encode(0, correlation_id)
+    let response = message!(ApiVersionsResponse {
+        error_code: ErrorCode::UnsupportedVersion.code(),
+        api_keys: vec![supported_versions(ApiKey::ApiVersions)],
+    });
+    Response::from(response).encode(0, correlation_id)
 }
 
 /// Rewrites a response frame. Broker ids are unchanged, because clients send the broker id they expect (KIP-1242).
@@ -59,34 +62,50 @@ pub(super) async fn rewrite_response(
     frame: Bytes,
 ) -> io::Result<Bytes> {
     let body = frame.slice(PREFIX_BYTES..);
-    // An error response may use a different version than the request. Its error code follows the correlation id.
-    if api == ApiKey::ApiVersions && body.get(4..6) != Some(&[0, 0]) {
+    // An error response may use a different version than the request.
+    if api == ApiKey::ApiVersions && !starts_without_error(&body) {
         return Ok(frame);
     }
+
     let (correlation_id, mut response) = Response::decode(api, version, body).map_err(invalid)?;
     let mut is_changed = false;
     if let Response::ApiVersions(versions) = &mut response {
         rewrite_api_versions(&mut versions.api_keys);
         is_changed = true;
     }
-    for (id, host, port) in addresses(&mut response) {
+    for BrokerAddress { id, host, port } in addresses(&mut response) {
         if id < 0 || host.is_empty() {
             continue;
         }
         // If the port cannot be opened, advertise port 0, which makes only this broker unreachable. Advertising the
         // broker's real address would let clients bypass the gateway.
-        let opened = ports::open_for_broker(gateway, id, host, *port).await;
-        *port = opened.inspect_err(|error| tracing::error!("{error}")).unwrap_or(0).into();
+        *port = match listeners::open_for_broker(gateway, id, host, *port).await {
+            Ok(local_port) => local_port.into(),
+            Err(error) => {
+                tracing::error!("{error}");
+                0
+            }
+        };
         *host = gateway.options.advertised_host.as_str().into();
         is_changed = true;
     }
     if is_changed { response.encode(version, correlation_id).map_err(invalid) } else { Ok(frame) }
 }
 
-fn addresses(response: &mut Response) -> Vec<(i32, &mut StrBytes, &mut i32)> {
+/// A broker's address in a response.
+struct BrokerAddress<'a> {
+    id: i32,
+    host: &'a mut StrBytes,
+    port: &'a mut i32,
+}
+
+fn addresses(response: &mut Response) -> Vec<BrokerAddress<'_>> {
     macro_rules! of {
         ($nodes:expr, $id:ident) => {
-            $nodes.iter_mut().map(|node| (node.$id, &mut node.host, &mut node.port)).collect()
+            $nodes
+                .iter_mut()
+                .map(|node| BrokerAddress { id: node.$id, host: &mut node.host, port: &mut node.port })
+                .collect()
         };
     }
     match response {
@@ -97,7 +116,7 @@ fn addresses(response: &mut Response) -> Vec<(i32, &mut StrBytes, &mut i32)> {
         Response::ShareAcknowledge(response) => of!(response.node_endpoints, node_id),
         Response::FindCoordinator(response) => {
             let mut all: Vec<_> = of!(response.coordinators, node_id);
-            all.push((response.node_id, &mut response.host, &mut response.port));
+            all.push(BrokerAddress { id: response.node_id, host: &mut response.host, port: &mut response.port });
             all
         }
         _ => Vec::new(),
@@ -105,17 +124,23 @@ fn addresses(response: &mut Response) -> Vec<(i32, &mut StrBytes, &mut i32)> {
 }
 
 fn rewrite_api_versions(apis: &mut Vec<ApiVersion>) {
-    apis.retain_mut(|listed| {
-        let Some(api) = ApiKey::from_code(listed.api_key) else { return true };
-        listed.max_version = listed.max_version.min(max_version(api));
-        listed.min_version <= listed.max_version && !LOCAL_APIS.contains(&api) && !api.is_unstable()
-    });
+    for mut listed in std::mem::take(apis) {
+        if let Some(api) = ApiKey::from_code(listed.api_key) {
+            listed.max_version = listed.max_version.min(max_version(api));
+            let has_version = listed.min_version <= listed.max_version;
+            if !has_version || LOCAL_APIS.contains(&api) || api.is_unstable() {
+                continue;
+            }
+        }
+        apis.push(listed);
+    }
     apis.extend(LOCAL_APIS.map(supported_versions));
     apis.sort_by_key(|listed| listed.api_key);
 }
 
 fn supported_versions(api: ApiKey) -> ApiVersion {
-    message!(ApiVersion { api_key: api.code(), min_version: api.served().0, max_version: api.served().1 })
+    let (min, max) = api.served();
+    message!(ApiVersion { api_key: api.code(), min_version: min, max_version: max })
 }
 
 #[cfg(test)]

@@ -42,24 +42,30 @@ impl TopicCache {
             self.admin.rotate_broker();
             described.extend(self.admin.describe_topics(&missing).await?);
         }
-        let results = described.into_iter().map(|(name, described)| match described {
-            Ok(topic) => Ok((name, Ok((id_of(&topic), topic.partitions.len().try_into().unwrap_or(i32::MAX))))),
-            Err(AdminError::Refused { code, .. }) => Ok((name, Err(code))),
-            Err(error) => Err(error),
-        });
+
+        let mut results = Vec::new();
+        for (name, described) in described {
+            let metadata = match described {
+                Ok(topic) => Ok((id_of(&topic), topic.partitions.len().try_into().unwrap_or(i32::MAX))),
+                Err(AdminError::Refused { code, .. }) => Err(code),
+                Err(error) => return Err(error),
+            };
+            results.push((TopicName::from(name), metadata));
+        }
+
         let mut changes = TopicChanges::new();
-        for (name, mut metadata) in results.collect::<Result<Vec<_>, _>>()? {
-            let name = TopicName::from(name);
+        for (name, mut metadata) in results {
             let previous = self.entries.get(&name).map(|cached| cached.metadata);
             // A topic's partition count never shrinks, so a broker that reports a lower count has stale metadata. Keep
             // the cached count in that case, but only if the upstream topic id is unchanged: a re-created topic may
             // have fewer partitions. An id derived from the name does not qualify, because it stays the same when the
             // topic is re-created.
-            if let (Some(Ok(cached)), Ok(current)) = (previous, &mut metadata)
-                && cached.0 == current.0
-                && current.0 != id_by_name(&name)
+            if let Some(Ok((cached_id, cached_count))) = previous
+                && let Ok((id, partition_count)) = &mut metadata
+                && *id == cached_id
+                && *id != id_by_name(&name)
             {
-                current.1 = current.1.max(cached.1);
+                *partition_count = cached_count.max(*partition_count);
             }
             if previous != Some(metadata) {
                 if metadata == Err(ErrorCode::TopicAuthorizationFailed) {
@@ -74,10 +80,10 @@ impl TopicCache {
 
     /// Evicts the topics that are not `needed` and have not been refreshed recently.
     pub(super) fn evict(&mut self, needed: &BTreeSet<TopicName>) -> TopicChanges {
-        let evicted = self
-            .entries
-            .extract_if(.., |name, cached| cached.refreshed_at.elapsed() > CACHE_TTL && !needed.contains(name));
-        evicted.map(|(name, _)| (name, None)).collect()
+        let is_unused = |name: &TopicName, cached: &mut CachedTopic| {
+            cached.refreshed_at.elapsed() > CACHE_TTL && !needed.contains(name)
+        };
+        self.entries.extract_if(.., is_unused).map(|(name, _)| (name, None)).collect()
     }
 }
 
@@ -87,5 +93,6 @@ fn id_of(topic: &TopicDescription) -> TopicId {
 
 /// Derives a topic id from the name, for an upstream cluster that returns no ids.
 fn id_by_name(name: &str) -> TopicId {
-    TopicId::from_bytes(digest(&SHA256, name.as_bytes()).as_ref().first_chunk().copied().unwrap_or_default())
+    let hash = digest(&SHA256, name.as_bytes());
+    TopicId::from_bytes(*hash.as_ref().first_chunk().expect("a SHA-256 hash is longer than a topic id"))
 }

@@ -61,39 +61,54 @@ pub(super) fn admin_options(suffix: &str) -> AdminOptions {
     }
 }
 
+fn unreachable(error: AdminError) -> GatewayError {
+    GatewayError::cannot("reach the upstream cluster (--upstream)")(error)
+}
+
 impl Upstream {
     pub(super) async fn check(options: &Options) -> Result<Self, GatewayError> {
         ports::check_listen_host(options).await?;
         let admin_options = admin_options(&options.advertised_host);
         let on_retry = |error: &AdminError| tracing::warn!("{error}; trying again for {OPERATION_TIMEOUT:?}");
-        let unreachable = || GatewayError::cannot("reach the upstream cluster (--upstream)");
         let connecting =
             Admin::connect_reporting(&options.upstream, admin_options, options.own_security.clone(), on_retry);
-        let mut admin = connecting.await.map_err(unreachable())?;
-        let request = message!(ApiVersionsRequest {
-            client_software_name: "streamkeeper".into(),
-            client_software_version: env!("CARGO_PKG_VERSION").into(),
-        });
-        let supported_apis = admin.send_to_any(&request).await.map_err(unreachable())?.api_keys;
-        let versions = Versions(supported_apis.iter().map(|api| (api.api_key, api.max_version)).collect());
-        let missing = REQUIRED_APIS.iter().filter(|(api, version)| versions.at_most(*api, *version) < *version);
-        let missing_names: Vec<_> = missing.map(|(api, version)| format!("{} version {version}", api.name())).collect();
-        if !missing_names.is_empty() {
-            return Err(GatewayError::Unsupported(missing_names.join(", ")));
+        let mut admin = connecting.await.map_err(unreachable)?;
+
+        let versions = check_versions(&mut admin).await?;
+        if versions.at_most(ApiKey::StreamsGroupDescribe, 0) == 0 && has_streams_groups(&mut admin, options).await? {
+            return Err(GatewayError::NotNeeded);
         }
-        // Kafka advertises `StreamsGroupDescribe` even when streams groups are disabled, so send a request to find out.
-        if versions.at_most(ApiKey::StreamsGroupDescribe, 0) == 0 {
-            let request =
-                message!(StreamsGroupDescribeRequest { group_ids: vec![lease::group_id(&options.name).into()] });
-            let described = admin.send_to_any(&request).await.map_err(unreachable())?.groups;
-            // A missing permission is reported later, when the lease is acquired.
-            let tolerated = [ErrorCode::UnsupportedVersion, ErrorCode::GroupAuthorizationFailed].map(ErrorCode::code);
-            if described.iter().any(|group| !tolerated.contains(&group.error_code)) {
-                return Err(GatewayError::NotNeeded);
-            }
+        for id in admin.nodes().keys() {
+            ports::port_of(options, *id)?;
         }
-        admin.nodes().keys().try_for_each(|id| ports::port_of(options, *id).map(drop))?;
         journal::prepare(&mut admin, options).await?;
         Ok(Self { admin: admin.fork(), versions })
     }
+}
+
+/// Returns the upstream cluster's API versions. Fails unless they include [`REQUIRED_APIS`].
+async fn check_versions(admin: &mut Admin) -> Result<Versions, GatewayError> {
+    let request = message!(ApiVersionsRequest {
+        client_software_name: "streamkeeper".into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+    });
+    let supported_apis = admin.send_to_any(&request).await.map_err(unreachable)?.api_keys;
+    let versions = Versions(supported_apis.iter().map(|api| (api.api_key, api.max_version)).collect());
+
+    let mut missing = Vec::new();
+    for &(api, version) in REQUIRED_APIS {
+        if versions.at_most(api, version) < version {
+            missing.push(format!("{} version {version}", api.name()));
+        }
+    }
+    if missing.is_empty() { Ok(versions) } else { Err(GatewayError::Unsupported(missing.join(", "))) }
+}
+
+/// Kafka advertises `StreamsGroupDescribe` even when streams groups are disabled, so this sends a request to find out.
+async fn has_streams_groups(admin: &mut Admin, options: &Options) -> Result<bool, GatewayError> {
+    let request = message!(StreamsGroupDescribeRequest { group_ids: vec![lease::group_id(&options.name).into()] });
+    let described = admin.send_to_any(&request).await.map_err(unreachable)?.groups;
+    // A missing permission is reported later, when the lease is acquired.
+    let tolerated = [ErrorCode::UnsupportedVersion, ErrorCode::GroupAuthorizationFailed].map(ErrorCode::code);
+    Ok(described.iter().any(|group| !tolerated.contains(&group.error_code)))
 }

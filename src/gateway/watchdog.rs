@@ -120,19 +120,25 @@ pub(crate) fn run() -> io::Result<()> {
     exit_with_parent();
     let gateway = Parent::find();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let hung = runtime.block_on(async {
-        // Ignore these signals, which terminals and service managers send to the whole process group. The watchdog must
-        // keep running, because the gateway can also hang while it shuts down.
-        let _ignored =
-            [signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?, signal(SignalKind::hangup())?];
-        let mut lines = BufReader::new(stdin_pipe()?).lines();
-        let Some(first) = lines.next_line().await? else { return io::Result::Ok(None) };
-        let instructions: Instructions = serde_json::from_str(&first)?;
-        let is_hung = detect_hang(&mut lines, instructions.timeout, || is_busy(instructions.gateway_pid)).await;
-        Ok(is_hung.then_some(instructions))
-    });
+    let hung = runtime.block_on(watch());
     runtime.shutdown_background();
-    hung?.map_or(Ok(()), |instructions| kill(&gateway, instructions))
+    match hung? {
+        Some(instructions) => kill(&gateway, instructions),
+        None => Ok(()),
+    }
+}
+
+/// Reads the instructions and then the heartbeats. Returns the instructions if the gateway hangs, and `None` if it exits.
+async fn watch() -> io::Result<Option<Instructions>> {
+    // Ignore these signals, which terminals and service managers send to the whole process group. The watchdog must keep
+    // running, because the gateway can also hang while it shuts down.
+    let _ignored = [signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?, signal(SignalKind::hangup())?];
+
+    let mut lines = BufReader::new(stdin_pipe()?).lines();
+    let Some(first) = lines.next_line().await? else { return Ok(None) };
+    let instructions: Instructions = serde_json::from_str(&first)?;
+    let is_hung = detect_hang(&mut lines, instructions.timeout, || is_busy(instructions.gateway_pid)).await;
+    Ok(is_hung.then_some(instructions))
 }
 
 /// Returns `true` when heartbeats have stopped, and `false` when the pipe closes or fails.
@@ -144,12 +150,21 @@ async fn detect_hang(
     limit: Duration,
     mut is_busy: impl FnMut() -> bool,
 ) -> bool {
-    let (mut missed, mut missed_idle) = (0, 0);
+    let mut missed = 0;
+    let mut missed_idle = 0;
     while missed_idle < CHECKS_PER_TIMEOUT && missed < BUSY_FACTOR * CHECKS_PER_TIMEOUT {
         match timeout(limit / CHECKS_PER_TIMEOUT, heartbeats.next_line()).await {
-            Ok(Ok(Some(_))) => (missed, missed_idle) = (0, 0),
+            Ok(Ok(Some(_))) => {
+                missed = 0;
+                missed_idle = 0;
+            }
             Ok(Ok(None) | Err(_)) => return false,
-            Err(_) => (missed, missed_idle) = (missed + 1, missed_idle + u32::from(!is_busy())),
+            Err(_) => {
+                missed += 1;
+                if !is_busy() {
+                    missed_idle += 1;
+                }
+            }
         }
     }
     true
@@ -182,7 +197,8 @@ fn kill(gateway: &Parent, instructions: Instructions) -> io::Result<()> {
 
 fn release_lease(instructions: &Instructions) -> Result<(), Box<dyn std::error::Error>> {
     let security = Security::from_settings(instructions.upstream_settings.iter().map(|(key, value)| (key, value)))?;
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(async {
         let admin = Admin::connect_with(&instructions.upstream, admin_options("watchdog"), security).await?;
         Ok(Lease::new(admin, &instructions.name, instructions.instance).release().await?)
     })

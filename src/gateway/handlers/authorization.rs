@@ -26,6 +26,13 @@ const DESCRIBE_GROUPS_VERSION: i16 = 5;
 /// The first version of `Metadata` that returns authorized operations.
 const METADATA_VERSION: i16 = 8;
 
+/// Whether a `Metadata` response is to include the client's authorized operations.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum AuthorizedOperations {
+    Include,
+    Omit,
+}
+
 /// Whether an authorized-operations bit field (KIP-430) contains `operation`.
 pub(super) fn allows(operations: i32, operation: Operation) -> bool {
     operations & (1 << operation.code()) != 0
@@ -49,8 +56,8 @@ impl Session<'_> {
     }
 
     pub(super) async fn authorize_group(&mut self, operation: Operation, group: &str) -> Result<(), ErrorCode> {
-        let described =
-            self.describe_upstream_groups(vec![group.into()]).await?.remove(group).ok_or(UNEXPECTED_REPLY)?;
+        let mut groups = self.describe_upstream_groups(vec![group.into()]).await?;
+        let described = groups.remove(group).ok_or(UNEXPECTED_REPLY)?;
         check_code(described.error_code)?;
         if allows(described.authorized_operations, operation) {
             Ok(())
@@ -65,15 +72,14 @@ impl Session<'_> {
         groups: Vec<StrBytes>,
     ) -> Result<BTreeMap<String, DescribedGroup>, ErrorCode> {
         let request = message!(DescribeGroupsRequest { groups: groups, include_authorized_operations: true });
-        let response = self
-            .call_broker(&request, self.gateway.versions.at_most(ApiKey::DescribeGroups, DESCRIBE_GROUPS_VERSION))
-            .await?;
+        let version = self.gateway.versions.at_most(ApiKey::DescribeGroups, DESCRIBE_GROUPS_VERSION);
+        let response = self.call_broker(&request, version).await?;
         Ok(response.groups.into_iter().map(|group| (group.group_id.to_string(), group)).collect())
     }
 
     pub(super) async fn authorize_topics_describe(&mut self, topics: &BTreeSet<TopicName>) -> Result<(), ErrorCode> {
         let denied = ErrorCode::TopicAuthorizationFailed;
-        let described = self.fetch_metadata(topics, false).await?;
+        let described = self.fetch_metadata(topics, AuthorizedOperations::Omit).await?;
         if described.topics.iter().any(|topic| topic.error_code == denied.code()) { Err(denied) } else { Ok(()) }
     }
 
@@ -81,15 +87,16 @@ impl Session<'_> {
     pub(super) async fn fetch_metadata(
         &mut self,
         topics: &BTreeSet<TopicName>,
-        with_operations: bool,
+        operations: AuthorizedOperations,
     ) -> Result<MetadataResponse, ErrorCode> {
         let version = self.gateway.versions.at_most(ApiKey::Metadata, METADATA_VERSION);
+        let with_operations = operations == AuthorizedOperations::Include && version == METADATA_VERSION;
         let topic = |name: &TopicName| message!(MetadataRequestTopic { name: Some(name.as_str().into()) });
         let request = message!(MetadataRequest {
             topics: Some(topics.iter().map(topic).collect()),
             allow_auto_topic_creation: false,
-            include_cluster_authorized_operations: with_operations && version == METADATA_VERSION,
-            include_topic_authorized_operations: with_operations && version == METADATA_VERSION,
+            include_cluster_authorized_operations: with_operations,
+            include_topic_authorized_operations: with_operations,
         });
         self.call_broker(&request, version).await
     }

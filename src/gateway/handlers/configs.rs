@@ -32,11 +32,13 @@ impl Session<'_> {
         let mut upstream_request = request.clone();
         let groups: Vec<_> =
             upstream_request.resources.extract_if(.., |resource| resource.resource_type == GROUP_RESOURCE).collect();
-        match groups.len() {
-            0 => return Ok(None),
-            1..=DESCRIBED_GROUPS_MAX => {}
-            _ => return Err(ErrorCode::InvalidRequest.into()),
+        if groups.is_empty() {
+            return Ok(None);
         }
+        if groups.len() > DESCRIBED_GROUPS_MAX {
+            return Err(ErrorCode::InvalidRequest.into());
+        }
+
         let mut response = self.call_broker(&upstream_request, self.version).await?;
         // Confirm that this gateway is still the active one, because a fenced gateway would return stale values.
         self.gateway.coordinator.confirm_ownership().await?;
@@ -59,16 +61,16 @@ impl Session<'_> {
             let brokers = message!(DescribeConfigsResource { resource_type: BROKER_RESOURCE });
             let probe = message!(DescribeConfigsRequest { resources: vec![brokers] });
             let result = self.call_broker(&probe, self.version).await?.results.pop().ok_or(UNEXPECTED_REPLY)?;
-            (upstream.error_code, upstream.error_message) = (result.error_code, result.error_message);
+            upstream.error_code = result.error_code;
+            upstream.error_message = result.error_message;
         }
         if upstream.error_code != 0 {
             return Ok(upstream);
         }
+
         let handle = &self.gateway.coordinator.0;
-        let mut local = metadata::describe_configs(&handle.image(), handle.config(), request, self.version)
-            .results
-            .pop()
-            .ok_or(UNEXPECTED_REPLY)?;
+        let mut described = metadata::describe_configs(&handle.image(), handle.config(), request, self.version);
+        let mut local = described.results.pop().ok_or(UNEXPECTED_REPLY)?;
         local.configs.retain(|config| is_streams_config(&config.name));
         local.configs.extend(upstream.configs.into_iter().filter(|config| !is_streams_config(&config.name)));
         Ok(local)
@@ -88,6 +90,7 @@ impl Session<'_> {
             return Ok(None);
         }
         self.check_fits_journal()?;
+
         let mut response = self.call_broker(&upstream_request, self.version).await?;
         let mut local_request = message!(IncrementalAlterConfigsRequest { validate_only: request.validate_only });
         for group in groups {
@@ -128,6 +131,8 @@ impl Session<'_> {
     async fn probe_alter(&mut self, resource_type: i8, name: StrBytes) -> Result<(), ErrorCode> {
         let resource = message!(AlterConfigsResource { resource_type: resource_type, resource_name: name });
         let probe = message!(IncrementalAlterConfigsRequest { resources: vec![resource], validate_only: true });
-        check_code(self.call_broker(&probe, self.version).await?.responses.pop().ok_or(UNEXPECTED_REPLY)?.error_code)
+        let mut response = self.call_broker(&probe, self.version).await?;
+        let result = response.responses.pop().ok_or(UNEXPECTED_REPLY)?;
+        check_code(result.error_code)
     }
 }

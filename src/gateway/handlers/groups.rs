@@ -30,14 +30,7 @@ impl Session<'_> {
             };
             let described =
                 described.and_then(|group| meter.add(|| group).map_err(|TooLarge| RequestError::too_large(&mut meter)));
-            groups.push(described.unwrap_or_else(|RequestError { code, message }| {
-                let message = message.map(Into::into);
-                message!(DescribedStreamsGroup {
-                    group_id: id.clone(),
-                    error_code: code.code(),
-                    error_message: message
-                })
-            }));
+            groups.push(described.unwrap_or_else(|error| failed_description(id, error)));
         }
         Ok(Some(message!(StreamsGroupDescribeResponse { groups: groups }).into()))
     }
@@ -49,11 +42,13 @@ impl Session<'_> {
     ) -> Result<DescribedStreamsGroup, RequestError> {
         check_code(upstream.error_code)?;
         let id = &upstream.group_id;
-        if &*upstream.group_state != "Dead"
-            && !self.is_local(id, self.gateway.coordinator.group_status(id).await?, &upstream.group_state)
-        {
-            return Err(RequestError::not_a_streams_group(id));
+        if &*upstream.group_state != "Dead" {
+            let status = self.gateway.coordinator.group_status(id).await?;
+            if !self.is_local(id, status, &upstream.group_state) {
+                return Err(RequestError::not_a_streams_group(id));
+            }
         }
+
         let single_group_request = message!(StreamsGroupDescribeRequest {
             group_ids: vec![id.clone()],
             include_topology_description: request.include_topology_description,
@@ -103,23 +98,25 @@ impl Session<'_> {
             return Err(UNEXPECTED_REPLY.into());
         };
         check_code(local.error_code)?;
+
         let mut local_by_id: BTreeMap<_, _> =
             local.groups.into_iter().map(|group| (group.group_id.clone(), group)).collect();
-        let [matches_state, matches_type] = [&request.states_filter, &request.types_filter].map(|filter| {
-            let allowed: BTreeSet<String> = filter.iter().map(|value| value.trim().to_lowercase()).collect();
-            move |value: &str| allowed.is_empty() || allowed.contains(&value.to_lowercase())
-        });
-        let listed =
-            std::mem::take(&mut response.groups).into_iter().zip(statuses).filter_map(|(mut group, status)| {
-                if self.is_local(&group.group_id, status, &group.group_state) {
-                    return local_by_id.remove(&group.group_id);
-                }
-                if group.group_type.is_empty() {
-                    group.group_type = "classic".into();
-                }
-                (matches_state(&group.group_state) && matches_type(&group.group_type)).then_some(group)
-            });
-        response.groups = listed.collect();
+        let states = ListFilter::new(&request.states_filter);
+        let types = ListFilter::new(&request.types_filter);
+        let upstream_groups = std::mem::take(&mut response.groups);
+        for (mut group, status) in upstream_groups.into_iter().zip(statuses) {
+            if self.is_local(&group.group_id, status, &group.group_state) {
+                // The local coordinator has applied the filters to its own groups.
+                response.groups.extend(local_by_id.remove(&group.group_id));
+                continue;
+            }
+            if group.group_type.is_empty() {
+                group.group_type = "classic".into();
+            }
+            if states.allows(&group.group_state) && types.allows(&group.group_type) {
+                response.groups.push(group);
+            }
+        }
         Ok(Some(response.into()))
     }
 
@@ -130,26 +127,31 @@ impl Session<'_> {
         if local_groups.is_empty() {
             return Ok(None);
         }
+
         let mut rejected = BTreeMap::new();
         for id in local_groups.keys() {
             if !self.gateway.memberships.leave_if_empty(id).await {
-                let code = self.authorize_group(Operation::Delete, id).await.err().unwrap_or(ErrorCode::NonEmptyGroup);
+                let code = match self.authorize_group(Operation::Delete, id).await {
+                    Ok(()) => ErrorCode::NonEmptyGroup,
+                    Err(code) => code,
+                };
                 rejected.insert(id, message!(DeletableGroupResult { group_id: id.clone(), error_code: code.code() }));
             }
         }
+
         let mut upstream_request = request.clone();
         upstream_request.groups_names.retain(|id| !rejected.contains_key(id));
         let mut response = self.call_broker(&upstream_request, self.version).await?;
         for result in &mut response.results {
-            if local_groups.contains_key(&result.group_id)
-                && matches!(check_code(result.error_code), Ok(()) | Err(ErrorCode::GroupIdNotFound))
-            {
+            let is_gone_upstream = matches!(check_code(result.error_code), Ok(()) | Err(ErrorCode::GroupIdNotFound));
+            if is_gone_upstream && local_groups.contains_key(&result.group_id) {
                 // If a member has joined in the meantime, the local deletion fails. The client still sees success, as
                 // if the group had been deleted and then recreated.
                 let single_group_request =
                     message!(DeleteGroupsRequest { groups_names: vec![result.group_id.clone()] });
                 self.call_coordinator(Groups::DeleteGroups, single_group_request).await?;
-                (result.error_code, result.error_message) = (0, None);
+                result.error_code = ErrorCode::None.code();
+                result.error_message = None;
             }
         }
         response.results.extend(rejected.into_values());
@@ -173,14 +175,35 @@ impl Session<'_> {
     }
 }
 
+/// The states or the types that a `ListGroups` request selects, in lower case. An empty filter selects all.
+struct ListFilter(BTreeSet<String>);
+
+impl ListFilter {
+    fn new(values: &[StrBytes]) -> Self {
+        Self(values.iter().map(|value| value.trim().to_lowercase()).collect())
+    }
+
+    fn allows(&self, value: &str) -> bool {
+        self.0.is_empty() || self.0.contains(&value.to_lowercase())
+    }
+}
+
+fn failed_description(id: &StrBytes, error: RequestError) -> DescribedStreamsGroup {
+    message!(DescribedStreamsGroup {
+        group_id: id.clone(),
+        error_code: error.code.code(),
+        error_message: error.message.map(Into::into),
+    })
+}
+
 fn topics_of(group: &DescribedStreamsGroup) -> BTreeSet<TopicName> {
     let mut names = BTreeSet::new();
     for subtopology in group.topology.iter().flat_map(|topology| &topology.subtopologies).flatten() {
         let internal = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
         let sources_and_sinks = subtopology.source_topics.iter().chain(&subtopology.repartition_sink_topics);
-        names.extend(
-            sources_and_sinks.chain(internal.map(|topic| &topic.name)).map(|name| TopicName::from(name.as_str())),
-        );
+        for name in sources_and_sinks.chain(internal.map(|topic| &topic.name)) {
+            names.insert(TopicName::from(name.as_str()));
+        }
     }
     names
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::authorization::allows;
+use super::authorization::{AuthorizedOperations, allows};
 use super::{Groups, Session, check_code};
 use crate::client::admin::{all, creatable_topic};
 use crate::config::NewTopic;
@@ -30,31 +30,35 @@ impl Session<'_> {
         let failures = self.create(&names, &topics).await;
         // If this fails, the next periodic refresh finds the topics.
         let _ = self.gateway.refresh_topics(&names).await;
-        let outcome = names.into_iter().map(|name| {
-            let failure = failures
-                .as_ref()
-                .map_or_else(|error| Some(error.clone()), |by_topic| by_topic.get(name.as_str()).cloned());
-            (name, failure)
-        });
-        let created = Groups::InternalTopicsCreated { group: group.into(), outcome: outcome.collect() };
+
+        let mut outcome = Vec::new();
+        for name in names {
+            let failure = match &failures {
+                Ok(by_topic) => by_topic.get(name.as_str()).cloned(),
+                Err(error) => Some(error.clone()),
+            };
+            outcome.push((name, failure));
+        }
+        let created = Groups::InternalTopicsCreated { group: group.into(), outcome };
         self.gateway.coordinator.notify(Input::Coordinator(created)).await;
     }
 
     async fn create(&mut self, names: &BTreeSet<TopicName>, topics: &[NewTopic]) -> Result<Failures, String> {
         let creatable_topics = topics.iter().map(|topic| creatable_topic(topic, CREATE_TOPICS_VERSION)).collect();
         let request = message!(CreateTopicsRequest { topics: creatable_topics, timeout_ms: TIMEOUT_MS });
+        let response = self.call_broker(&request, CREATE_TOPICS_VERSION).await.map_err(ErrorCode::name)?;
+
         let mut failures = Failures::new();
-        for topic in self.call_broker(&request, CREATE_TOPICS_VERSION).await.map_err(ErrorCode::name)?.topics {
+        for topic in response.topics {
             match check_code(topic.error_code) {
                 Ok(()) | Err(ErrorCode::TopicAlreadyExists) => {}
                 Err(ErrorCode::NotController) => {
-                    return self.create_at_controller(names, topics).await.map(|()| Failures::new());
+                    self.create_at_controller(names, topics).await?;
+                    return Ok(Failures::new());
                 }
                 Err(code) => {
-                    failures.insert(
-                        topic.name.to_string(),
-                        topic.error_message.as_deref().unwrap_or(code.name()).to_owned(),
-                    );
+                    let message = topic.error_message.as_deref().unwrap_or(code.name());
+                    failures.insert(topic.name.to_string(), message.to_owned());
                 }
             }
         }
@@ -64,7 +68,7 @@ impl Session<'_> {
     /// Creates the topics through the controller, as a `ZooKeeper` cluster requires. The gateway can reach the
     /// controller only as its own principal, so it first checks that the client has CREATE permission.
     async fn create_at_controller(&mut self, names: &BTreeSet<TopicName>, topics: &[NewTopic]) -> Result<(), String> {
-        let metadata = self.fetch_metadata(names, true).await.map_err(ErrorCode::name)?;
+        let metadata = self.fetch_metadata(names, AuthorizedOperations::Include).await.map_err(ErrorCode::name)?;
         let allowed =
             metadata.topics.iter().filter(|topic| allows(topic.topic_authorized_operations, Operation::Create));
         if allowed.count() < names.len() && !allows(metadata.cluster_authorized_operations, Operation::Create) {

@@ -10,9 +10,11 @@ use crate::types::TopicName;
 
 impl Session<'_> {
     pub(super) async fn heartbeat(&mut self, request: &StreamsGroupHeartbeatRequest) -> HandlerResult {
-        let (gateway, group) = (self.gateway, request.group_id.as_str());
+        let gateway = self.gateway;
+        let group = request.group_id.as_str();
         self.authorize_group_read(group).await?;
         self.check_fits_journal()?;
+
         let mut membership = None;
         // Only a well-formed join needs a static membership. The coordinator rejects a join without a topology or group
         // id.
@@ -27,6 +29,7 @@ impl Session<'_> {
         }
         let (response, to_create) = gateway.coordinator.heartbeat(|to| self.context(to, request.clone())).await?;
         drop(membership);
+
         // Most errors are fatal to the application. Before returning one, confirm that this gateway has not been
         // fenced, because the error could be the result of stale state.
         if response.error_code != 0 {

@@ -16,15 +16,14 @@ use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::active::ActiveGateway;
-use super::connection::BrokerChannel;
+use super::broker_channel::BrokerChannel;
 use super::coordinator::UNEXPECTED_REPLY;
+use super::request_error::RequestError;
 use crate::config::response_entry_bytes_max;
 use crate::metrics::RequestMetrics;
 use crate::protocol::apis::Header;
 use crate::protocol::errors::{error_names, error_response, set_error_message};
-use crate::protocol::{
-    ApiKey, Exchange, Numbering, Request, Response, ResponseMeter, StrBytes, TooLarge, WireError, shortened,
-};
+use crate::protocol::{ApiKey, Exchange, Numbering, Request, Response, WireError};
 use crate::runtime::Input;
 use crate::state::coordinator::Input as Groups;
 use crate::state::{ReplyTo, RequestContext};
@@ -32,33 +31,6 @@ use crate::types::{Authorizer, ErrorCode, GroupId};
 
 /// The response, or `None` to forward the request to the upstream cluster.
 type HandlerResult = Result<Option<Response>, RequestError>;
-
-/// An error that fails a whole request.
-#[derive(Debug)]
-pub(super) struct RequestError {
-    code: ErrorCode,
-    message: Option<String>,
-}
-
-impl RequestError {
-    pub(super) fn with_message(code: ErrorCode, message: String) -> Self {
-        Self { code, message: Some(shortened(message)) }
-    }
-
-    fn too_large(meter: &mut ResponseMeter) -> Self {
-        Self { code: TooLarge::CODE, message: meter.message().map(StrBytes::into_string) }
-    }
-
-    pub(super) fn not_a_streams_group(group: &str) -> Self {
-        Self::with_message(ErrorCode::GroupIdNotFound, format!("Group {group} is not a streams group."))
-    }
-}
-
-impl From<ErrorCode> for RequestError {
-    fn from(code: ErrorCode) -> Self {
-        Self { code, message: None }
-    }
-}
 
 /// The state of one client connection and of the request being handled.
 pub(super) struct Session<'a> {
@@ -106,13 +78,12 @@ handlers! {
 
 impl<'a> Session<'a> {
     pub(super) fn new(gateway: &'a ActiveGateway, ip: IpAddr, broker: BrokerChannel) -> Self {
-        let (client_host, client_id) = (format!("/{ip}").into(), Arc::default());
         Self {
             gateway,
             broker,
-            client_host,
+            client_host: format!("/{ip}").into(),
             readable_groups: BTreeMap::new(),
-            client_id,
+            client_id: Arc::default(),
             version: 0,
             correlation_id: 0,
             request_bytes: 0,
@@ -125,9 +96,13 @@ impl<'a> Session<'a> {
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
         let mut request = Request::decode(api, header.version, body)?;
         self.client_id = header.client_id.as_deref().unwrap_or_default().into();
-        (self.version, self.correlation_id, self.request_bytes) = (header.version, header.correlation_id, frame.len());
+        self.version = header.version;
+        self.correlation_id = header.correlation_id;
+        self.request_bytes = frame.len();
+
         let timer = RequestMetrics::start(api.name(), api as usize);
-        let (normalized, max) = (request.normalize(), response_entry_bytes_max());
+        let normalized = request.normalize();
+        let max = response_entry_bytes_max();
         if request.response_entry_bytes() > max {
             return Err(WireError::TooLargeDecoded { message: api.name(), max });
         }
@@ -135,6 +110,7 @@ impl<'a> Session<'a> {
             Ok(()) => dispatch(self, &request).await,
             Err(code) => Err(code.into()),
         };
+
         let response = match handled {
             Ok(None) => return Ok(None),
             Ok(Some(handled_response)) => handled_response,
@@ -158,7 +134,8 @@ impl<'a> Session<'a> {
         };
         let frame = request.encode_as(R::KEY, version, self.correlation_id, Some(&self.client_id)).map_err(on_error)?;
         let response = self.broker.exchange(&frame).await.ok_or(ErrorCode::CoordinatorNotAvailable)?;
-        Ok(R::decode_answer(version, response).map_err(on_error)?.1)
+        let (_, response) = R::decode_answer(version, response).map_err(on_error)?;
+        Ok(response)
     }
 
     /// Sends a request to the local coordinator. The caller must have authorized it.
@@ -171,13 +148,15 @@ impl<'a> Session<'a> {
     }
 
     fn context<R>(&self, to: ReplyTo, request: R) -> RequestContext<R> {
-        let (client_id, client_host) = (Arc::clone(&self.client_id), Arc::clone(&self.client_host));
+        let client_id = Arc::clone(&self.client_id);
+        let client_host = Arc::clone(&self.client_host);
         RequestContext { to, version: self.version, client_id, client_host, authorizer: Authorizer::default(), request }
     }
 
     /// Rejects a request that is too large to journal. A failed journal write would make the gateway step down.
     fn check_fits_journal(&self) -> Result<(), RequestError> {
-        let (bytes, max) = (self.request_bytes, self.gateway.journaled_request_bytes_max);
+        let bytes = self.request_bytes;
+        let max = self.gateway.journaled_request_bytes_max;
         if bytes <= max {
             return Ok(());
         }

@@ -81,11 +81,13 @@ impl Session<'_> {
     /// Forwards the commit on the client's connection, so that a transactional commit stays in the application's
     /// transaction.
     pub(super) async fn commit_offsets<C: Commit>(&mut self, request: &C) -> HandlerResult {
-        let (gateway, group) = (self.gateway, request.group());
+        let gateway = self.gateway;
+        let group = request.group();
         if !self.is_live(group).await? || self.version < C::INSTANCE_ID_SINCE {
             return Ok(None);
         }
         self.authorize_group_read(group).await?;
+
         for _ in 0..ATTEMPTS_MAX {
             let held = gateway.memberships.acquire(group).await?;
             let mut in_flight = held.begin_commit().await;
@@ -95,6 +97,7 @@ impl Session<'_> {
             if self.broker.client_closed.is_cancelled() {
                 break;
             }
+
             in_flight.rejoin_on_drop = true;
             let response = self.call_broker(&request.as_member(&held.member), self.version).await?;
             let errors = C::errors(&response);
@@ -111,34 +114,35 @@ impl Session<'_> {
     /// does not know the member. The upstream cluster checks the permissions.
     pub(super) async fn fetch_offsets(&mut self, request: &OffsetFetchRequest) -> HandlerResult {
         let coordinator = &self.gateway.coordinator;
-        let (mut upstream_request, mut members) = (request.clone(), Vec::new());
-        let statuses = coordinator
-            .group_statuses(upstream_request.groups.iter().map(|group| group.group_id.clone()).collect())
-            .await?;
+        let ids = request.groups.iter().map(|group| group.group_id.clone()).collect();
+        let statuses = coordinator.group_statuses(ids).await?;
+
+        let mut upstream_request = request.clone();
+        let mut validations = Vec::new();
         for (group, status) in upstream_request.groups.iter_mut().zip(statuses) {
-            if status == GroupStatus::Live && (group.member_id.is_some() || group.member_epoch >= 0) {
-                members.push((
-                    group.group_id.clone(),
-                    group.member_id.take(),
-                    std::mem::replace(&mut group.member_epoch, -1),
-                ));
+            let is_from_member = group.member_id.is_some() || group.member_epoch >= 0;
+            if status == GroupStatus::Live && is_from_member {
+                let member = group.member_id.take();
+                let epoch = std::mem::replace(&mut group.member_epoch, -1);
+                let query = GatewayQuery::ValidateFetch { group: group.group_id.clone(), member, epoch };
+                validations.push((group.group_id.clone(), query));
             }
         }
-        if members.is_empty() {
+        if validations.is_empty() {
             return Ok(None);
         }
+
         let mut response = self.call_broker(&upstream_request, self.version).await?;
         let mut rejected = BTreeMap::new();
-        for (group, member, epoch) in members {
-            if let Err(code) =
-                coordinator.validate(GatewayQuery::ValidateFetch { group: group.clone(), member, epoch }).await
-            {
+        for (group, query) in validations {
+            if let Err(code) = coordinator.validate(query).await {
                 rejected.insert(group, code);
             }
         }
         for result in response.groups.iter_mut().filter(|entry| entry.error_code == 0) {
             if let Some(code) = rejected.get(&result.group_id) {
-                (result.error_code, result.topics) = (code.code(), Vec::new());
+                result.error_code = code.code();
+                result.topics.clear();
             }
         }
         Ok(Some(response.into()))

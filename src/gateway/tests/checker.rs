@@ -25,8 +25,9 @@ pub(super) struct Checker {
 
 impl Checker {
     pub(super) fn on_assignment(&mut self, member: &str, partition: i32, epoch: i32) {
-        if let Some(other) =
-            self.assignments.insert((partition, epoch), member.to_owned()).filter(|other| other != member)
+        let previous = self.assignments.insert((partition, epoch), member.to_owned());
+        if let Some(other) = previous
+            && other != member
         {
             self.violations
                 .push(format!("partition {partition} was assigned to both {other} and {member} at epoch {epoch}"));

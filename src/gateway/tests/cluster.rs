@@ -5,63 +5,28 @@
 //! `tests/interop/gateway/upstream_contract.rs` checks that Streamkeeper matches Kafka in the behaviour that the
 //! gateway depends on.
 
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::io::{DuplexStream, duplex};
 use tokio::time::sleep;
 
-use super::world::{PARTITIONS, TOPIC, World};
-use crate::client::admin::creatable_topic;
+use super::world::World;
 use crate::client::{Client, Security};
-use crate::config::{Config, NewTopic};
-use crate::gateway::lock;
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_response;
-use crate::protocol::messages::CreateTopicsRequest;
 use crate::protocol::messages::metadata_response::MetadataResponseBroker;
 use crate::protocol::{ApiKey, Numbering, Request, Response, message};
-use crate::runtime::Clock;
-use crate::runtime::tests::start_in_tasks;
-use crate::server::testing::Handlers;
 use crate::types::ErrorCode;
-
-pub(super) struct Cluster {
-    pub(super) handlers: Handlers,
-    /// The id of the leader and coordinator, 0 or 1. Each broker's address is `cluster:ID`.
-    pub(super) leader: AtomicI32,
-    /// Each entry delays the next request of its API.
-    pub(super) delays: Mutex<Vec<(ApiKey, Duration)>>,
-    /// Whether group coordinators respond with `COORDINATOR_LOAD_IN_PROGRESS`.
-    pub(super) is_loading: AtomicBool,
-    /// An API to omit from `ApiVersions` responses.
-    pub(super) unsupported_api: Mutex<Option<ApiKey>>,
-}
-
-impl Cluster {
-    pub(super) async fn start(clock: Clock, seed: u64) -> Self {
-        let mut config = Config::default();
-        config.set("group.coordinator.rebalance.protocols", "classic,consumer").unwrap().unwrap();
-        let handlers = Handlers::new(start_in_tasks(config, clock, seed));
-        let topic = NewTopic { partition_count: Some(PARTITIONS), ..NewTopic::new(TOPIC) };
-        handlers.handle(message!(CreateTopicsRequest { topics: vec![creatable_topic(&topic, 7)] }).into(), 7).await;
-        Self {
-            handlers,
-            leader: AtomicI32::new(0),
-            delays: Mutex::default(),
-            is_loading: AtomicBool::new(false),
-            unsupported_api: Mutex::default(),
-        }
-    }
-}
 
 /// Returns security settings whose connections lead to the simulated upstream cluster.
 pub(super) fn security(world: &Arc<World>) -> Security {
     let world = Arc::clone(world);
     Security::simulated(Arc::new(move |address| {
         let (near, far) = duplex(1024 * 1024);
-        tokio::spawn(serve(Arc::clone(&world), address.strip_prefix("cluster:").unwrap().parse().unwrap(), far));
+        let broker = address.strip_prefix("cluster:").unwrap().parse().unwrap();
+        tokio::spawn(serve(Arc::clone(&world), broker, far));
         Ok(Box::new(near))
     }))
 }
@@ -71,7 +36,8 @@ async fn serve(world: Arc<World>, broker: i32, stream: DuplexStream) -> Option<(
     peer.set_timeout(Duration::from_mins(10));
     loop {
         let (header, body) = Header::decode(&peer.read_frame().await.ok()?, Numbering::default()).unwrap();
-        let (api, version) = (header.api.unwrap(), header.version);
+        let api = header.api.unwrap();
+        let version = header.version;
         let request = Request::decode(api, version, body).unwrap();
         let is_commit = matches!(api, ApiKey::OffsetCommit | ApiKey::TxnOffsetCommit);
         let response = if let Some(code) = injected_error(&world, broker, api) {
@@ -81,11 +47,16 @@ async fn serve(world: Arc<World>, broker: i32, stream: DuplexStream) -> Option<(
             let timed_out = error_response(&request, version, ErrorCode::RequestTimedOut);
             let delay = Duration::from_millis(world.random_below(12_000));
             tokio::spawn(handle(Arc::clone(&world), request, version, delay));
-            (is_commit && world.fault_one_in(2)).then_some(timed_out)?
+            let responds = is_commit && world.fault_one_in(2);
+            if !responds {
+                return None;
+            }
+            timed_out
         } else {
-            let injected = lock(&world.cluster.delays).extract_if(.., |(delayed_api, _)| *delayed_api == api).next();
+            let injected = world.cluster.delays.lock().extract_if(.., |(delayed_api, _)| *delayed_api == api).next();
             let max_delay_ms = if world.fault_one_in(if is_commit { 10 } else { 300 }) { 12_000 } else { 8 };
-            let delay = injected.map_or(Duration::from_millis(world.random_below(max_delay_ms)), |(_, delay)| delay);
+            let random_delay = Duration::from_millis(world.random_below(max_delay_ms));
+            let delay = injected.map_or(random_delay, |(_, delay)| delay);
             handle(Arc::clone(&world), request, version, delay).await
         };
         if world.fault_one_in(100) {
@@ -123,7 +94,7 @@ fn injected_error(world: &World, broker: i32, api: ApiKey) -> Option<ErrorCode> 
 async fn handle(world: Arc<World>, request: Request, version: i16, delay: Duration) -> Response {
     sleep(delay).await;
     let mut response = world.cluster.handlers.handle(request.clone(), version).await;
-    lock(&world.checker).on_upstream_response(&request, &response);
+    world.checker.lock().on_upstream_response(&request, &response);
     let leader = world.cluster.leader.load(Ordering::Relaxed);
     match &mut response {
         Response::Metadata(body) => {
@@ -132,20 +103,25 @@ async fn handle(world: Arc<World>, request: Request, version: i16, delay: Durati
             // model supports only one replica.
             body.brokers = vec![broker(leader)];
             body.controller_id = leader;
-            body.topics
-                .iter_mut()
-                .flat_map(|topic| &mut topic.partitions)
-                .for_each(|partition| partition.leader_id = leader);
+            for partition in body.topics.iter_mut().flat_map(|topic| &mut topic.partitions) {
+                partition.leader_id = leader;
+            }
         }
         Response::FindCoordinator(body) => {
             if let Some(coordinator) = body.coordinators.first_mut() {
-                (coordinator.node_id, coordinator.host, coordinator.port) = (leader, "cluster".into(), leader);
+                coordinator.node_id = leader;
+                coordinator.host = "cluster".into();
+                coordinator.port = leader;
             } else {
-                (body.node_id, body.host, body.port) = (leader, "cluster".into(), leader);
+                body.node_id = leader;
+                body.host = "cluster".into();
+                body.port = leader;
             }
         }
         Response::ApiVersions(body) => {
-            body.api_keys.retain(|api| Some(api.api_key) != lock(&world.cluster.unsupported_api).map(ApiKey::code));
+            if let Some(unsupported) = *world.cluster.unsupported_api.lock() {
+                body.api_keys.retain(|api| api.api_key != unsupported.code());
+            }
         }
         _ => {}
     }

@@ -8,7 +8,6 @@ use tokio::io::DuplexStream;
 
 use super::world::{BOOTSTRAP_PORT, GATEWAYS, GROUP, TOPIC, World};
 use crate::client::Client;
-use crate::gateway::lock;
 use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, TopicInfo, Topology};
 use crate::protocol::messages::txn_offset_commit_request::{
@@ -61,7 +60,9 @@ impl CoordinatorConnection {
 
     /// Converts `code` to an `ErrorCode`. On an error, drops the connection so that the coordinator is rediscovered.
     fn check_code(&mut self, code: i16) -> Option<ErrorCode> {
-        self.client.take_if(|_| code != 0);
+        if code != 0 {
+            self.client = None;
+        }
         ErrorCode::from_code(code)
     }
 }
@@ -78,7 +79,8 @@ pub(super) struct Member {
 
 impl Member {
     pub(super) fn new(world: &Arc<World>, id: &str) -> Self {
-        let (heartbeats, commits) = (CoordinatorConnection::new(world, 5), CoordinatorConnection::new(world, 1));
+        let heartbeats = CoordinatorConnection::new(world, 5);
+        let commits = CoordinatorConnection::new(world, 1);
         Self { world: Arc::clone(world), id: id.to_owned(), epoch: 0, owned: BTreeMap::new(), heartbeats, commits }
     }
 
@@ -97,7 +99,7 @@ impl Member {
             self.epoch = -1;
             self.heartbeat().await;
         }
-        lock(&self.world.checker).owned.remove(&self.id);
+        self.world.checker.lock().owned.remove(&self.id);
     }
 
     pub(super) async fn heartbeat(&mut self) -> Option<ErrorCode> {
@@ -120,16 +122,19 @@ impl Member {
         });
         let response = self.heartbeats.send(&request, 1).await?;
         let code = self.heartbeats.check_code(response.error_code)?;
-        let mut checker = lock(&self.world.checker);
+        let mut checker = self.world.checker.lock();
         match code {
             ErrorCode::None => self.epoch = response.member_epoch,
             ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch => {
-                (self.epoch, self.owned) = (0, BTreeMap::new());
+                self.epoch = 0;
+                self.owned.clear();
             }
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable | ErrorCode::CoordinatorLoadInProgress => {}
             _ => checker.violations.push(format!("{} received {code:?}, which is fatal to an application", self.id)),
         }
-        if let Some(tasks) = response.active_tasks.filter(|_| code == ErrorCode::None) {
+        if code == ErrorCode::None
+            && let Some(tasks) = response.active_tasks
+        {
             let partitions = tasks.into_iter().flat_map(|task| task.partitions);
             self.owned =
                 partitions.map(|partition| (partition, *self.owned.get(&partition).unwrap_or(&self.epoch))).collect();
@@ -162,7 +167,9 @@ impl Member {
         let init =
             message!(InitProducerIdRequest { transactional_id: Some(id.into()), transaction_timeout_ms: 10_000 });
         let producer = self.commits.send(&init, 4).await?;
-        self.commits.check_code(producer.error_code).filter(|code| *code == ErrorCode::None)?;
+        if self.commits.check_code(producer.error_code) != Some(ErrorCode::None) {
+            return None;
+        }
         let partitions = self.owned.iter().map(|(index, assignment_epoch)| {
             let metadata = Some(format!("{id} {assignment_epoch}").into());
             message!(TxnOffsetCommitRequestPartition { partition_index: *index, committed_metadata: metadata })

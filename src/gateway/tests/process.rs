@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::future::{poll_fn, ready};
 use std::io;
 use std::net::Ipv4Addr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt, StreamExt, stream};
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
@@ -18,7 +19,7 @@ use super::cluster;
 use super::world::{BOOTSTRAP_PORT, World};
 use crate::config::{Address, Config};
 use crate::gateway::host::{Host, Listener};
-use crate::gateway::{self, Options, Role, lock};
+use crate::gateway::{self, Options, Role};
 use crate::security::Stream;
 use crate::server::ServerState;
 
@@ -45,8 +46,14 @@ pub(super) struct GatewayProcess {
 impl GatewayProcess {
     pub(super) fn start(world: &Arc<World>, host: &'static str) -> Arc<Self> {
         let (state, state_rx) = watch::channel(ServerState::Loading);
-        let (stop, kill, frozen, failure) = Default::default();
-        let process = Arc::new(Self { world: Arc::clone(world), stop, kill, frozen, state: state_rx, failure });
+        let process = Arc::new(Self {
+            world: Arc::clone(world),
+            stop: CancellationToken::new(),
+            kill: CancellationToken::new(),
+            frozen: Arc::default(),
+            state: state_rx,
+            failure: Mutex::default(),
+        });
         let mut config = Config::default();
         for (key, value) in SETTINGS {
             config.set(key, value).unwrap().unwrap();
@@ -74,7 +81,7 @@ impl GatewayProcess {
         process.spawn(Box::pin(async move {
             let result = gateway::run(options, this.stop.clone()).await;
             this.world.log(format_args!("{host} exited: {result:?}"));
-            *lock(&this.failure) = result.err().map(|error| error.to_string());
+            *this.failure.lock() = result.err().map(|error| error.to_string());
             this.kill.cancel();
         }));
         process
@@ -96,31 +103,38 @@ impl GatewayProcess {
     }
 
     pub(super) fn freeze(&self) {
-        lock(&self.frozen).get_or_insert_default();
+        self.frozen.lock().get_or_insert_default();
     }
 
     pub(super) fn thaw(&self) {
-        lock(&self.frozen).take().into_iter().flatten().for_each(Waker::wake);
+        let wakers = self.frozen.lock().take();
+        for waker in wakers.unwrap_or_default() {
+            waker.wake();
+        }
     }
 }
 
 impl Host for GatewayProcess {
     fn listen(&self, address: Address) -> BoxFuture<'_, io::Result<Listener>> {
         let (sender, mut backlog) = mpsc::channel(128);
-        lock(&self.world.ports).insert(address.to_string(), sender);
+        self.world.ports.lock().insert(address.to_string(), sender);
         let incoming = stream::poll_fn(move |context| backlog.poll_recv(context));
-        let connections =
-            incoming.map(|pipe| Ok((Ipv4Addr::LOCALHOST.into(), ready(Ok(Box::new(pipe) as Box<dyn Stream>)).boxed())));
+        let connections = incoming.map(|pipe| {
+            let stream: Box<dyn Stream> = Box::new(pipe);
+            Ok((Ipv4Addr::LOCALHOST.into(), ready(Ok(stream)).boxed()))
+        });
         ready(Ok((address.port, connections.boxed()))).boxed()
     }
 
     fn spawn(&self, mut task: BoxFuture<'static, ()>) {
-        let (frozen, kill, world) = (Arc::clone(&self.frozen), self.kill.clone(), Arc::clone(&self.world));
+        let frozen = Arc::clone(&self.frozen);
+        let kill = self.kill.clone();
+        let world = Arc::clone(&self.world);
         let gated = poll_fn(move |context| {
             if kill.is_cancelled() {
                 return Poll::Ready(());
             }
-            if let Some(wakers) = &mut *lock(&frozen) {
+            if let Some(wakers) = &mut *frozen.lock() {
                 wakers.push(context.waker().clone());
                 return Poll::Pending;
             }
@@ -128,8 +142,9 @@ impl Host for GatewayProcess {
         });
         let task = tokio::spawn(self.kill.clone().run_until_cancelled_owned(gated));
         tokio::spawn(async move {
-            let failure = task.await.err();
-            lock(&world.checker).violations.extend(failure.map(|panic| panic.to_string()));
+            if let Err(panic) = task.await {
+                world.checker.lock().violations.push(panic.to_string());
+            }
         });
     }
 }

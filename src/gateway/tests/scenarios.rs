@@ -13,7 +13,6 @@ use super::sim::evict;
 use super::world::{GROUP, TOPIC, World};
 use crate::client::admin::{Admin, AdminOptions, Isolation, TopicPartition, TransactionalWriter};
 use crate::client::records::earliest_and_latest_offsets;
-use crate::gateway::lock;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::messages::StreamsGroupDescribeRequest;
 use crate::protocol::{ApiKey, message};
@@ -59,15 +58,20 @@ fn batch(key: &str, value: &str) -> BatchBuilder {
 async fn startup_error(world: &Arc<World>) -> String {
     let gateway = GatewayProcess::start(world, "north");
     sleep(Duration::from_secs(1)).await;
-    lock(&gateway.failure).take().expect("the gateway exited with an error")
+    gateway.failure.lock().take().expect("the gateway exited with an error")
 }
 
 #[tokio::test(start_paused = true)]
 async fn failover_is_fast_and_members_keep_their_tasks() {
     for (is_killed, seconds) in [(false, 1), (true, 11)] {
         let (_world, [east, west], mut anna) = setup().await;
-        let (before, stopped_at) = ((anna.epoch, anna.owned.clone()), Instant::now());
-        if is_killed { &east.kill } else { &east.stop }.cancel();
+        let before = (anna.epoch, anna.owned.clone());
+        let stopped_at = Instant::now();
+        if is_killed {
+            east.kill.cancel();
+        } else {
+            east.stop.cancel();
+        }
         west.wait_until_active().await;
         assert!(stopped_at.elapsed() < Duration::from_secs(seconds), "{:?}", stopped_at.elapsed());
         assert_eq!([anna.heartbeat().await, anna.heartbeat().await, anna.commit().await], [None, OK, OK]);
@@ -78,23 +82,23 @@ async fn failover_is_fast_and_members_keep_their_tasks() {
 #[tokio::test(start_paused = true)]
 async fn delayed_commit_is_fenced_once_its_tasks_are_reassigned() {
     let (world, _gateways, mut anna) = setup().await;
-    lock(&world.cluster.delays).push((ApiKey::OffsetCommit, Duration::from_secs(20)));
+    world.cluster.delays.lock().push((ApiKey::OffsetCommit, Duration::from_secs(20)));
     assert_eq!(anna.commit().await, None);
     heartbeat_until_owning_all_tasks(&mut Member::new(&world, "bert")).await;
     sleep(Duration::from_secs(20)).await;
-    assert_eq!(lock(&world.checker).commit_count, 0);
+    assert_eq!(world.checker.lock().commit_count, 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn commit_abandoned_by_its_client_is_not_retried_after_a_newer_one() {
     let (world, _gateways, mut anna) = setup().await;
-    lock(&world.cluster.delays).push((ApiKey::OffsetCommit, Duration::from_secs(4)));
+    world.cluster.delays.lock().push((ApiKey::OffsetCommit, Duration::from_secs(4)));
     assert_eq!(anna.commit().await, None);
     evict(&world, GROUP, "streamkeeper").await;
     anna.commits.timeout = Duration::from_secs(10);
     assert_eq!(anna.commit().await, OK);
     sleep(Duration::from_secs(20)).await;
-    assert_eq!(lock(&world.checker).commit_count, 6, "one for each partition");
+    assert_eq!(world.checker.lock().commit_count, 6, "one for each partition");
 }
 
 #[tokio::test(start_paused = true)]
@@ -110,25 +114,26 @@ async fn members_and_active_gateway_survive_unavailable_coordinators() {
 #[tokio::test(start_paused = true)]
 async fn fenced_gateway_cannot_commit_after_rejoining() {
     let (world, [east, west], mut anna) = setup().await;
-    lock(&world.cluster.delays).extend([(ApiKey::Heartbeat, Duration::from_secs(6)); 8]);
+    world.cluster.delays.lock().extend([(ApiKey::Heartbeat, Duration::from_secs(6)); 8]);
     evict(&world, "sim-gateway", "active").await;
     west.wait_until_active().await;
     sleep(Duration::from_millis(200)).await;
     assert!(east.is_active());
     anna.commits.gateways = vec!["east"];
     assert_ne!(anna.commit().await, OK);
-    assert_eq!((lock(&world.checker).commit_count, east.is_active()), (0, false));
+    assert_eq!((world.checker.lock().commit_count, east.is_active()), (0, false));
     anna.commits.gateways = vec!["west"];
     assert_eq!(anna.commit().await, OK);
 }
 
 #[tokio::test(start_paused = true)]
 async fn delayed_end_txn_does_not_commit_part_of_the_next_transaction() {
-    let (world, partition) = (World::new(1, true).await, TopicPartition::new(TOPIC, 0));
+    let world = World::new(1, true).await;
+    let partition = TopicPartition::new(TOPIC, 0);
     let mut writer = TransactionalWriter::take_over(admin(&world).await, "id", partition.clone()).await.unwrap();
-    lock(&world.cluster.delays).push((ApiKey::EndTxn, Duration::from_secs(7)));
+    world.cluster.delays.lock().push((ApiKey::EndTxn, Duration::from_secs(7)));
     assert_eq!(writer.write(vec![batch("a", "1")]).await.unwrap(), 0);
-    lock(&world.cluster.delays).extend([0, 4].map(|seconds| (ApiKey::Produce, Duration::from_secs(seconds))));
+    world.cluster.delays.lock().extend([0, 4].map(|seconds| (ApiKey::Produce, Duration::from_secs(seconds))));
     assert_eq!(writer.write(vec![batch("b", "2"), batch("c", "3")]).await.unwrap(), 3);
     let [_, ends] =
         earliest_and_latest_offsets(&mut admin(&world).await, &[partition], Isolation::ReadCommitted).await.unwrap();
@@ -154,7 +159,7 @@ async fn empty_group_is_kept_while_the_upstream_cluster_has_its_offsets() {
 #[tokio::test(start_paused = true)]
 async fn upstream_cluster_without_transactions_is_rejected() {
     let world = World::new(1, true).await;
-    *lock(&world.cluster.unsupported_api) = Some(ApiKey::TxnOffsetCommit);
+    *world.cluster.unsupported_api.lock() = Some(ApiKey::TxnOffsetCommit);
     let expected = "the upstream cluster does not support TxnOffsetCommit version 3; the gateway requires Apache Kafka 3.0 or later";
     assert_eq!(startup_error(&world).await, expected);
 }

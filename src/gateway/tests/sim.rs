@@ -15,7 +15,6 @@ use super::checker::Checker;
 use super::member::{CoordinatorConnection, Member};
 use super::process::GatewayProcess;
 use super::world::{GATEWAYS, GROUP, PARTITIONS, World};
-use crate::gateway::lock;
 use crate::protocol::message;
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -27,21 +26,20 @@ use crate::types::seeds;
 const SEEDS: u64 = 20;
 const FAULTS_PER_RUN: usize = 6;
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(90);
+const GROUP_RESOURCE: i8 = 32;
 const SETTING: (&str, &str) = ("streams.num.standby.replicas", "1");
 
 /// Removes a static member from its group without notifying it.
 pub(super) async fn evict(world: &World, group: &str, instance: &str) {
     let member = message!(MemberIdentity { group_instance_id: Some(instance.into()) });
-    world
-        .cluster
-        .handlers
-        .handle(message!(LeaveGroupRequest { group_id: group.into(), members: vec![member] }).into(), 3)
-        .await;
+    let request = message!(LeaveGroupRequest { group_id: group.into(), members: vec![member] });
+    world.cluster.handlers.handle(request.into(), 3).await;
 }
 
 async fn inject_fault(world: &Arc<World>, gateways: &mut [Arc<GatewayProcess>; 2]) {
     let index = gateways.iter().position(|gateway| gateway.is_active()).unwrap_or(0);
-    let (gateway, kind) = (&gateways[index], world.random_below(7));
+    let gateway = &gateways[index];
+    let kind = world.random_below(7);
     world.log(format_args!("fault {kind} for {}", GATEWAYS[index]));
     match kind {
         0 => gateway.kill.cancel(),
@@ -53,7 +51,7 @@ async fn inject_fault(world: &Arc<World>, gateways: &mut [Arc<GatewayProcess>; 2
         }
         // Delayed heartbeats keep the gateway from noticing that it has lost the lease.
         3 | 4 => {
-            lock(&world.cluster.delays).extend([(crate::protocol::ApiKey::Heartbeat, Duration::from_secs(6)); 4]);
+            world.cluster.delays.lock().extend([(crate::protocol::ApiKey::Heartbeat, Duration::from_secs(6)); 4]);
             evict(world, "sim-gateway", "active").await;
         }
         5 => evict(world, GROUP, "streamkeeper").await,
@@ -65,7 +63,7 @@ async fn inject_fault(world: &Arc<World>, gateways: &mut [Arc<GatewayProcess>; 2
 
 fn restart_exited(world: &Arc<World>, gateways: &mut [Arc<GatewayProcess>; 2]) {
     for (gateway, host) in gateways.iter_mut().zip(GATEWAYS).filter(|(process, _)| process.kill.is_cancelled()) {
-        assert_eq!(*lock(&gateway.failure), None);
+        assert_eq!(*gateway.failure.lock(), None);
         *gateway = GatewayProcess::start(world, host);
     }
 }
@@ -76,15 +74,15 @@ async fn alter_configs_repeatedly(world: Arc<World>) {
         let group = format!("group-{}", world.random_below(u64::MAX));
         let configs = vec![message!(AlterableConfig { name: SETTING.0.into(), value: Some(SETTING.1.into()) })];
         let resource = message!(AlterConfigsResource {
-            resource_type: 32,
+            resource_type: GROUP_RESOURCE,
             resource_name: group.as_str().into(),
             configs: configs
         });
         let response =
             connection.send(&message!(IncrementalAlterConfigsRequest { resources: vec![resource] }), 1).await;
-        lock(&world.checker)
-            .configured_groups
-            .extend(response.filter(|response| response.responses[0].error_code == 0).map(|_| group));
+        if response.is_some_and(|response| response.responses[0].error_code == 0) {
+            world.checker.lock().configured_groups.push(group);
+        }
         world.pause_up_to(10_000).await;
     }
 }
@@ -93,13 +91,13 @@ async fn check_altered_configs(world: &Arc<World>) {
     let resource = |group: &String| {
         let keys = Some(vec![SETTING.0.into()]);
         message!(DescribeConfigsResource {
-            resource_type: 32,
+            resource_type: GROUP_RESOURCE,
             resource_name: group.as_str().into(),
             configuration_keys: keys
         })
     };
     let request = message!(DescribeConfigsRequest {
-        resources: lock(&world.checker).configured_groups.iter().map(resource).collect()
+        resources: world.checker.lock().configured_groups.iter().map(resource).collect()
     });
     let results =
         CoordinatorConnection::new(world, 5).send(&request, 4).await.expect("the active gateway responds").results;
@@ -127,23 +125,22 @@ async fn simulate(seed: u64, verbose: bool) -> (Checker, Duration) {
     }
 
     world.faults_enabled.store(false, Ordering::Relaxed);
-    lock(&world.cluster.delays).clear();
+    world.cluster.delays.lock().clear();
     let faults_stopped = Instant::now();
     // Wait for all delayed requests to arrive.
     sleep(Duration::from_secs(12)).await;
     loop {
         restart_exited(&world, &mut gateways);
-        lock(&world.checker).committed.clear();
+        world.checker.lock().committed.clear();
         sleep(Duration::from_secs(3)).await;
-        let checker = lock(&world.checker);
+        let checker = world.checker.lock();
         assert_eq!(checker.violations, [""; 0]);
         let mut owned: Vec<i32> = checker.owned.values().flatten().copied().collect();
         owned.sort_unstable();
         let is_balanced = owned.into_iter().eq(0..PARTITIONS) && checker.owned.values().all(|own| own.len() == 2);
-        if is_balanced
-            && checker.committed.iter().copied().eq(0..PARTITIONS)
-            && gateways[0].is_active() != gateways[1].is_active()
-        {
+        let are_all_committed = checker.committed.iter().copied().eq(0..PARTITIONS);
+        let is_one_active = gateways[0].is_active() != gateways[1].is_active();
+        if is_balanced && are_all_committed && is_one_active {
             break;
         }
         assert!(
@@ -154,7 +151,7 @@ async fn simulate(seed: u64, verbose: bool) -> (Checker, Duration) {
         );
     }
     check_altered_configs(&world).await;
-    (std::mem::take(&mut *lock(&world.checker)), faults_stopped.elapsed())
+    (std::mem::take(&mut *world.checker.lock()), faults_stopped.elapsed())
 }
 
 fn run(seed: u64, verbose: bool) -> (Checker, Duration) {

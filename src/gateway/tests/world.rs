@@ -1,19 +1,24 @@
 //! The state shared by all parts of a simulation run.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::io::{DuplexStream, duplex};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 
 use super::checker::Checker;
-use super::cluster::Cluster;
 use crate::client::Client;
-use crate::gateway::lock;
+use crate::client::admin::creatable_topic;
+use crate::config::{Config, NewTopic};
+use crate::protocol::messages::CreateTopicsRequest;
+use crate::protocol::{ApiKey, message};
 use crate::runtime::Clock;
+use crate::runtime::tests::start_in_tasks;
+use crate::server::testing::Handlers;
 use crate::types::{Rng, TimestampMs};
 
 pub(super) const GROUP: &str = "counting";
@@ -50,7 +55,7 @@ impl World {
     }
 
     pub(super) fn random_below(&self, bound: u64) -> u64 {
-        lock(&self.rng).below(bound)
+        self.rng.lock().below(bound)
     }
 
     /// Returns `true` with a probability of 1 in `times` while faults are enabled.
@@ -71,7 +76,37 @@ impl World {
     /// Connects to a gateway.
     pub(super) fn connect(&self, host: &str, port: impl Into<i32>) -> Option<Client<DuplexStream>> {
         let (near, far) = duplex(64 * 1024);
-        lock(&self.ports).get(&format!("{host}:{}", port.into()))?.try_send(far).ok()?;
+        self.ports.lock().get(&format!("{host}:{}", port.into()))?.try_send(far).ok()?;
         Some(Client::over(near))
+    }
+}
+
+/// The state of the upstream cluster, which `cluster.rs` serves.
+pub(super) struct Cluster {
+    pub(super) handlers: Handlers,
+    /// The id of the leader and coordinator, 0 or 1. Each broker's address is `cluster:ID`.
+    pub(super) leader: AtomicI32,
+    /// Each entry delays the next request of its API.
+    pub(super) delays: Mutex<Vec<(ApiKey, Duration)>>,
+    /// Whether group coordinators respond with `COORDINATOR_LOAD_IN_PROGRESS`.
+    pub(super) is_loading: AtomicBool,
+    /// An API to omit from `ApiVersions` responses.
+    pub(super) unsupported_api: Mutex<Option<ApiKey>>,
+}
+
+impl Cluster {
+    pub(super) async fn start(clock: Clock, seed: u64) -> Self {
+        let mut config = Config::default();
+        config.set("group.coordinator.rebalance.protocols", "classic,consumer").unwrap().unwrap();
+        let handlers = Handlers::new(start_in_tasks(config, clock, seed));
+        let topic = NewTopic { partition_count: Some(PARTITIONS), ..NewTopic::new(TOPIC) };
+        handlers.handle(message!(CreateTopicsRequest { topics: vec![creatable_topic(&topic, 7)] }).into(), 7).await;
+        Self {
+            handlers,
+            leader: AtomicI32::new(0),
+            delays: Mutex::default(),
+            is_loading: AtomicBool::new(false),
+            unsupported_api: Mutex::default(),
+        }
     }
 }
