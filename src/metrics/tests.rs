@@ -36,7 +36,7 @@ fn readme_lists_exactly_the_registered_metrics() {
     let row = |family: &prometheus::proto::MetricFamily| {
         let name = family.name();
         let labels: BTreeSet<String> =
-            family.get_metric()[0].get_label().iter().map(|l| format!("`{}`", l.name())).collect();
+            family.get_metric()[0].get_label().iter().map(|label| format!("`{}`", label.name())).collect();
         let labels = Vec::from_iter(labels).join(", ");
         format!("| `{name}` | {} | {} | {labels} | {} |", type_of(name), unit(name), family.help())
     };

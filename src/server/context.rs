@@ -6,13 +6,12 @@ use tokio_util::sync::CancellationToken;
 
 use super::handlers::share::ShareConnection;
 use super::lookups::LastLookup;
-use super::recent_fetches::Fetcher;
+use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::{Endpoint, Shared};
-use crate::config::AuthorizerConfig;
 use crate::protocol::StrBytes;
 use crate::runtime::Handle;
 use crate::state::{ReplyTo, RequestContext};
-use crate::types::{Authorizer, Principal};
+use crate::types::{Authorizer, Principal, TimestampMs};
 
 /// The context of one request.
 #[derive(Clone)]
@@ -79,10 +78,10 @@ impl Context {
     /// An authorizer for this client, based on the current ACLs. It allows everything if the client is a super user or
     /// no authorizer is configured.
     pub(super) fn authorizer(&self) -> Authorizer {
-        let is_restricted = |authorizer: &&AuthorizerConfig| !authorizer.super_users.contains(self.principal.as_str());
-        let Some(authorizer) = self.shared.authorizer.as_ref().filter(is_restricted) else {
+        let Some(authorizer) = &self.shared.authorizer else { return Authorizer::default() };
+        if authorizer.super_users.contains(self.principal.as_str()) {
             return Authorizer::default();
-        };
+        }
         let address = self.client_host.trim_start_matches('/').parse().ok();
         Authorizer::with_acls(self.handle().access(), self.principal.clone(), address, authorizer.allows_without_acls)
     }
@@ -94,9 +93,25 @@ impl Context {
 
     /// The time until which a fetch may wait. The wait is capped at `connections.max.idle.ms`, because Kafka would
     /// close the connection as idle after that time.
-    pub(super) fn fetch_deadline(&self, max_wait_ms: i32) -> crate::types::TimestampMs {
-        let idle_ms = Some(self.handle().config().connections_max_idle_ms).filter(|ms| *ms >= 0);
-        self.handle().now().plus_ms(i64::from(max_wait_ms).clamp(0, idle_ms.unwrap_or(i64::MAX)))
+    pub(super) fn fetch_deadline(&self, max_wait_ms: i32) -> TimestampMs {
+        let mut wait_ms = i64::from(max_wait_ms).max(0);
+        let idle_ms = self.handle().config().connections_max_idle_ms;
+        if idle_ms >= 0 {
+            wait_ms = wait_ms.min(idle_ms);
+        }
+        self.handle().now().plus_ms(wait_ms)
+    }
+
+    /// Adds a fetch that has just arrived to the recent fetches.
+    pub(super) fn record_fetch(&self, fetched: Fetched) {
+        let all = &self.shared.registry.fetches;
+        let client = FetchClient {
+            id: Arc::clone(&self.client_id),
+            host: Arc::clone(&self.client_host),
+            long_poll_end: self.long_poll_end().clone(),
+        };
+        let arrival = Arrival { sequence: all.next_sequence(), at: self.handle().now() };
+        self.fetcher.record(all, client, arrival, fetched);
     }
 
     /// Wraps a request with the client details that a state machine needs.

@@ -79,8 +79,11 @@ impl FrameBuffer {
             return Err(FrameError::TooShort(prefix));
         }
         FrameError::check(len, self.max_bytes)?;
-        let api_key = self.buffer.get(PREFIX_BYTES..).and_then(<[u8]>::first_chunk::<API_KEY_BYTES>);
-        let Some(api_key) = api_key.map(|bytes| i16::from_be_bytes(*bytes)) else { return Ok(None) };
+
+        let Some(&[_, _, _, _, high, low]) = self.buffer.first_chunk::<{ PREFIX_BYTES + API_KEY_BYTES }>() else {
+            return Ok(None);
+        };
+        let api_key = i16::from_be_bytes([high, low]);
         if api_key != ApiKey::Produce.code() {
             FrameError::check(len, OTHER_FRAME_BYTES_MAX)?;
         }
@@ -121,7 +124,8 @@ impl FrameBuffer {
         let spare = self.buffer.capacity() - self.buffer.len();
         // Reserve only when the buffer is nearly full, because reserving allocates a new buffer if earlier frames still
         // use the old one.
-        if spare == 0 || spare < READ_BYTES / 4 && self.buffer.capacity() <= READ_BYTES {
+        let is_small = self.buffer.capacity() <= READ_BYTES;
+        if spare == 0 || (is_small && spare < READ_BYTES / 4) {
             self.buffer.reserve(READ_BYTES);
         }
         &mut self.buffer

@@ -4,9 +4,10 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
@@ -38,11 +39,13 @@ async fn resolve(text: &str) -> BTreeMap<IpAddr, usize> {
     let deadline = Instant::now() + RESOLVE_TIMEOUT;
     let mut limits = BTreeMap::new();
     // The value may be invalid, because earlier releases stored this setting without validating it.
-    for (host, limit) in parse_ip_overrides(text).inspect_err(|error| tracing::warn!("{error}")).unwrap_or_default() {
-        match timeout_at(deadline, tokio::net::lookup_host((host, 0)))
-            .await
-            .unwrap_or_else(|elapsed| Err(elapsed.into()))
-        {
+    let overrides = parse_ip_overrides(text).unwrap_or_else(|error| {
+        tracing::warn!("{error}");
+        Vec::new()
+    });
+    for (host, limit) in overrides {
+        let resolved = timeout_at(deadline, tokio::net::lookup_host((host, 0))).await;
+        match resolved.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(addresses) => limits.extend(addresses.map(|address| (address.ip().to_canonical(), limit))),
             Err(error) => {
                 tracing::warn!("{IP_OVERRIDES}: {host} cannot be resolved and gets the default limit: {error}");
@@ -91,14 +94,14 @@ pub(super) struct ConnectionPermit {
 impl ConnectionCounts {
     /// Whether `max` or more connections are open.
     pub(super) fn is_at(&self, max: usize) -> bool {
-        self.lock().total >= max
+        self.open.lock().total >= max
     }
 
     /// Waits while `max` or more connections are open. As in Kafka, new clients wait in the listen backlog meanwhile.
     pub(super) async fn wait_below(&self, max: usize) {
         loop {
             let freed = self.freed.notified();
-            if self.lock().total < max {
+            if self.open.lock().total < max {
                 return;
             }
             freed.await;
@@ -107,7 +110,7 @@ impl ConnectionCounts {
 
     /// Counts a new connection, unless its address already has `per_ip_max` or more.
     pub(super) fn try_acquire(self: &Arc<Self>, ip: IpAddr, per_ip_max: usize) -> Option<ConnectionPermit> {
-        let mut open = self.lock();
+        let mut open = self.open.lock();
         let ip_count = open.by_ip.get(&ip).copied().unwrap_or(0);
         if ip_count >= per_ip_max {
             return None;
@@ -116,16 +119,11 @@ impl ConnectionCounts {
         open.total += 1;
         Some(ConnectionPermit { counts: Arc::clone(self), ip })
     }
-
-    fn lock(&self) -> MutexGuard<'_, Open> {
-        // Poisoning is ignored: every critical section leaves the counts consistent, even if it panics.
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        let mut open = self.counts.lock();
+        let mut open = self.counts.open.lock();
         open.total = open.total.saturating_sub(1);
         let ip_count = open.by_ip.get(&self.ip).copied().unwrap_or(0);
         if ip_count > 1 {
@@ -147,7 +145,8 @@ mod tests {
     #[tokio::test]
     async fn dropping_a_permit_admits_the_next_connection() {
         let counts = Arc::new(ConnectionCounts::default());
-        let (home, other) = (IpAddr::from([127, 0, 0, 1]), IpAddr::from([127, 0, 0, 2]));
+        let home = IpAddr::from([127, 0, 0, 1]);
+        let other = IpAddr::from([127, 0, 0, 2]);
         let first = counts.try_acquire(home, 1).unwrap();
         assert!(counts.try_acquire(home, 1).is_none(), "the per-address limit is reached");
         let second = counts.try_acquire(other, 1).unwrap();
@@ -159,6 +158,6 @@ mod tests {
         waiting.await;
         assert!(counts.try_acquire(home, 1).is_some());
         drop(second);
-        assert!(counts.lock().by_ip.is_empty());
+        assert!(counts.open.lock().by_ip.is_empty());
     }
 }

@@ -3,7 +3,9 @@
 //! With the classic protocol, librdkafka leaves missing topics out of its subscription, and does not join the group at
 //! all if none of the topics exists. The client's Metadata requests are then the only trace of a mistyped name.
 
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
 
 use super::context::Context;
 use crate::protocol::messages::MetadataResponse;
@@ -49,8 +51,8 @@ pub(super) fn record(context: &Context, response: &MetadataResponse) {
     let has_invalid_name = !names(&[ErrorCode::InvalidTopicException]).is_empty();
     let lookup = Arc::new(Lookup { client, missing, existing: names(&[ErrorCode::None]), has_invalid_name });
     let weak = Arc::downgrade(&lookup);
-    *context.last_lookup.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(lookup);
-    let mut lookups = context.shared.registry.lookups.0.lock().unwrap_or_else(PoisonError::into_inner);
+    *context.last_lookup.0.lock() = Some(lookup);
+    let mut lookups = context.shared.registry.lookups.0.lock();
     lookups.retain(|lookup| lookup.strong_count() > 0);
     if lookups.len() < LOOKUPS_MAX {
         lookups.push(weak);
@@ -60,7 +62,7 @@ pub(super) fn record(context: &Context, response: &MetadataResponse) {
 impl Lookups {
     /// The lookups of open connections, oldest first.
     pub(crate) fn all(&self) -> Vec<Arc<Lookup>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().filter_map(Weak::upgrade).collect()
+        self.0.lock().iter().filter_map(Weak::upgrade).collect()
     }
 }
 
@@ -81,9 +83,12 @@ impl Lookup {
 /// and host alone is not enough, because many applications on one host keep their library's default client id.
 pub(crate) fn attribute_missing_topics(findings: &mut Findings, lookups: &[Arc<Lookup>], image: &MetadataImage) {
     let Some(consumers) = findings.classic_consumers.take() else { return };
-    for lookup in lookups.iter().filter(|lookup| !lookup.prevents_join() && consumers.clients.contains(&lookup.client))
-    {
-        if lookup.existing.iter().all(|topic| consumers.topics.contains(topic.as_str())) {
+    for lookup in lookups {
+        if lookup.prevents_join() || !consumers.clients.contains(&lookup.client) {
+            continue;
+        }
+        let is_subscribed = lookup.existing.iter().all(|topic| consumers.topics.contains(topic.as_str()));
+        if is_subscribed {
             for topic in lookup.missing(image) {
                 findings.missing_topics.add(topic);
             }

@@ -14,11 +14,13 @@ pub(super) fn reject_oversized(context: &Context, request: &Request, bytes: usiz
         Membership::Other => false,
     };
     let max = context.handle().config().group_member_metadata_max_bytes;
-    (has_member_metadata && bytes > usize::try_from(max).unwrap_or(0)).then(|| {
-        let reason = format!("its group member metadata exceeds {max} bytes (group.member.metadata.max.bytes)");
-        context.shared.rejection_log.log(&context.client_host, &context.client_id, &reason);
-        let mut response = error_response(request, context.version, ErrorCode::InvalidRequest);
-        set_error_message(&mut response, &format!("The member was rejected: {reason}."));
-        response
-    })
+    if !has_member_metadata || bytes <= usize::try_from(max).unwrap_or(0) {
+        return None;
+    }
+
+    let reason = format!("its group member metadata exceeds {max} bytes (group.member.metadata.max.bytes)");
+    context.log_rejection(&reason);
+    let mut response = error_response(request, context.version, ErrorCode::InvalidRequest);
+    set_error_message(&mut response, &format!("The member was rejected: {reason}."));
+    Some(response)
 }

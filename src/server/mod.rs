@@ -11,6 +11,7 @@ pub(crate) mod authentication;
 mod authorization;
 pub(crate) mod blocking;
 pub(crate) mod chaos;
+mod close_reason;
 mod connection;
 mod context;
 mod cost;

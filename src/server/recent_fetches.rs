@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use super::context::Context;
 use crate::types::{Offset, TimestampMs, TopicPartition};
 
 /// The maximum number of partition and connection pairs. A connection that exceeds it forgets its own.
@@ -80,46 +80,51 @@ pub(crate) struct RecentFetches {
     fetchers: Mutex<BTreeMap<u64, Weak<Fetcher>>>,
 }
 
-/// Records a fetch that has just arrived.
-pub(super) fn record(context: &Context, fetched: Fetched) {
-    let all = &context.shared.registry.fetches;
-    let client = FetchClient {
-        id: Arc::clone(&context.client_id),
-        host: Arc::clone(&context.client_host),
-        long_poll_end: context.long_poll_end().clone(),
-    };
-    let sequence = all.last_sequence.fetch_add(1, Ordering::AcqRel) + 1;
-    let arrival = Arrival { at: context.handle().now(), sequence };
-    let mut state = lock(&context.fetcher.0);
-    let own = state.get_or_insert_with(|| Fetches::register(context, client.clone(), arrival));
-    own.set_partitions(fetched);
-    own.limit_entries();
-    own.client = client;
-    own.latest = arrival;
-    own.next_in_session = None;
-}
-
 impl Fetcher {
+    /// Records a fetch that has just arrived.
+    pub(super) fn record(
+        self: &Arc<Self>,
+        all: &Arc<RecentFetches>,
+        client: FetchClient,
+        arrival: Arrival,
+        fetched: Fetched,
+    ) {
+        let mut state = self.0.lock();
+        let own = state.get_or_insert_with(|| Fetches::register(self, all, client.clone(), arrival));
+        own.set_partitions(fetched);
+        own.limit_entries();
+        own.client = client;
+        own.latest = arrival;
+        own.next_in_session = None;
+    }
+
     /// Whether the fetch with this session id and epoch directly follows one that this connection has recorded.
     pub(super) fn continues(&self, session_id: i32, epoch: i32) -> bool {
-        lock(&self.0).as_ref().is_some_and(|fetches| fetches.next_in_session == Some((session_id, epoch)))
+        self.0.lock().as_ref().is_some_and(|fetches| fetches.next_in_session == Some((session_id, epoch)))
     }
 
     /// Records the session id and the epoch that would continue the latest fetch.
     pub(super) fn expect_next(&self, session_id: i32, epoch: i32) {
-        if let Some(fetches) = &mut *lock(&self.0) {
+        if let Some(fetches) = &mut *self.0.lock() {
             fetches.next_in_session = Some((session_id, epoch));
         }
     }
 }
 
 impl Fetches {
-    fn register(context: &Context, client: FetchClient, latest: Arrival) -> Self {
-        let all = Arc::clone(&context.shared.registry.fetches);
+    fn register(fetcher: &Arc<Fetcher>, all: &Arc<RecentFetches>, client: FetchClient, latest: Arrival) -> Self {
         let key = latest.sequence;
-        lock(&all.fetchers).insert(key, Arc::downgrade(&context.fetcher));
-        let (current, earlier) = Default::default();
-        Self { all, key, client, latest, next_in_session: None, current, earlier, counted: 0 }
+        all.fetchers.lock().insert(key, Arc::downgrade(fetcher));
+        Self {
+            all: Arc::clone(all),
+            key,
+            client,
+            latest,
+            next_in_session: None,
+            current: BTreeMap::new(),
+            earlier: BTreeMap::new(),
+            counted: 0,
+        }
     }
 
     /// Replaces the partitions of the latest fetch with those of the next one.
@@ -134,8 +139,11 @@ impl Fetches {
         match fetched {
             Fetched::All(partitions) => {
                 let previous = std::mem::replace(&mut self.current, partitions);
-                let removed = previous.into_iter().filter(|(partition, _)| !self.current.contains_key(partition));
-                self.earlier.extend(removed.map(|(partition, offset)| (partition, PartitionFetch { offset, arrival })));
+                for (partition, offset) in previous {
+                    if !self.current.contains_key(&partition) {
+                        self.earlier.insert(partition, PartitionFetch { offset, arrival });
+                    }
+                }
             }
             Fetched::Changes { updated, removed } => {
                 for partition in removed {
@@ -150,13 +158,15 @@ impl Fetches {
 
     /// Forgets the earlier fetches, and then the latest one, while all connections together exceed the limit.
     fn limit_entries(&mut self) {
-        if self.count_entries() > ENTRIES_MAX {
-            self.earlier.clear();
-            if self.count_entries() > ENTRIES_MAX {
-                self.current.clear();
-                self.count_entries();
-            }
+        if self.count_entries() <= ENTRIES_MAX {
+            return;
         }
+        self.earlier.clear();
+        if self.count_entries() <= ENTRIES_MAX {
+            return;
+        }
+        self.current.clear();
+        self.count_entries();
     }
 
     /// Updates this connection's part of the total number of entries, and returns the total.
@@ -181,7 +191,7 @@ impl Fetches {
 impl Drop for Fetches {
     fn drop(&mut self) {
         self.all.entry_count.fetch_sub(self.counted, Ordering::Relaxed);
-        lock(&self.all.fetchers).remove(&self.key);
+        self.all.fetchers.lock().remove(&self.key);
     }
 }
 
@@ -190,12 +200,17 @@ impl RecentFetches {
     pub(crate) fn of(&self, partition: TopicPartition) -> Vec<(FetchClient, PartitionFetch)> {
         let mut found = Vec::new();
         for fetcher in self.open_fetchers() {
-            let state = lock(&fetcher.0);
+            let state = fetcher.0.lock();
             let Some(fetches) = &*state else { continue };
             let Some(fetch) = fetches.last_fetch_of(partition) else { continue };
             found.push((fetches.client.clone(), fetch));
         }
         found
+    }
+
+    /// Takes the sequence number for a fetch that has just arrived.
+    pub(super) fn next_sequence(&self) -> u64 {
+        self.last_sequence.fetch_add(1, Ordering::AcqRel) + 1
     }
 
     /// Every later fetch has a higher sequence number than this.
@@ -204,17 +219,14 @@ impl RecentFetches {
     }
 
     fn open_fetchers(&self) -> Vec<Arc<Fetcher>> {
-        lock(&self.fetchers).values().filter_map(Weak::upgrade).collect()
+        self.fetchers.lock().values().filter_map(Weak::upgrade).collect()
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::server::context::Context;
     use crate::server::testing::{Fixture, partition};
     use crate::types::TopicId;
 
@@ -224,7 +236,8 @@ mod tests {
         let recent = &fixture.shared.registry.fetches;
         let [small, large] = [(); 2].map(|()| Context { fetcher: Arc::default(), ..fixture.context(12) });
         let fetch = |context: &Context, indexes: std::ops::Range<i32>| {
-            record(context, Fetched::All(indexes.map(|index| (partition(TopicId::ZERO, index), Offset(0))).collect()));
+            let partitions = indexes.map(|index| (partition(TopicId::ZERO, index), Offset(0)));
+            context.record_fetch(Fetched::All(partitions.collect()));
         };
         let counts = || [0, 10, 20].map(|index| recent.of(partition(TopicId::ZERO, index)).len());
         fetch(&small, 0..1);

@@ -1,8 +1,9 @@
 //! Tracks which clients have recently produced to each topic, for the web UI.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use serde::Serialize;
 
 use crate::types::{TimestampMs, TopicId};
@@ -30,35 +31,35 @@ pub(crate) struct RecentProducer {
 impl RecentProducers {
     /// Records that a client produced to `topic` at the wall-clock time `at`.
     pub(crate) fn record(&self, topic: TopicId, client_id: &Arc<str>, host: &Arc<str>, at: TimestampMs) {
-        let client_id = match client_id.split_at(client_id.floor_char_boundary(CLIENT_ID_BYTES_MAX)) {
-            (_, "") => Arc::clone(client_id),
-            (beginning, _) => beginning.into(),
-        };
-        let mut producers = self.lock();
+        let kept = client_id.floor_char_boundary(CLIENT_ID_BYTES_MAX);
+        let (beginning, rest) = client_id.split_at(kept);
+        let client_id = if rest.is_empty() { Arc::clone(client_id) } else { beginning.into() };
+
+        let mut producers = self.0.lock();
         if producers.len() >= ENTRIES_MAX {
             let mut times: Vec<TimestampMs> = producers.values().copied().collect();
-            let median = *times.select_nth_unstable(ENTRIES_MAX / 2).1;
-            producers.retain(|_, at| *at > median);
+            let (_, median, _) = times.select_nth_unstable(ENTRIES_MAX / 2);
+            producers.retain(|_, at| *at > *median);
         }
         producers.insert((topic, client_id, Arc::clone(host)), at);
     }
 
     /// The recent producers of a topic, most recent first.
     pub(crate) fn of(&self, topic: TopicId) -> Vec<RecentProducer> {
-        let to_producer = |((_, client_id, host), at): (&Key, &TimestampMs)| RecentProducer {
-            client_id: Arc::clone(client_id),
-            host: host.trim_start_matches('/').to_owned(),
-            at_ms: at.0,
-        };
         let first: Key = (topic, "".into(), "".into());
-        let mut producers: Vec<_> =
-            self.lock().range(first..).take_while(|(key, _)| key.0 == topic).map(to_producer).collect();
+        let mut producers = Vec::new();
+        for ((produced_topic, client_id, host), at) in self.0.lock().range(first..) {
+            if *produced_topic != topic {
+                break;
+            }
+            producers.push(RecentProducer {
+                client_id: Arc::clone(client_id),
+                host: host.trim_start_matches('/').to_owned(),
+                at_ms: at.0,
+            });
+        }
         producers.sort_by_key(|producer| std::cmp::Reverse(producer.at_ms));
         producers
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Key, TimestampMs>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -68,7 +69,8 @@ mod tests {
 
     #[test]
     fn oldest_producers_are_evicted_and_long_client_ids_are_truncated() {
-        let (producers, topic) = (RecentProducers::default(), TopicId::ZERO);
+        let producers = RecentProducers::default();
+        let topic = TopicId::ZERO;
         for at in 0..25_000 {
             producers.record(
                 topic,

@@ -2,8 +2,9 @@
 //! fetches, and the lookups of missing topics.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::lookups::Lookups;
@@ -34,7 +35,7 @@ impl ConnectionRegistry {
     /// Registers a connection until the returned value is dropped.
     pub(super) fn register(self: &Arc<Self>) -> Registration {
         let disconnect = CancellationToken::new();
-        let mut entries = self.entries();
+        let mut entries = self.entries.lock();
         entries.last_id += 1;
         let id = entries.last_id;
         entries.connected.insert(id, Entry { client_id: "".into(), disconnect: disconnect.clone() });
@@ -44,13 +45,14 @@ impl ConnectionRegistry {
 
     /// Closes all connections, or only those with this client id. Returns how many were closed.
     pub(crate) fn disconnect(&self, client_id: Option<&str>) -> usize {
-        let entries = self.entries();
-        let is_match = |entry: &&Entry| client_id.is_none_or(|client_id| *entry.client_id == *client_id);
-        entries.connected.values().filter(is_match).map(|entry| entry.disconnect.cancel()).count()
-    }
-
-    fn entries(&self) -> MutexGuard<'_, Entries> {
-        self.entries.lock().unwrap_or_else(PoisonError::into_inner)
+        let mut count = 0;
+        for entry in self.entries.lock().connected.values() {
+            if client_id.is_none_or(|client_id| *entry.client_id == *client_id) {
+                entry.disconnect.cancel();
+                count += 1;
+            }
+        }
+        count
     }
 }
 
@@ -66,7 +68,7 @@ pub(super) struct Registration {
 impl Registration {
     /// Records the connection's client id.
     pub(super) fn set_client_id(&self, client_id: &Arc<str>) {
-        if let Some(entry) = self.registry.entries().connected.get_mut(&self.id) {
+        if let Some(entry) = self.registry.entries.lock().connected.get_mut(&self.id) {
             entry.client_id = Arc::clone(client_id);
         }
     }
@@ -74,6 +76,6 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        self.registry.entries().connected.remove(&self.id);
+        self.registry.entries.lock().connected.remove(&self.id);
     }
 }

@@ -2,14 +2,19 @@
 //! that its connection was closed.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
-use super::connection::CloseReason;
+use parking_lot::Mutex;
+
+use super::close_reason::CloseReason;
 use super::frames::FrameError;
 use crate::protocol::{ApiKey, WireError};
 
 /// The maximum number of remembered messages. Further messages are not logged.
 const LOGGED_MAX: usize = 1000;
+
+/// The API keys of `GetTelemetrySubscriptions` and `PushTelemetry`.
+const TELEMETRY_API_KEYS: [i16; 2] = [71, 72];
 
 pub(super) const SASL_NOT_ENABLED: &str = "it attempted SASL authentication, which is not enabled on this listener; set security.protocol=PLAINTEXT or \
  SSL in the client";
@@ -21,9 +26,14 @@ pub(super) struct RejectionLog(Mutex<BTreeSet<(Arc<str>, String)>>);
 impl RejectionLog {
     /// Logs why a client was rejected. `host` is its address in Kafka's format (`/127.0.0.1`).
     pub(super) fn log(&self, host: &Arc<str>, client_id: &str, reason: &str) {
-        let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if logged.len() < LOGGED_MAX && logged.insert((Arc::clone(host), reason.to_owned())) {
-            drop(logged);
+        let mut logged = self.0.lock();
+        if logged.len() >= LOGGED_MAX {
+            return;
+        }
+        let is_new = logged.insert((Arc::clone(host), reason.to_owned()));
+        drop(logged);
+
+        if is_new {
             let host = host.trim_start_matches('/');
             let name = if client_id.is_empty() { String::new() } else { format!(" (client.id {client_id:?})") };
             tracing::warn!("rejected a client at {host}{name}: {reason}");
@@ -58,7 +68,7 @@ fn explain(close: &CloseReason) -> Option<String> {
             "it sent data that is not a valid Kafka request".to_owned()
         }
         CloseReason::Wire(WireError::UnknownApi(key)) => {
-            let subject = if matches!(key, 71 | 72) { "client telemetry" } else { "an API" };
+            let subject = if TELEMETRY_API_KEYS.contains(key) { "client telemetry" } else { "an API" };
             format!("it requested {subject}, which this broker does not support (API key {key})")
         }
         CloseReason::Wire(WireError::UnsupportedVersion { api, version }) => {
@@ -91,8 +101,9 @@ mod tests {
     #[test]
     fn each_rejection_is_logged_once_per_address_with_a_remedy() {
         let log = RejectionLog::default();
-        let logged = |rejections: &RejectionLog| rejections.0.lock().unwrap().len();
-        let (first, second): (Arc<str>, Arc<str>) = ("/10.0.0.1".into(), "/10.0.0.2".into());
+        let logged = |rejections: &RejectionLog| rejections.0.lock().len();
+        let first: Arc<str> = "/10.0.0.1".into();
+        let second: Arc<str> = "/10.0.0.2".into();
         for host in [&first, &first, &second] {
             log.log_close(host, "", &CloseReason::Frame(FrameError::Tls));
         }

@@ -13,9 +13,9 @@
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv6Addr};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 /// The maximum number of times that the delay doubles.
@@ -28,6 +28,11 @@ const QUEUE_MAX: Duration = Duration::from_secs(8);
 const FAILURE_EXPIRY: Duration = Duration::from_mins(1);
 /// The maximum size of each of the two tables.
 const ENTRIES_MAX: usize = 10_000;
+
+/// This many failures of an address are all logged. After that, only those whose count is a power of two are.
+const LOGGED_FAILURES: u32 = 8;
+/// The maximum length of a user name in the log.
+const LOGGED_USER_CHARS_MAX: usize = 100;
 
 #[derive(Default)]
 pub(super) struct AuthBackoff {
@@ -79,9 +84,10 @@ impl AuthBackoff {
         failure: Option<Failure<'_>>,
         delay: Duration,
     ) -> Option<Instant> {
-        let key = (network(ip), self.hasher.hash_one(user));
+        let network = network(ip);
+        let key = (network, self.hasher.hash_one(user));
         let guess = failure.map(|failure| self.hasher.hash_one(failure.message));
-        let mut tables = self.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tables = self.tables.lock();
         let now = Instant::now();
         let empty = Queue { last_response: now, slots_end: now, recent_guesses: [None; 4] };
         let mut queue = tables.users.get(&key).copied().unwrap_or(empty);
@@ -96,17 +102,23 @@ impl AuthBackoff {
             let [first, second, third, _] = queue.recent_guesses;
             queue.recent_guesses = [guess, first, second, third];
         }
-        let address_entry = tables.addresses.get(&key.0).filter(|(_, last)| now < *last + FAILURE_EXPIRY);
-        let earlier_failures = address_entry.map_or(0, |(count, _)| *count);
+
+        let earlier_failures = match tables.addresses.get(&network) {
+            Some(&(count, last_failure)) if now < last_failure + FAILURE_EXPIRY => count,
+            _ => 0,
+        };
         let backoff = delay * (1 << earlier_failures.min(DOUBLINGS_MAX));
-        let queued = (queue.last_response.max(now) + backoff).min(now + QUEUE_MAX.max(backoff));
-        queue.last_response = queued.max(queue.slots_end);
+        let after_backoff = queue.last_response.max(now) + backoff;
+        let latest = now + QUEUE_MAX.max(backoff);
+        queue.last_response = after_backoff.min(latest).max(queue.slots_end);
+
         let count = earlier_failures.saturating_add(1);
-        insert_bounded(&mut tables.addresses, key.0, (count, now), |(_, last)| *last);
+        insert_bounded(&mut tables.addresses, network, (count, now), |(_, last)| *last);
         insert_bounded(&mut tables.users, key, queue, |queue| queue.slots_end);
         drop(tables);
-        if count <= 8 || count.is_power_of_two() {
-            let user: String = user.chars().take(100).collect();
+
+        if count <= LOGGED_FAILURES || count.is_power_of_two() {
+            let user: String = user.chars().take(LOGGED_USER_CHARS_MAX).collect();
             tracing::warn!(%ip, ?user, failures = count, "authentication failed: {}", failure.reason);
         }
         Some(queue.last_response)
@@ -192,7 +204,7 @@ mod tests {
         for number in 0..ENTRIES_MAX + 5 {
             wait_ms(&backoff, &format!("fd00:{number:x}::"), "bob", "wrong");
         }
-        let tables = backoff.tables.lock().unwrap();
+        let tables = backoff.tables.lock();
         assert!(tables.addresses.len() <= ENTRIES_MAX && tables.users.len() <= ENTRIES_MAX);
     }
 }

@@ -35,14 +35,21 @@ impl ListenerSecurity {
             let reason = "a Java class cannot be loaded; use org.apache.kafka.metadata.authorizer.StandardAuthorizer";
             return Err(settings.error("authorizer.class.name", reason));
         }
-        let tls = move |settings: &Settings| {
-            ServerTls::new(settings, ClientAuth::from_settings(settings, protocol.has_sasl)?)
-        };
-        let tls = protocol.has_tls.then(|| Reloadable::new(format!("TLS of listener {name}"), settings.clone(), tls));
-        let listener = name.to_lowercase();
-        let sasl = move |settings: &Settings| SaslMechanisms::new(settings, &listener);
-        let sasl =
-            protocol.has_sasl.then(|| Reloadable::new(format!("SASL of listener {name}"), settings.clone(), sasl));
+
+        let mut tls = None;
+        if protocol.has_tls {
+            let load = move |settings: &Settings| {
+                let client_auth = ClientAuth::from_settings(settings, protocol.has_sasl)?;
+                ServerTls::new(settings, client_auth)
+            };
+            tls = Some(Reloadable::new(format!("TLS of listener {name}"), settings.clone(), load));
+        }
+        let mut sasl = None;
+        if protocol.has_sasl {
+            let listener = name.to_lowercase();
+            let load = move |settings: &Settings| SaslMechanisms::new(settings, &listener);
+            sasl = Some(Reloadable::new(format!("SASL of listener {name}"), settings.clone(), load));
+        }
         Ok(Self {
             tls: tls.transpose()?,
             sasl: sasl.transpose()?.map(Arc::new),
@@ -58,9 +65,8 @@ impl ListenerSecurity {
 
     /// Whether a SCRAM mechanism is enabled, so that users with stored credentials can authenticate.
     pub(crate) fn has_scram(&self) -> bool {
-        self.sasl
-            .iter()
-            .any(|sasl| sasl.get().enabled.iter().any(|enabled| matches!(enabled.mechanism, Mechanism::Scram(_))))
+        let Some(sasl) = &self.sasl else { return false };
+        sasl.get().enabled.iter().any(|enabled| matches!(enabled.mechanism, Mechanism::Scram(_)))
     }
 
     /// The warning to log if the listener is reachable from other hosts. `None` if it both encrypts and authenticates.
@@ -82,10 +88,15 @@ impl ListenerSecurity {
 /// Reloads the listeners' TLS and SASL configuration if their files or dynamic configs have changed.
 pub(in crate::server) async fn refresh(listeners: &[Arc<ListenerSecurity>], handle: &Handle) {
     for security in listeners {
-        let (owned, image) = (Arc::clone(security), handle.image());
+        let security = Arc::clone(security);
+        let image = handle.image();
         let refresh = move || {
-            owned.tls.iter().for_each(|tls| tls.refresh(&image.broker_configs));
-            owned.sasl.iter().for_each(|sasl| sasl.refresh(&image.broker_configs));
+            if let Some(tls) = &security.tls {
+                tls.refresh(&image.broker_configs);
+            }
+            if let Some(sasl) = &security.sasl {
+                sasl.refresh(&image.broker_configs);
+            }
         };
         // A panic has already been reported, and the previous configuration stays in effect.
         let _ = tokio::task::spawn_blocking(refresh).await;

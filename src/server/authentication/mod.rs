@@ -20,7 +20,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 
-use super::connection::CloseReason;
+use super::close_reason::CloseReason;
 use super::context::Context;
 use super::offload::{Offload, off_worker};
 use crate::security::Stream;
@@ -60,11 +60,16 @@ pub(super) async fn authenticate(
     if security.is_plaintext() {
         return Ok((Box::new(stream), None));
     }
-    let (shared, stop) = (Arc::clone(&context.shared), context.stop.clone());
-    let slot = shared.auth.unauthenticated.add(ip, if took_last_slot { 0 } else { security.unauthenticated_max });
+    let shared = Arc::clone(&context.shared);
+    let stop = context.stop.clone();
+    // At the connection limit, evict an unauthenticated connection, so that the next client can be accepted.
+    let unauthenticated_max = if took_last_slot { 0 } else { security.unauthenticated_max };
+    let slot = shared.auth.unauthenticated.add(ip, unauthenticated_max);
+
+    let is_principal_from_tls = security.sasl.is_none();
     let steps = async {
         let mut stream = match &security.tls {
-            Some(tls) => accept_tls(stream, &tls.get(), security.sasl.is_none(), context).await?,
+            Some(tls) => accept_tls(stream, &tls.get(), is_principal_from_tls, context).await?,
             None => Box::new(stream),
         };
         let mut session = security.sasl.as_ref().map(|mechanisms| SaslSession::new(Arc::clone(mechanisms), ip));
@@ -107,9 +112,13 @@ async fn accept_tls(
     };
     let (reader, writer) = stream.into_split();
     let accepted = tls_handshake(Arc::clone(&tls.config), tokio::io::join(ReadAhead::new(reader), writer));
-    let stream =
-        accepted.await.map_err(|error| tls::describe_failure(&error).map_or(CloseReason::Io(error), on_failure))?;
-    if sets_principal && let Some([certificate, ..]) = stream.get_ref().1.peer_certificates() {
+    let stream = accepted.await.map_err(|error| match tls::describe_failure(&error) {
+        Some(reason) => on_failure(reason),
+        None => CloseReason::Io(error),
+    })?;
+
+    let (_, session) = stream.get_ref();
+    if sets_principal && let Some([certificate, ..]) = session.peer_certificates() {
         context.principal = tls.principal(certificate).map_err(on_failure)?;
     }
     metrics.record("SSL", "ok");

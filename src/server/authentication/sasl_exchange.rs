@@ -16,7 +16,7 @@ use crate::protocol::errors::error_names;
 use crate::protocol::messages::SaslAuthenticateRequest;
 use crate::protocol::{ApiKey, Request, Response, WireError, message};
 use crate::security::Stream;
-use crate::server::connection::CloseReason;
+use crate::server::close_reason::CloseReason;
 use crate::server::context::Context;
 use crate::server::frames::FrameError;
 use crate::server::handlers::api_versions;
@@ -45,7 +45,7 @@ pub(super) async fn authenticate(
         let encoded = if is_raw {
             handle_raw_token(frame, session, context).await?
         } else {
-            let (work, correlation_id, timer) = start_request(frame, session, context)?;
+            let StartedRequest { work, correlation_id, timer } = start_request(frame, session, context)?;
             let response = await_response(work).await?;
             context.shared.metrics.requests.record_response(&timer, error_names(&response));
             is_raw = response.api() == ApiKey::SaslHandshake && context.version == 0;
@@ -74,20 +74,29 @@ async fn read_frame(stream: &mut impl Stream, max: usize, context: &Context) -> 
     Ok(frame.into())
 }
 
+struct StartedRequest {
+    work: Work,
+    correlation_id: i32,
+    timer: RequestTimer,
+}
+
 #[allow(clippy::needless_pass_by_value, reason = "the frame must be freed before the response is delayed")]
 fn start_request(
     frame: Bytes,
     session: &mut SaslSession,
     context: &mut Context,
-) -> Result<(Work, i32, RequestTimer), CloseReason> {
+) -> Result<StartedRequest, CloseReason> {
     let (header, body) = Header::decode(&frame, context.shared.numbering())?;
     let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
     context.set_client_id(header.client_id.as_ref());
     context.version = header.version;
     let timer = RequestMetrics::start(api.name(), api as usize);
+    let correlation_id = header.correlation_id;
     if session.intercepts(api) {
-        return Ok((session.start(context, api, body)?, header.correlation_id, timer));
+        let work = session.start(context, api, body)?;
+        return Ok(StartedRequest { work, correlation_id, timer });
     }
+
     FrameError::check(body.len(), UNRESERVED_FRAME_BYTES)?;
     let work = match Request::decode(api, header.version, body) {
         Ok(Request::ApiVersions(request)) => api_versions::handle(context, &request).erase(),
@@ -97,7 +106,7 @@ fn start_request(
         }
         Err(error) => return Err(error.into()),
     };
-    Ok((work, header.correlation_id, timer))
+    Ok(StartedRequest { work, correlation_id, timer })
 }
 
 async fn handle_raw_token(message: Bytes, session: &mut SaslSession, context: &Context) -> Result<Bytes, CloseReason> {

@@ -61,12 +61,14 @@ impl SaslMechanisms {
             tracing::warn!("{}", settings.error(ENABLED_MECHANISMS, "ignoring GSSAPI: Kerberos is not supported"));
             names.retain(|name| *name != "GSSAPI");
         }
-        let configure = |name| {
+
+        let mut enabled = Vec::new();
+        for name in names {
             let mechanism = Mechanism::parse(name).map_err(|reason| settings.error(ENABLED_MECHANISMS, reason))?;
-            settings.with_mechanism(name, |settings| EnabledMechanism::new(settings, mechanism, listener))
-        };
-        let enabled: Vec<EnabledMechanism> =
-            names.into_iter().map(configure).filter_map(Result::transpose).collect::<Result<_, _>>()?;
+            let configured =
+                settings.with_mechanism(name, |settings| EnabledMechanism::new(settings, mechanism, listener))?;
+            enabled.extend(configured);
+        }
         if enabled.is_empty() {
             return Err(settings.error(ENABLED_MECHANISMS, format!("OAUTHBEARER needs {JWKS_URL}")));
         }
@@ -90,14 +92,14 @@ impl EnabledMechanism {
         let verifier = match mechanism {
             Mechanism::Plain => Verifier::Passwords(passwords(settings, listener)?),
             Mechanism::Scram(scram) => Verifier::Scram(scram),
-            Mechanism::Bearer
-                if settings.text(JWKS_URL).is_none()
-                    && jaas::file_omits(settings, listener, "OAuthBearerLoginModule")? =>
-            {
-                tracing::warn!("listener {listener} does not offer OAUTHBEARER: {JWKS_URL} is not set");
-                return Ok(None);
+            Mechanism::Bearer => {
+                if settings.text(JWKS_URL).is_none() && jaas::file_omits(settings, listener, "OAuthBearerLoginModule")?
+                {
+                    tracing::warn!("listener {listener} does not offer OAUTHBEARER: {JWKS_URL} is not set");
+                    return Ok(None);
+                }
+                Verifier::Tokens(Issuer::new(settings)?)
             }
-            Mechanism::Bearer => Verifier::Tokens(Issuer::new(settings)?),
         };
         let session_ms: i64 = settings.number("connections.max.reauth.ms")?;
         let session_lifetime = (session_ms > 0).then(|| Duration::from_millis(session_ms.unsigned_abs()));
@@ -113,44 +115,57 @@ impl EnabledMechanism {
         access: &AccessImage,
     ) -> Option<Evaluation> {
         let message = str::from_utf8(message).ok()?;
-        let password_result = |user, final_message| match final_message {
-            Some(message) => Evaluation::Success { user, message, valid_for: None },
-            None => Evaluation::Failure { user, reason: INVALID_CREDENTIALS },
-        };
-        Some(match (&self.verifier, challenge) {
-            (Verifier::Passwords(passwords), _) => {
-                let (user, password) = read_plain(message)?;
-                // An unknown user's password is still compared, against "", so that the check takes as long as for a
-                // known user. This never matches, because passwords cannot be empty.
-                let expected = passwords.get(user).map_or("", String::as_str);
-                password_result(
-                    user.to_owned(),
-                    is_same_secret(expected.as_bytes(), password.as_bytes()).then(String::new),
-                )
-            }
+        match (&self.verifier, challenge) {
+            (Verifier::Passwords(passwords), _) => evaluate_password(passwords, message),
             (Verifier::Scram(scram), None) => {
                 let find = |user: &str| access.credential(user, *scram).cloned();
-                Evaluation::Challenge(Box::new(Challenge::new(*scram, message, &random_text(), find)?))
+                let challenge = Challenge::new(*scram, message, &random_text(), find)?;
+                Some(Evaluation::Challenge(Box::new(challenge)))
             }
-            (Verifier::Scram(scram), Some(challenge)) => {
-                let is_current = challenge.is_for(access.credential(&challenge.user, *scram));
-                password_result(challenge.user.clone(), challenge.check(message).filter(|_| is_current))
-            }
-            (Verifier::Tokens(issuer), _) => {
-                let (authorization_id, token) = read_bearer(message)?;
-                // Tokens expire by the system clock, even if a test has advanced the broker's clock.
-                match issuer.check(token, Duration::from_secs(UnixTime::now().as_secs())) {
-                    Ok((user, _)) if authorization_id.is_some_and(|other| other != user) => {
-                        Evaluation::Failure { user, reason: "the authorization id does not match the token's user" }
-                    }
-                    Ok((user, valid_for)) => {
-                        Evaluation::Success { user, message: String::new(), valid_for: Some(valid_for) }
-                    }
-                    Err(reason) => Evaluation::Failure { user: String::new(), reason },
-                }
-            }
-        })
+            (Verifier::Scram(scram), Some(challenge)) => Some(evaluate_proof(&challenge, *scram, message, access)),
+            (Verifier::Tokens(issuer), _) => evaluate_token(issuer, message),
+        }
     }
+}
+
+/// Evaluates a PLAIN message.
+fn evaluate_password(passwords: &BTreeMap<String, String>, message: &str) -> Option<Evaluation> {
+    let (user, password) = read_plain(message)?;
+    // An unknown user's password is still compared, against "", so that the check takes as long as for a known user.
+    // This never matches, because passwords cannot be empty.
+    let expected = passwords.get(user).map_or("", String::as_str);
+    let user = user.to_owned();
+    if is_same_secret(expected.as_bytes(), password.as_bytes()) {
+        Some(Evaluation::Success { user, message: String::new(), valid_for: None })
+    } else {
+        Some(Evaluation::Failure { user, reason: INVALID_CREDENTIALS })
+    }
+}
+
+/// Evaluates the client-final message of SCRAM.
+fn evaluate_proof(challenge: &Challenge, scram: ScramMechanism, message: &str, access: &AccessImage) -> Evaluation {
+    let user = challenge.user.clone();
+    let is_current = challenge.is_for(access.credential(&user, scram));
+    // The proof is checked even for an unknown user, so that the check takes as long as for a known user.
+    match challenge.check(message) {
+        Some(message) if is_current => Evaluation::Success { user, message, valid_for: None },
+        _ => Evaluation::Failure { user, reason: INVALID_CREDENTIALS },
+    }
+}
+
+/// Evaluates an OAUTHBEARER message.
+fn evaluate_token(issuer: &Issuer, message: &str) -> Option<Evaluation> {
+    let (authorization_id, token) = read_bearer(message)?;
+    // Tokens expire by the system clock, even if a test has advanced the broker's clock.
+    let now = Duration::from_secs(UnixTime::now().as_secs());
+    let (user, valid_for) = match issuer.check(token, now) {
+        Ok(accepted) => accepted,
+        Err(reason) => return Some(Evaluation::Failure { user: String::new(), reason }),
+    };
+    if authorization_id.is_some_and(|other| other != user) {
+        return Some(Evaluation::Failure { user, reason: "the authorization id does not match the token's user" });
+    }
+    Some(Evaluation::Success { user, message: String::new(), valid_for: Some(valid_for) })
 }
 
 /// Reads the `user_NAME` options of the listener's JAAS login module.

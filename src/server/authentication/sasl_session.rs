@@ -78,7 +78,7 @@ impl SaslSession {
 
     /// Handles a request that the session intercepts. Only SASL requests are decoded.
     pub(in crate::server) fn start(&mut self, context: &Context, api: ApiKey, body: Bytes) -> Result<Work, WireError> {
-        let request = is_sasl(api).then(|| Request::decode(api, context.version, body)).transpose()?;
+        let request = if is_sasl(api) { Some(Request::decode(api, context.version, body)?) } else { None };
         Ok(self.handle(context, request))
     }
 
@@ -107,17 +107,20 @@ impl SaslSession {
 
     fn handshake(&mut self, context: &Context, name: &str) -> Work {
         let mechanisms = self.mechanisms.get();
-        let offered = mechanisms.enabled.iter().map(|enabled| enabled.mechanism);
-        let offered =
-            offered.filter(|offered| self.identity.as_ref().is_none_or(|identity| identity.mechanism == *offered));
-        let error = if let Some(mechanism) = offered.clone().find(|offered| offered.name() == name) {
-            self.step = Step::Authenticate(mechanism, None);
+        let mut offered: Vec<Mechanism> = mechanisms.enabled.iter().map(|enabled| enabled.mechanism).collect();
+        if let Some(identity) = &self.identity {
+            // Re-authentication cannot change the mechanism.
+            offered.retain(|mechanism| *mechanism == identity.mechanism);
+        }
+
+        let error = if let Some(mechanism) = offered.iter().find(|offered| offered.name() == name) {
+            self.step = Step::Authenticate(*mechanism, None);
             ErrorCode::None
         } else {
             context.log_rejection("its sasl.mechanism is not in sasl.enabled.mechanisms");
             ErrorCode::UnsupportedSaslMechanism
         };
-        let names = offered.map(|offered| offered.name().into()).collect();
+        let names = offered.iter().map(|offered| offered.name().into()).collect();
         Work::respond(message!(SaslHandshakeResponse { error_code: error.code(), mechanisms: names }))
     }
 
@@ -147,7 +150,11 @@ impl SaslSession {
             Some(Evaluation::Failure { user, reason }) => (user, Err(reason)),
             None => (String::new(), Err("the message is malformed for this SASL mechanism")),
         };
-        let failure = result.as_ref().err().copied().map(|reason| Failure { reason, message });
+
+        let failure = match result {
+            Ok(_) => None,
+            Err(reason) => Some(Failure { reason, message }),
+        };
         let due = context.shared.auth.backoff.record(self.ip, &user, failure, mechanisms.failure_delay);
         let metrics = &context.shared.metrics.authentication;
         let Some(respond_at) = due else {
@@ -156,13 +163,10 @@ impl SaslSession {
         };
         let success_label = if self.identity.is_some() { "renewed" } else { "ok" };
         metrics.record(mechanism.name(), if result.is_ok() { success_label } else { "failed" });
+
         let response = match result {
             Ok((message, valid_for)) => {
-                let lifetime = valid_for
-                    .into_iter()
-                    .chain(enabled.session_lifetime)
-                    .min()
-                    .map(|duration| duration.min(SESSION_LIFETIME_MAX));
+                let lifetime = session_lifetime(valid_for, enabled.session_lifetime);
                 let expires_at = lifetime.map(|duration| respond_at + duration);
                 self.identity = Some(Identity { principal: Principal::user(&user), mechanism, expires_at });
                 self.step = Step::Handshake;
@@ -179,12 +183,22 @@ impl SaslSession {
     }
 }
 
+/// The shorter of the token's remaining lifetime and the configured one, or `None` if neither limits the session.
+fn session_lifetime(token: Option<Duration>, configured: Option<Duration>) -> Option<Duration> {
+    let shortest = [token, configured].into_iter().flatten().min()?;
+    Some(shortest.min(SESSION_LIFETIME_MAX))
+}
+
 fn is_sasl(api: ApiKey) -> bool {
     matches!(api, ApiKey::SaslHandshake | ApiKey::SaslAuthenticate)
 }
 
 fn success_response(message: String, lifetime: Option<Duration>) -> Response {
-    let session_ms = lifetime.map_or(0, |time| i64::try_from(time.as_millis()).unwrap_or(i64::MAX).max(1));
+    // On the wire, 0 means that the session does not expire.
+    let session_ms = match lifetime {
+        Some(time) => i64::try_from(time.as_millis()).unwrap_or(i64::MAX).max(1),
+        None => 0,
+    };
     message!(SaslAuthenticateResponse { auth_bytes: message.into(), session_lifetime_ms: session_ms }).into()
 }
 

@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
 use super::backoff::network;
@@ -37,25 +37,29 @@ pub(super) struct UnauthenticatedSlot<'a> {
 impl UnauthenticatedConnections {
     /// Adds a connection, first evicting another if there are already `max` or more.
     pub(super) fn add(&self, ip: IpAddr, max: usize) -> UnauthenticatedSlot<'_> {
-        let mut table = self.lock();
-        if table.count >= max
-            && let Some(&(_, oldest, network)) = table.ranks.last()
-            && let Some(eviction) = table.update(network, |connections| connections.remove(&oldest))
-        {
-            eviction.cancel();
+        let mut table = self.0.lock();
+        if table.count >= max {
+            table.evict();
         }
+
         table.last_id -= 1;
-        let (network, id, eviction) = (network(ip), table.last_id, CancellationToken::new());
+        let network = network(ip);
+        let id = table.last_id;
+        let eviction = CancellationToken::new();
         table.update(network, |connections| connections.insert(id, eviction.clone()));
         UnauthenticatedSlot { connections: self, network, id, eviction }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Table> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Table {
+    /// Evicts the oldest connection of the network with the most connections.
+    fn evict(&mut self) {
+        let Some(&(_, oldest, network)) = self.ranks.last() else { return };
+        if let Some(eviction) = self.update(network, |connections| connections.remove(&oldest)) {
+            eviction.cancel();
+        }
+    }
+
     fn update<T>(&mut self, network: IpAddr, change: impl FnOnce(&mut ConnectionsById) -> T) -> T {
         let rank = |connections: &ConnectionsById| {
             connections.last_key_value().map(|(oldest, _)| (connections.len(), *oldest, network))
@@ -83,7 +87,7 @@ impl UnauthenticatedSlot<'_> {
 
 impl Drop for UnauthenticatedSlot<'_> {
     fn drop(&mut self) {
-        self.connections.lock().update(self.network, |connections| connections.remove(&self.id));
+        self.connections.0.lock().update(self.network, |connections| connections.remove(&self.id));
     }
 }
 
@@ -98,7 +102,7 @@ mod tests {
         let are_evicted = slots.each_ref().map(|slot| slot.eviction.is_cancelled());
         assert_eq!(are_evicted, [false, true, true, true, false, false, false]);
         drop(slots);
-        let table = connections.lock();
+        let table = connections.0.lock();
         assert_eq!((table.count, table.by_network.len(), table.ranks.len()), (0, 0, 0));
     }
 }

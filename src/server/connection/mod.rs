@@ -30,9 +30,10 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use self::output::Output;
 use super::admission::{Admission, Blocked, MemoryCost, PRODUCE_COPIES, RequestMemory, ReserveMode};
 use super::authentication::SaslSession;
+pub(super) use super::close_reason::CloseReason;
 use super::context::Context;
 use super::faults::{Handling, InjectedFault};
-use super::frames::{FrameBuffer, FrameError, FramePrefix};
+use super::frames::{FrameBuffer, FramePrefix};
 use super::handlers::api_versions;
 use super::offload::{self, LONG_COST};
 use super::registry::Registration;
@@ -51,43 +52,10 @@ const IN_FLIGHT_MAX: usize = 32;
 /// A client that transfers nothing for this long is disconnected if other clients are waiting for memory that it holds.
 const STALL_TIME: Duration = Duration::from_secs(5);
 /// How long a long poll may hold request memory before it can be interrupted. After this time it completes early if
-/// other requests are
-/// waiting for that memory.
+/// other requests are waiting for that memory.
 const LONG_POLL_MIN: Duration = Duration::from_millis(250);
 /// How far ahead an unused timer is set.
 const FAR_FUTURE: Duration = Duration::from_hours(365 * 24);
-
-/// Why a connection was closed.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum CloseReason {
-    #[error("the client closed it")]
-    Closed,
-    #[error("{0}")]
-    Io(#[from] std::io::Error),
-    #[error("{0}")]
-    Frame(#[from] FrameError),
-    #[error("{0}")]
-    Wire(#[from] WireError),
-    #[error("it was idle for too long")]
-    Idle,
-    #[error("a frame did not arrive in time")]
-    FrameTimeout,
-    #[error("the client is not reading its responses")]
-    NotReading,
-    #[error("it stalled while holding memory that other clients need")]
-    Stalled,
-    #[error("a {} request needs more than the {max} bytes that the process's memory limit allows", api.name())]
-    OutOfMemory { api: ApiKey, max: usize },
-    #[error("{0}")]
-    Rejected(&'static str),
-    /// The client did not complete the TLS handshake or the initial SASL authentication.
-    #[error("{0}")]
-    Unauthenticated(String),
-    #[error("the server is stopping")]
-    Stopping,
-    #[error("it was closed by test control")]
-    ClosedByTest,
-}
 
 /// A request that has started and whose response has not been encoded yet.
 struct InFlight {
@@ -184,7 +152,8 @@ pub(super) struct Connection<S> {
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Creates the connection for a client that has passed authentication, if the listener requires any.
     pub(super) fn of(stream: S, context: Context, sasl: Option<SaslSession>) -> Self {
-        let (shared, stop) = (&context.shared, context.stop.clone());
+        let shared = &context.shared;
+        let stop = context.stop.clone();
         let config = shared.handle.config();
         let memory = shared.handle.memory().clone();
         let frame_bytes_max = usize::try_from(config.socket_request_max_bytes).unwrap_or(0);
@@ -258,7 +227,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             match self.start_next().await {
                 Ok(true) => {}
                 Ok(false) => return,
-                Err(Blocked::ByEarlierRequests) => return self.is_blocked = true,
+                Err(Blocked::ByEarlierRequests) => {
+                    self.is_blocked = true;
+                    return;
+                }
                 Err(Blocked::Stopping) => self.is_stopping = true,
             }
         }
@@ -281,20 +253,25 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Takes the next frame if it is complete. Otherwise reserves buffer space for more of it.
     async fn receive(&mut self) -> Result<(), Blocked> {
-        let peeked = self.frames.peek().unwrap_or_else(|error| {
-            self.close_malformed(error);
-            None
-        });
-        let Some(prefix) = peeked else { return Ok(()) };
+        let prefix = match self.frames.peek() {
+            Ok(Some(prefix)) => prefix,
+            Ok(None) => return Ok(()),
+            Err(error) => {
+                self.close_malformed(error);
+                return Ok(());
+            }
+        };
         if !self.may_start(&prefix) {
             return Err(Blocked::ByEarlierRequests);
         }
+
         let Some(frame) = self.frames.take(&prefix) else {
             let allowed = self.admission.admit_partial(&prefix, self.frames.buffered(), self.reserve_mode()).await?;
             self.frames.allow(allowed);
             self.last_activity = Instant::now();
             return Ok(());
         };
+
         offload::pause().await;
         offload::prepare(cost::of_frame(prefix.api_key, frame.len())).await;
         match self.inspect(&frame) {
@@ -311,11 +288,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             self.registration.set_client_id(&self.context.client_id);
         }
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
+
         let (min, max) = api.served();
-        let is_supported = (min..=max).contains(&header.version);
-        let footprint = is_supported.then(|| Request::footprint(api, header.version, &body)).transpose()?;
-        let (decoded_bytes, elements) =
-            footprint.map_or((0, 0), |footprint| (footprint.heap_bytes, footprint.elements));
+        let (decoded_bytes, elements) = if (min..=max).contains(&header.version) {
+            let footprint = Request::footprint(api, header.version, &body)?;
+            (footprint.heap_bytes, footprint.elements)
+        } else {
+            // The body of an unsupported version is never decoded.
+            (0, 0)
+        };
         let cost = MemoryCost::of(api, frame.len(), decoded_bytes, elements);
         let max = self.context.handle().memory().operation_bytes_max();
         if cost.largest() > max {
@@ -360,6 +341,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         tracing::trace!(api = api.name(), version = header.version, correlation_id = header.correlation_id, "request");
         self.throttle.begin(&self.context, api, frame_bytes);
         let timer = RequestMetrics::start(api.name(), api as usize);
+
         let is_long_poll = dispatch::is_exclusive(api.code()) && memory.request.is_some();
         self.context.interrupt = is_long_poll.then(|| self.context.stop.child_token());
         let items_cost = cost::of_items(elements);
@@ -372,15 +354,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             result => result?,
         };
         let is_long = request.is_long;
-        if let Some((interrupt, reservation)) = self.context.interrupt.take().zip(memory.request.as_ref()) {
+        if let Some(interrupt) = self.context.interrupt.take()
+            && let Some(reservation) = &memory.request
+        {
             work = interrupted_by_contention(work, interrupt, reservation.pool().clone());
         }
+
         // A request that may be parked can wait a long time, so release the connection's reference to its memory now.
         // The runtime keeps its own reference for as long as it needs the memory.
         if dispatch::is_parked(api) {
             self.admission.release(&mut memory);
             body = Bytes::new();
-        } else if memory.produce.take().is_some() {
+        } else if memory.produce.is_some() {
+            memory.produce = None;
             body = Bytes::new();
         }
         let Header { version, correlation_id, .. } = header;
@@ -395,14 +381,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if version < min || version > max {
             return Err(WireError::UnsupportedVersion { api, version });
         }
+
         // Leave before taking a slot in the runtime's queue, so that no slot is held during the wait for a thread.
         offload::prepare(request.cost).await;
-        if let Some(session) = self.sasl.as_mut().filter(|session| session.intercepts(api)) {
+        if let Some(session) = &mut self.sasl
+            && session.intercepts(api)
+        {
             offload::prepare(session.cost_of_next(body.len())).await;
             let work = session.start(&self.context, api, body.clone())?;
             self.closing = session.has_failed().then_some(CloseReason::Rejected("its SASL session has expired"));
             return Ok(work);
         }
+
         let decode = || Request::decode(api, version, body.clone());
         let faults = &self.context.shared.faults;
         let injected = if faults.has_any(api) { faults.intercept(&self.context, decode()?).await } else { None };
@@ -503,11 +493,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if self.throttle.poll_resumed(context).is_ready() {
             return Poll::Ready(Event::Resumed);
         }
-        if !self.is_blocked
-            && self.closing.is_none()
-            && !self.is_stopping
-            && let Poll::Ready(read) = pin!(self.stream.read_buf(self.frames.read_buffer())).poll(context)
-        {
+        let may_read = !self.is_blocked && self.closing.is_none() && !self.is_stopping;
+        if may_read && let Poll::Ready(read) = pin!(self.stream.read_buf(self.frames.read_buffer())).poll(context) {
             return Poll::Ready(match read {
                 Ok(0) => Event::Close(CloseReason::Closed),
                 Ok(bytes) => Event::BytesRead(bytes),
@@ -570,7 +557,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     async fn write(&mut self) -> Result<(), CloseReason> {
-        let (admission, in_flight) = (&self.admission, &mut self.in_flight);
+        let admission = &self.admission;
+        let in_flight = &mut self.in_flight;
         // The closure only reads `in_flight`, but borrows it mutably to stay `Send`. A shared borrow is not `Send`,
         // because `Work` is not `Sync`.
         let blocks_others = move || {
@@ -585,15 +573,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// When and why to close the connection, if it is waiting for the client.
     fn deadline(&self) -> Option<(Instant, CloseReason)> {
-        if let Some(deadline) = self.admission.deadline().filter(|_| !self.is_blocked) {
-            let stall_deadline = self.admission.pools().next().map(|_| self.last_activity + STALL_TIME);
-            let earlier_stall = stall_deadline.filter(|stall_deadline| *stall_deadline < deadline);
-            return Some(earlier_stall.map_or((deadline, CloseReason::FrameTimeout), |stall_deadline| {
-                (stall_deadline, CloseReason::Stalled)
-            }));
+        if !self.is_blocked
+            && let Some(frame_deadline) = self.admission.deadline()
+        {
+            let holds_memory = self.admission.pools().next().is_some();
+            if holds_memory && self.last_activity + STALL_TIME < frame_deadline {
+                return Some((self.last_activity + STALL_TIME, CloseReason::Stalled));
+            }
+            return Some((frame_deadline, CloseReason::FrameTimeout));
         }
-        let idle = self.idle_timeout.filter(|_| self.in_flight.is_empty())?;
-        Some((self.last_activity + idle, CloseReason::Idle))
+        if !self.in_flight.is_empty() {
+            return None;
+        }
+        Some((self.last_activity + self.idle_timeout?, CloseReason::Idle))
     }
 
     /// Gives a client that has reached its deadline more time, if it qualifies. Returns whether it did.

@@ -10,9 +10,10 @@ use std::time::Duration;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, timeout_at};
 
-use super::{CloseReason, STALL_TIME};
+use super::STALL_TIME;
 use crate::memory::{Pool, Reservation};
 use crate::protocol::{Response, Segments, WireError};
+use crate::server::close_reason::CloseReason;
 use crate::server::offload;
 
 /// Buffered responses are written once they reach this size. A single response larger than this is charged to the
@@ -52,10 +53,13 @@ impl Output {
         let len_before = self.segments.len();
         response.encode_segments(version, correlation_id, &mut self.segments)?;
         let bytes = self.segments.len() - len_before;
-        if let Some(mut memory) = memory.or_else(|| (bytes > BUFFER_BYTES).then(|| self.pool.charge(0))) {
-            memory.resize(bytes);
-            self.memory.push(memory);
-        }
+        let mut memory = match memory {
+            Some(memory) => memory,
+            None if bytes > BUFFER_BYTES => self.pool.charge(0),
+            None => return Ok(()),
+        };
+        memory.resize(bytes);
+        self.memory.push(memory);
         Ok(())
     }
 
@@ -99,7 +103,8 @@ impl Output {
                 return Err(CloseReason::NotReading);
             }
             let is_contended = |memory: &Reservation| memory.pool().is_contended();
-            if self.segments.len() == remaining && (self.memory.iter().any(is_contended) || blocks_others()) {
+            let has_stalled = self.segments.len() == remaining;
+            if has_stalled && (self.memory.iter().any(is_contended) || blocks_others()) {
                 return Err(CloseReason::Stalled);
             }
         }

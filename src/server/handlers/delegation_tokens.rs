@@ -29,8 +29,10 @@ pub(in crate::server) fn create(
     version: i16,
     request: CreateDelegationTokenRequest,
 ) -> CreateDelegationTokenResponse {
-    let owner = request.owner_principal_type.zip(request.owner_principal_name).filter(|(_, name)| !name.is_empty());
-    let (owner_type, owner_name) = owner.unwrap_or_else(|| (USER.into(), principal.name().into()));
+    let (owner_type, owner_name) = match (request.owner_principal_type, request.owner_principal_name) {
+        (Some(owner_type), Some(name)) if !name.is_empty() => (owner_type, name),
+        _ => (USER.into(), principal.name().into()),
+    };
     let mut response = message!(CreateDelegationTokenResponse {
         error_code: error(principal),
         principal_type: owner_type,

@@ -14,14 +14,15 @@ where
     let mut partition_positions = BTreeMap::new();
     for (topic, partitions) in topics {
         for (index, partition) in partitions {
-            let topic_position = *topic_positions.entry(topic.clone()).or_insert_with(|| {
+            let topic_position = *topic_positions.entry(topic.clone()).or_insert(unique.len());
+            if topic_position == unique.len() {
                 unique.push((topic.clone(), Vec::new()));
-                unique.len() - 1
-            });
-            let Some((_, entries)) = unique.get_mut(topic_position) else { continue };
+            }
+            let (_, entries) = unique.get_mut(topic_position).expect("every position has a topic");
+
             let partition_position = *partition_positions.entry((topic_position, index)).or_insert(entries.len());
             match entries.get_mut(partition_position) {
-                Some(earlier) => earlier.1 = partition,
+                Some((_, earlier)) => *earlier = partition,
                 None => entries.push((index, partition)),
             }
         }

@@ -25,10 +25,12 @@ use crate::types::{ErrorCode, MetadataImage, TopicImage, TopicPartition};
 
 pub(in crate::server) fn describe(context: &Context, request: DescribeLogDirsRequest) -> Work<DescribeLogDirsResponse> {
     let shared = Arc::clone(&context.shared);
-    let (image, logs) = (context.handle().image(), Arc::clone(context.handle().logs()));
+    let image = context.handle().image();
+    let logs = Arc::clone(context.handle().logs());
     let mut meter = ResponseMeter::new(context.handle().config().listing_bytes_max());
     Work::running(async move {
-        match shared.read_pool.run(move || build_response(&image, &logs, request.topics.as_deref(), &mut meter)).await {
+        let build = move || build_response(&image, &logs, request.topics.as_deref(), &mut meter);
+        match shared.read_pool.run(build).await {
             Some(response) => Outcome::Response(response),
             None => Outcome::Close("describing the log directory failed"),
         }
@@ -38,7 +40,8 @@ pub(in crate::server) fn describe(context: &Context, request: DescribeLogDirsReq
 /// Handles `AlterReplicaLogDirs`. As in Kafka with one log directory, the only valid destination is the current
 /// directory.
 pub(in crate::server) fn alter(context: &Context, request: &AlterReplicaLogDirsRequest) -> AlterReplicaLogDirsResponse {
-    let (image, log_dir) = (context.handle().image(), path_of(context.handle().logs()));
+    let image = context.handle().image();
+    let log_dir = path_of(context.handle().logs());
     let mut results = Vec::new();
     for dir in &request.dirs {
         let is_log_dir = Path::new(&*dir.path) == Path::new(&log_dir);
@@ -64,7 +67,9 @@ pub(in crate::server) fn alter(context: &Context, request: &AlterReplicaLogDirsR
 
 /// The log directory's path as reported to clients.
 fn path_of(logs: &Logs) -> String {
-    std::path::absolute(logs.dir()).as_deref().unwrap_or(logs.dir()).to_string_lossy().into_owned()
+    let absolute = std::path::absolute(logs.dir());
+    let path = absolute.as_deref().unwrap_or(logs.dir());
+    path.to_string_lossy().into_owned()
 }
 
 fn build_response(
@@ -102,7 +107,8 @@ fn describe_requested(
     partitions.into_iter().filter_map(move |(name, indexes)| {
         let topic = image.topic(name)?;
         let existing_indexes = indexes.into_iter().filter(|index| (0..topic.partition_count).contains(index));
-        Some(describe_topic(logs, topic, existing_indexes)).filter(|described| !described.partitions.is_empty())
+        let described = describe_topic(logs, topic, existing_indexes);
+        if described.partitions.is_empty() { None } else { Some(described) }
     })
 }
 

@@ -14,26 +14,30 @@ pub(in crate::server) fn handle(
     request: OffsetForLeaderEpochRequest,
 ) -> OffsetForLeaderEpochResponse {
     let image = context.handle().image();
-    let results = request.topics.into_iter().map(|requested| {
+    let mut results = Vec::with_capacity(request.topics.len());
+    for requested in request.topics {
         let topic = topics::find(&image, TopicRef::Name(&requested.topic));
-        let partitions = requested.partitions.iter().map(|partition| {
+        let mut partitions = Vec::with_capacity(requested.partitions.len());
+        for partition in &requested.partitions {
             let end = topic.and_then(|topic| epoch_end_offset(context, image.leader_epoch, topic, partition));
-            let (epoch, end_offset, error) = match end {
-                Ok(Some((epoch, end_offset))) => (epoch, end_offset.0, ErrorCode::None),
-                Ok(None) => (-1, -1, ErrorCode::None),
-                Err(error) => (-1, -1, error),
-            };
-            message!(EpochEndOffset {
-                error_code: error.code(),
-                partition: partition.partition,
-                leader_epoch: epoch,
-                end_offset: end_offset,
-            })
-        });
-        let partitions = partitions.collect();
-        message!(OffsetForLeaderTopicResult { topic: requested.topic, partitions: partitions })
-    });
-    message!(OffsetForLeaderEpochResponse { topics: results.collect() })
+            partitions.push(partition_result(partition.partition, end));
+        }
+        results.push(message!(OffsetForLeaderTopicResult { topic: requested.topic, partitions: partitions }));
+    }
+    message!(OffsetForLeaderEpochResponse { topics: results })
+}
+
+fn partition_result(partition: i32, end: Result<Option<(i32, Offset)>, ErrorCode>) -> EpochEndOffset {
+    let mut result = message!(EpochEndOffset { partition: partition, leader_epoch: -1, end_offset: -1 });
+    match end {
+        Ok(Some((epoch, end_offset))) => {
+            result.leader_epoch = epoch;
+            result.end_offset = end_offset.0;
+        }
+        Ok(None) => {}
+        Err(error) => result.error_code = error.code(),
+    }
+    result
 }
 
 /// Returns a leader epoch and its end offset. The current epoch ends at the high watermark. An older epoch resolves to

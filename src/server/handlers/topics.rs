@@ -31,10 +31,11 @@ pub(super) fn partition_of(topic: &TopicImage, partition: i32) -> Result<TopicPa
 /// Validates the client's current leader epoch. A negative epoch means that the client did not set one. A fenced epoch
 /// makes the client check for log truncation.
 pub(super) fn check_leader_epoch(current: i32, requested: i32) -> Result<(), ErrorCode> {
-    match requested {
-        ..0 => Ok(()),
-        _ if requested > current => Err(ErrorCode::UnknownLeaderEpoch),
-        _ if requested < current => Err(ErrorCode::FencedLeaderEpoch),
-        _ => Ok(()),
+    if requested < 0 || requested == current {
+        Ok(())
+    } else if requested > current {
+        Err(ErrorCode::UnknownLeaderEpoch)
+    } else {
+        Err(ErrorCode::FencedLeaderEpoch)
     }
 }

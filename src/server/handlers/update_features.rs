@@ -25,17 +25,20 @@ pub(in crate::server) fn handle(context: &Context, request: &UpdateFeaturesReque
     }
     let mut response = message!(UpdateFeaturesResponse { error_message: None });
     if context.version <= RESULTS_UNTIL {
-        let results = request.feature_updates.iter();
-        let results = results.map(|update| {
-            message!(UpdatableFeatureResult { feature: update.feature.clone(), error_message: Some("NONE".into()) })
-        });
-        response.results = results.collect();
+        for update in &request.feature_updates {
+            let result = message!(UpdatableFeatureResult {
+                feature: update.feature.clone(),
+                error_message: Some("NONE".into())
+            });
+            response.results.push(result);
+        }
     }
     response
 }
 
 fn rejection_reason(update: &FeatureUpdateKey, node_id: i32) -> Option<String> {
-    let (name, level) = (&*update.feature, update.max_version_level);
+    let name = &*update.feature;
+    let level = update.max_version_level;
     let reason = match FEATURES.iter().find(|feature| feature.name == name) {
         None => format!("Local controller {node_id} does not support this feature."),
         Some(feature) if !(feature.min..=feature.max).contains(&level) => {

@@ -2,7 +2,7 @@
 //! `Acceptor` of `SocketServer`.
 
 use std::future::poll_fn;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -32,6 +32,8 @@ const BLOCKED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The minimum time between warnings that connections cannot be accepted.
 const WARNING_INTERVAL: Duration = Duration::from_mins(1);
 
+const PER_IP_LIMIT: &str = "max.connections.per.ip";
+
 /// A listener for Kafka clients.
 pub(crate) struct KafkaListener {
     pub(crate) socket: TcpListener,
@@ -47,6 +49,7 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
     let counts = Arc::new(ConnectionCounts::default());
     let mut overrides = IpOverrides::default();
     let mut connections = JoinSet::new();
+
     // Apply the dynamic configs before accepting any client, since they persist across restarts.
     let secured: Vec<_> = listeners
         .iter()
@@ -60,6 +63,7 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
             authentication::refresh(&secured, &shared.handle).await;
         }
     });
+
     let mut acceptor = Acceptor::default();
     loop {
         tokio::select! {
@@ -75,6 +79,7 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
             () = stop.cancelled() => break,
         }
     }
+
     drop(listeners);
     let all_ended = async { while connections.join_next().await.is_some() {} };
     if tokio::time::timeout(DRAIN_TIMEOUT, all_ended).await.is_err() {
@@ -104,16 +109,14 @@ struct AcceptedConnection {
 async fn accept_next(listeners: &[KafkaListener], first_index: &mut usize) -> std::io::Result<AcceptedConnection> {
     poll_fn(|context| {
         for listener in listeners.iter().cycle().skip(*first_index).take(listeners.len()) {
-            if let Poll::Ready(accepted) = listener.socket.poll_accept(context) {
-                *first_index = (*first_index + 1) % listeners.len();
-                let endpoint = Arc::clone(&listener.endpoint);
-                let to_connection = |(stream, peer): (TcpStream, SocketAddr)| AcceptedConnection {
-                    client: NewClient { stream, ip: peer.ip().to_canonical(), took_last_slot: false },
-                    security: Arc::clone(&listener.security),
-                    endpoint,
-                };
-                return Poll::Ready(accepted.map(to_connection));
-            }
+            let Poll::Ready(accepted) = listener.socket.poll_accept(context) else { continue };
+            *first_index = (*first_index + 1) % listeners.len();
+            let (stream, peer) = accepted?;
+            return Poll::Ready(Ok(AcceptedConnection {
+                client: NewClient { stream, ip: peer.ip().to_canonical(), took_last_slot: false },
+                security: Arc::clone(&listener.security),
+                endpoint: Arc::clone(&listener.endpoint),
+            }));
         }
         Poll::Pending
     })
@@ -139,11 +142,8 @@ impl Acceptor {
         shared: &Shared,
     ) -> Option<AcceptedConnection> {
         let max = self.wait_for_capacity(counts, shared).await;
-        let rate = effective_limit(
-            shared,
-            "max.connection.creation.rate",
-            shared.handle.config().max_connection_creation_rate,
-        );
+        let static_rate = shared.handle.config().max_connection_creation_rate;
+        let rate = effective_limit(shared, "max.connection.creation.rate", static_rate);
         if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
             tokio::time::sleep(wait).await;
         }
@@ -199,15 +199,17 @@ async fn acquire_permit(
     shared: &Shared,
     ip: IpAddr,
 ) -> Option<ConnectionPermit> {
-    let (image, config) = (shared.handle.image(), shared.handle.config());
-    let text =
-        image.broker_configs.get(IP_OVERRIDES).map(String::as_str).or_else(|| config.explicit_text(IP_OVERRIDES));
-    let (key, per_ip_max) = match overrides.limit(text.unwrap_or_default(), ip).await {
-        Some(max) => (IP_OVERRIDES, max),
-        None => {
-            ("max.connections.per.ip", effective_limit(shared, "max.connections.per.ip", config.max_connections_per_ip))
-        }
+    let image = shared.handle.image();
+    let config = shared.handle.config();
+    let overrides_text = match image.broker_configs.get(IP_OVERRIDES) {
+        Some(dynamic) => dynamic.as_str(),
+        None => config.explicit_text(IP_OVERRIDES).unwrap_or(""),
     };
+    let (key, per_ip_max) = match overrides.limit(overrides_text, ip).await {
+        Some(max) => (IP_OVERRIDES, max),
+        None => (PER_IP_LIMIT, effective_limit(shared, PER_IP_LIMIT, config.max_connections_per_ip)),
+    };
+
     let permit = counts.try_acquire(ip, per_ip_max);
     if permit.is_none() {
         shared.metrics.requests.record_rejected();
@@ -244,12 +246,14 @@ async fn serve_connection(
     // only costs latency.
     let _ = client.stream.set_nodelay(true);
     let gauge = ConnectionGauge::new(Arc::clone(&shared));
+
     let mut context = Context::new(Arc::clone(&shared), endpoint, host(ip), stop);
     let authenticating = shared.auth.offload.run(async move {
         let result = authentication::authenticate(client, &security, &mut context).await;
         (result, context)
     });
     let (authenticated, context) = authenticating.await;
+
     let reason = match authenticated {
         Ok((mut stream, session)) => {
             let serving = shared.offload.run(async move {

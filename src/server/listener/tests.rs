@@ -1,6 +1,7 @@
 //! Listener tests over real sockets on the loopback interface.
 
 use tokio::io::AsyncReadExt;
+use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
 use super::*;
@@ -22,7 +23,8 @@ async fn serve_with(setup: Setup) -> (TestServer, crate::runtime::mock::Inbox) {
 async fn serve_fixture(fixture: Fixture) -> (TestServer, crate::runtime::mock::Inbox) {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = socket.local_addr().unwrap();
-    let (shared, stop) = (fixture.shared, fixture.stop);
+    let shared = fixture.shared;
+    let stop = fixture.stop;
     let listeners = Arc::new([KafkaListener { socket, endpoint: endpoint(), security: Arc::default() }]);
     let task = tokio::spawn(serve(listeners, Arc::clone(&shared), stop.clone()));
     (TestServer { address, stop, task, shared }, fixture.inbox)
@@ -47,7 +49,8 @@ fn setup(max_connections: i32, per_ip: i32) -> Setup {
 async fn shutdown_closes_all_connections_and_the_port() {
     let (server, inbox) = serve_with(Setup::default()).await;
     let runtime = spawn_mock_runtime(inbox, |input| panic!("{input:?}"));
-    let (mut first, mut second) = (server.client().await, server.client().await);
+    let mut first = server.client().await;
+    let mut second = server.client().await;
     for client in [&mut first, &mut second] {
         client.send(ApiVersionsRequest::default(), 0).await.unwrap();
     }
@@ -85,7 +88,8 @@ async fn assert_second_client_waits(setup: Setup) {
 #[tokio::test(start_paused = true)]
 async fn time_at_the_limit_is_counted_and_raising_the_limit_ends_the_wait() {
     let mut fixture = Fixture::with(setup(1, 10));
-    let (shared, counts) = (Arc::clone(&fixture.shared), Arc::new(ConnectionCounts::default()));
+    let shared = Arc::clone(&fixture.shared);
+    let counts = Arc::new(ConnectionCounts::default());
     let _open = counts.try_acquire(IpAddr::from([127, 0, 0, 1]), 10);
     let mut acceptor = Acceptor::default();
     let waited = tokio::time::timeout(Duration::from_millis(2_500), acceptor.wait_for_capacity(&counts, &shared));

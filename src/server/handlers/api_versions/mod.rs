@@ -59,8 +59,10 @@ pub(in crate::server) fn unsupported() -> Work {
 /// The version in which to encode a response. It is the request's version, except that [`unsupported`] is always
 /// version 0.
 pub(in crate::server) fn response_version(response: &Response, request_version: i16) -> i16 {
-    let code = ErrorCode::UnsupportedVersion.code();
-    if matches!(response, Response::ApiVersions(response) if response.error_code == code) { 0 } else { request_version }
+    match response {
+        Response::ApiVersions(response) if response.error_code == ErrorCode::UnsupportedVersion.code() => 0,
+        _ => request_version,
+    }
 }
 
 fn check(context: &Context, request: &ApiVersionsRequest) -> Result<(), ErrorCode> {
@@ -84,11 +86,9 @@ fn check(context: &Context, request: &ApiVersionsRequest) -> Result<(), ErrorCod
 
 /// Allows letters and digits, plus `-` and `.` except at either end.
 fn is_valid_software_field(text: &str) -> bool {
-    let (first, last) = (text.chars().next(), text.chars().next_back());
-    let is_valid_edge = |edge: Option<char>| edge.is_some_and(|char| char.is_ascii_alphanumeric());
-    is_valid_edge(first)
-        && is_valid_edge(last)
-        && text.chars().all(|char| char.is_ascii_alphanumeric() || char == '-' || char == '.')
+    let is_alphanumeric = |char: char| char.is_ascii_alphanumeric();
+    let has_valid_ends = text.starts_with(is_alphanumeric) && text.ends_with(is_alphanumeric);
+    has_valid_ends && text.chars().all(|char| is_alphanumeric(char) || char == '-' || char == '.')
 }
 
 fn supported_apis(version: i16, numbering: Numbering) -> ApiVersionsResponse {

@@ -24,7 +24,7 @@ use crate::protocol::messages::{FetchRequest, FetchResponse};
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::server::authorization::RequestAuthorizer;
 use crate::server::context::Context;
-use crate::server::recent_fetches::{self, Fetched};
+use crate::server::recent_fetches::Fetched;
 use crate::server::work::{Outcome, Work};
 use crate::server::{cost, offload, throttle};
 use crate::storage::log::PartitionLog;
@@ -64,6 +64,7 @@ async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchRespons
         is_continuation: context.fetcher.continues(request.session_id, request.session_epoch),
     };
     drop(request);
+
     let image = context.handle().image();
     let removed = requested.forgotten.iter().filter_map(|key| find_partition(&image, key).ok()).collect();
     drop(image);
@@ -73,12 +74,15 @@ async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchRespons
     };
     let mut partitions = params.prepare(context, &fetch).await;
     record_fetch(context, &fetch, &partitions, removed);
+
     loop {
         let pass = read::pass(context, &partitions, params.limits(context)).await;
         if params.is_complete(context, &fetch, &pass) {
             return params.respond(context, &fetch, &partitions, pass);
         }
-        if params.delay(&partitions, pass).wait(context, &fetch, params.deadline).await == WaitEnd::Deleted {
+
+        let delayed = params.delay(&partitions, pass);
+        if delayed.wait(context, &fetch, params.deadline).await == WaitEnd::Deleted {
             params.deadline = context.handle().now();
         }
         if fetch.add_ready_partitions() {
@@ -97,7 +101,7 @@ fn record_fetch(context: &Context, fetch: &FetchContext, partitions: &[Partition
     let updated = partitions.iter().filter_map(position_of).collect();
     let fetched =
         if fetch.has_idle_partitions() { Fetched::Changes { updated, removed } } else { Fetched::All(updated) };
-    recent_fetches::record(context, fetched);
+    context.record_fetch(fetched);
 }
 
 /// The number of partitions that a fetch reads because of its session.
@@ -210,19 +214,21 @@ impl FetchParams {
     fn resolve(&self, context: &Context, requested: &[(PartitionKey, PartitionParams)]) -> Vec<Partition> {
         let image = context.handle().image();
         let authorizer = RequestAuthorizer::of(context);
-        let partitions = requested.iter().map(|(key, params)| {
-            let authorization = authorizer.as_ref().map_or(Ok(()), |authorizer| match &key.topic {
-                TopicKey::Id(id) => authorizer.topic_by_id(Operation::Read, *id),
-                TopicKey::Name(name) => authorizer.topic(Operation::Read, name),
-            });
+        let mut partitions = Vec::with_capacity(requested.len());
+        for (key, params) in requested {
+            let authorization = match (&authorizer, &key.topic) {
+                (None, _) => Ok(()),
+                (Some(authorizer), TopicKey::Id(id)) => authorizer.topic_by_id(Operation::Read, *id),
+                (Some(authorizer), TopicKey::Name(name)) => authorizer.topic(Operation::Read, name),
+            };
             let log = match authorization.and_then(|()| find_partition(&image, key)) {
                 Ok(_) if self.is_replica => Err(NoLog::Rejected(ErrorCode::NotLeaderOrFollower)),
                 Ok(partition) => Ok(context.handle().logs().get_or_empty(partition)),
                 Err(error) => Err(NoLog::Unknown(error)),
             };
-            Partition { key: key.clone(), params: *params, log }
-        });
-        partitions.collect()
+            partitions.push(Partition { key: key.clone(), params: *params, log });
+        }
+        partitions
     }
 
     /// If the fetch reads `__consumer_offsets`, brings that topic up to date or else fails its partitions.
@@ -282,13 +288,13 @@ impl FetchParams {
         let mut statuses = Vec::with_capacity(partitions.len());
         for ((partition, result), snapshot) in partitions.iter().zip(pass.results).zip(pass.snapshots) {
             // Every fetch from `__consumer_offsets` must renew its subscription, so its partitions are never idle.
-            let idle = self
-                .idle_log(partition, &result, snapshot)
-                .filter(|log| Some(log.partition().topic_id) != offsets_topic);
+            let idle = self.idle_log(partition, &result, snapshot);
+            let idle = idle.filter(|log| Some(log.partition().topic_id) != offsets_topic);
             let data = result.into_data(partition.key.partition, self.is_read_committed);
             statuses.push(PartitionStatus::of(&data, idle.map(|log| (Arc::clone(log), snapshot))));
             results.push((partition.key.clone(), data));
         }
+
         let response = match context.shared.fetch_sessions.finish(fetch, &statuses, context.handle().now()) {
             Ok((session_id, included)) => {
                 if session_id != NO_SESSION {

@@ -57,15 +57,14 @@ enum Precheck {
 pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limits: Limits) -> ReadPass {
     let (prechecks, snapshots): (Vec<Precheck>, Vec<LogSnapshot>) =
         partitions.iter().map(|partition| precheck(partition, limits)).unzip();
-    let readable = partitions.iter().zip(&prechecks).filter(|(_, check)| matches!(check, Precheck::Readable(..)));
-    let partition_bytes =
-        readable.fold(0usize, |sum, (partition, _)| sum.saturating_add(partition.params.max_bytes.max(1)));
-    let bytes_to_reserve = partition_bytes.min(limits.max_bytes.max(1));
     if prechecks.iter().all(|check| matches!(check, Precheck::Done(_))) {
         let results = prechecks.into_iter().filter_map(into_result).collect();
-        return ReadPass::new(results, snapshots, None);
+        return ReadPass::new(results, snapshots);
     }
-    let (checks, mut at_least_one) = (Arc::<[Precheck]>::from(prechecks), false);
+
+    let bytes_to_reserve = readable_bytes_max(partitions, &prechecks).min(limits.max_bytes.max(1));
+    let checks = Arc::<[Precheck]>::from(prechecks);
+    let mut at_least_one = false;
     loop {
         let grant = context.shared.fetch_memory.reserve(bytes_to_reserve, at_least_one).await;
         let limits = Limits { max_bytes: limits.max_bytes.min(grant.bytes()), ..limits };
@@ -79,12 +78,24 @@ pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limit
             at_least_one = true;
             continue;
         };
-        let mut pass = ReadPass::new(read.results, snapshots, None);
+
+        let mut pass = ReadPass::new(read.results, snapshots);
         // A limit cut the read short, so waiting for more data would not help.
         pass.is_final |= read.has_more;
         pass.memory = Some(grant.settle(pass.bytes));
         return pass;
     }
+}
+
+/// The sum of the size limits of the partitions that have data.
+fn readable_bytes_max(partitions: &[Partition], checks: &[Precheck]) -> usize {
+    let mut bytes = 0_usize;
+    for (partition, check) in partitions.iter().zip(checks) {
+        if matches!(check, Precheck::Readable(..)) {
+            bytes = bytes.saturating_add(partition.params.max_bytes.max(1));
+        }
+    }
+    bytes
 }
 
 /// Why a read must be retried differently.
@@ -130,11 +141,13 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
             return (Precheck::Done(PartitionResult::Failed(*error)), LogSnapshot::default());
         }
     };
+
     let appended_bytes = log.appended_bytes();
     let bounds = log.bounds();
     let end = bounds.readable_end(limits.is_read_committed);
     let snapshot = LogSnapshot { bounds, appended_bytes };
     let done = |result| (Precheck::Done(result), snapshot);
+
     if let Err(error) = topics::check_leader_epoch(limits.leader_epoch, params.current_leader_epoch) {
         return done(PartitionResult::Failed(error));
     }
@@ -150,6 +163,7 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
     if params.fetch_offset >= bounds.log_start && params.fetch_offset < end {
         return (Precheck::Readable(bounds, end), snapshot);
     }
+
     // There is nothing to read, but an empty read checks that the offset is in range and that the topic still exists.
     let empty_read = ReadLimit { max_bytes: 0, at_least_one: false, allow_partial: false };
     done(match log.read(params.fetch_offset, empty_read, end) {
@@ -178,41 +192,49 @@ fn read_all(
     let mut has_more = false;
     let mut results = Vec::with_capacity(partitions.len());
     for (partition, check) in partitions.iter().zip(checks) {
-        let result = match (check, &partition.log) {
-            (Precheck::Readable(bounds, end), Ok(log)) => {
-                // The response's first batch is returned even if it exceeds the limit. Otherwise the consumer could not
-                // make progress.
-                let max_bytes = partition.params.max_bytes.min(remaining);
-                let limit = ReadLimit { max_bytes, at_least_one: at_least_one && is_first, allow_partial: true };
-                match read(log, partition.params.fetch_offset, limit, *end) {
-                    Ok(batches) => {
-                        let ReadBatches { bytes, next_offset } = batches.ok_or(Retry::NotInMemory)?;
-                        if is_first && bytes.is_empty() && !at_least_one {
-                            return Err(Retry::FirstBatchTooLarge);
-                        }
-                        has_more |= next_offset < *end;
-                        is_first &= bytes.is_empty();
-                        remaining = remaining.saturating_sub(bytes.len());
-                        let aborted = if limits.is_read_committed && !bytes.is_empty() {
-                            log.aborted_txns(partition.params.fetch_offset, next_offset)
-                        } else {
-                            Vec::new()
-                        };
-                        // Aborted transactions below the log start offset are dropped, so the list may be incomplete if
-                        // that offset has just moved.
-                        if limits.is_read_committed && log.bounds().log_start > partition.params.fetch_offset {
-                            PartitionResult::Failed(ErrorCode::OffsetOutOfRange)
-                        } else {
-                            PartitionResult::Records(*bounds, bytes, aborted)
-                        }
-                    }
-                    Err(error) => error_result(partition, &error),
-                }
+        let (bounds, end) = match check {
+            Precheck::Readable(bounds, end) => (bounds, end),
+            Precheck::Done(result) => {
+                results.push(result.clone());
+                continue;
             }
-            (Precheck::Done(done), _) => done.clone(),
-            (Precheck::Readable(..), Err(_)) => PartitionResult::Failed(ErrorCode::UnknownServerError),
         };
-        results.push(result);
+        let Ok(log) = &partition.log else {
+            results.push(PartitionResult::Failed(ErrorCode::UnknownServerError));
+            continue;
+        };
+
+        // The response's first batch is returned even if it exceeds the limit. Otherwise the consumer could not make
+        // progress.
+        let max_bytes = partition.params.max_bytes.min(remaining);
+        let limit = ReadLimit { max_bytes, at_least_one: at_least_one && is_first, allow_partial: true };
+        let ReadBatches { bytes, next_offset } = match read(log, partition.params.fetch_offset, limit, *end) {
+            Ok(Some(batches)) => batches,
+            Ok(None) => return Err(Retry::NotInMemory),
+            Err(error) => {
+                results.push(error_result(partition, &error));
+                continue;
+            }
+        };
+        if is_first && bytes.is_empty() && !at_least_one {
+            return Err(Retry::FirstBatchTooLarge);
+        }
+        has_more |= next_offset < *end;
+        is_first &= bytes.is_empty();
+        remaining = remaining.saturating_sub(bytes.len());
+
+        let aborted = if limits.is_read_committed && !bytes.is_empty() {
+            log.aborted_txns(partition.params.fetch_offset, next_offset)
+        } else {
+            Vec::new()
+        };
+        // Aborted transactions below the log start offset are dropped, so the list may be incomplete if that offset has
+        // just moved.
+        if limits.is_read_committed && log.bounds().log_start > partition.params.fetch_offset {
+            results.push(PartitionResult::Failed(ErrorCode::OffsetOutOfRange));
+        } else {
+            results.push(PartitionResult::Records(*bounds, bytes, aborted));
+        }
     }
     Ok(Read { results, has_more })
 }
@@ -231,10 +253,10 @@ fn error_result(partition: &Partition, error: &ReadError) -> PartitionResult {
 }
 
 impl ReadPass {
-    fn new(results: Vec<PartitionResult>, snapshots: Vec<LogSnapshot>, memory: Option<Reservation>) -> Self {
+    fn new(results: Vec<PartitionResult>, snapshots: Vec<LogSnapshot>) -> Self {
         let is_final = results.iter().any(PartitionResult::is_fatal);
         let bytes = results.iter().fold(0usize, |sum, result| sum.saturating_add(result.bytes()));
-        Self { results, snapshots, bytes, is_final, memory }
+        Self { results, snapshots, bytes, is_final, memory: None }
     }
 }
 
@@ -261,33 +283,42 @@ impl PartitionResult {
 
     /// The partition's entry in the response.
     pub(super) fn into_data(self, partition: i32, is_read_committed: bool) -> PartitionData {
-        let (bounds, records, aborted, error) = match self {
+        match self {
             // For an unknown or unauthorized partition, Kafka leaves the aborted transactions at the schema's default,
             // an empty list.
-            Self::Unknown(error) => (None, Bytes::new(), Some(Vec::new()), error),
-            Self::Failed(error) => (None, Bytes::new(), None, error),
+            Self::Unknown(error) => error_data(partition, error, Some(Vec::new())),
+            Self::Failed(error) => error_data(partition, error, None),
             Self::Diverging(bounds, epoch, end) => {
                 let mut data = Self::Records(bounds, Bytes::new(), Vec::new()).into_data(partition, is_read_committed);
                 data.diverging_epoch = message!(EpochEndOffset { epoch: epoch, end_offset: end.0 });
-                return data;
+                data
             }
             Self::Records(bounds, records, aborted) => {
                 // For `read_uncommitted`, the list of aborted transactions is null, not empty.
                 let aborted = is_read_committed.then(|| aborted.iter().map(aborted_transaction).collect());
-                (Some(bounds), records, aborted, ErrorCode::None)
+                message!(PartitionData {
+                    partition_index: partition,
+                    high_watermark: bounds.high_watermark.0,
+                    last_stable_offset: bounds.last_stable_offset.0,
+                    log_start_offset: bounds.log_start.0,
+                    aborted_transactions: aborted,
+                    records: Some(records),
+                })
             }
-        };
-        let offset = |offset: fn(Bounds) -> Offset| bounds.map_or(-1, |bounds| offset(bounds).0);
-        message!(PartitionData {
-            partition_index: partition,
-            error_code: error.code(),
-            high_watermark: offset(|bounds| bounds.high_watermark),
-            last_stable_offset: offset(|bounds| bounds.last_stable_offset),
-            log_start_offset: offset(|bounds| bounds.log_start),
-            aborted_transactions: aborted,
-            records: Some(records),
-        })
+        }
     }
+}
+
+fn error_data(partition: i32, error: ErrorCode, aborted: Option<Vec<AbortedTransaction>>) -> PartitionData {
+    message!(PartitionData {
+        partition_index: partition,
+        error_code: error.code(),
+        high_watermark: -1,
+        last_stable_offset: -1,
+        log_start_offset: -1,
+        aborted_transactions: aborted,
+        records: Some(Bytes::new()),
+    })
 }
 
 fn aborted_transaction(aborted: &AbortedTxn) -> AbortedTransaction {

@@ -212,11 +212,11 @@ impl FetchSession {
             *position = self.next_position;
             self.next_position += 1;
         }
-        cached.idle = status
-            .idle
-            .as_ref()
-            .map(|(log, snapshot)| (log.watch(snapshot.bounds, &self.watcher, *position), *snapshot));
-        if cached.idle.is_none() {
+        if let Some((log, snapshot)) = &status.idle {
+            let watch = log.watch(snapshot.bounds, &self.watcher, *position);
+            cached.idle = Some((watch, *snapshot));
+        } else {
+            cached.idle = None;
             self.ready.insert(*position);
         }
 

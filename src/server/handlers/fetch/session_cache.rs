@@ -2,7 +2,9 @@
 //! `FetchSessionCache`.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::{Mutex, MutexGuard};
 
 use super::partition::{LogSnapshot, Partition, PartitionKey, PartitionParams, TopicKey};
 use super::session::{FetchSession, PartitionStatus, ReadConditions};
@@ -60,7 +62,7 @@ struct SessionUse {
 impl SessionUse {
     /// Locks the session, unless a later fetch has used it. This fetch is then stale and must not change it.
     fn lock(&self) -> Option<MutexGuard<'_, FetchSession>> {
-        let session = lock(&self.session);
+        let session = self.session.lock();
         (session.epoch() == self.epoch).then_some(session)
     }
 }
@@ -147,48 +149,49 @@ impl FetchSessionCache {
         let is_too_long =
             |topic: &TopicKey| matches!(topic, TopicKey::Name(name) if name.len() > topic_names::BYTES_MAX);
         let has_long_name = request.partitions.iter().any(|(key, _)| is_too_long(&key.topic));
-        match request.session_epoch {
-            INITIAL_EPOCH | FINAL_EPOCH => {
-                if request.session_id != NO_SESSION {
-                    lock(&self.cache).remove(request.session_id);
-                }
-                let kind = match request.session_epoch {
-                    INITIAL_EPOCH if !has_long_name => {
-                        Kind::Full { uses_topic_ids: request.uses_topic_ids, conditions: request.conditions }
-                    }
-                    _ => Kind::Sessionless,
-                };
-                Ok(FetchContext { partitions: request.partitions, kind })
+
+        let is_full = matches!(request.session_epoch, INITIAL_EPOCH | FINAL_EPOCH);
+        if !is_full {
+            if has_long_name {
+                // An overlong name closes the session. The error makes the client fall back to a full fetch.
+                self.cache.lock().remove(request.session_id);
+                return Err(ErrorCode::FetchSessionIdNotFound);
             }
-            // An overlong name closes the session. The error makes the client fall back to a full fetch.
-            _ if has_long_name => {
-                lock(&self.cache).remove(request.session_id);
-                Err(ErrorCode::FetchSessionIdNotFound)
-            }
-            _ => self.begin_incremental(request, now),
+            return self.begin_incremental(request, now);
         }
+
+        if request.session_id != NO_SESSION {
+            self.cache.lock().remove(request.session_id);
+        }
+        let kind = if request.session_epoch == INITIAL_EPOCH && !has_long_name {
+            Kind::Full { uses_topic_ids: request.uses_topic_ids, conditions: request.conditions }
+        } else {
+            Kind::Sessionless
+        };
+        Ok(FetchContext { partitions: request.partitions, kind })
     }
 
     /// The partitions of a session, or none if it does not exist.
     pub(super) fn partitions_of(&self, id: i32) -> Vec<(PartitionKey, PartitionParams)> {
-        self.session(id).map(|session| lock(&session).all_partitions()).unwrap_or_default()
+        let Some(session) = self.session(id) else { return Vec::new() };
+        session.lock().all_partitions()
     }
 
     /// The number of a session's partitions that its next fetch reads, or 0 if the session does not exist.
     pub(super) fn count_to_read(&self, id: i32, conditions: &ReadConditions, is_continuation: bool) -> usize {
         let Some(session) = self.session(id) else { return 0 };
-        let session = lock(&session);
+        let session = session.lock();
         if is_continuation && session.has_conditions(conditions) { session.ready_count() } else { session.len() }
     }
 
     fn session(&self, id: i32) -> Option<Arc<Mutex<FetchSession>>> {
-        lock(&self.cache).entries.get(&id).map(|entry| Arc::clone(&entry.session))
+        self.cache.lock().entries.get(&id).map(|entry| Arc::clone(&entry.session))
     }
 
     fn begin_incremental(&self, request: SessionRequest, now: TimestampMs) -> Result<FetchContext, ErrorCode> {
         let id = request.session_id;
-        let shared_session = lock(&self.cache).touch(id, now).ok_or(ErrorCode::FetchSessionIdNotFound)?;
-        let mut session = lock(&shared_session);
+        let shared_session = self.cache.lock().touch(id, now).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let mut session = shared_session.lock();
         session.check(request.session_epoch, request.uses_topic_ids)?;
         session.update(&request.partitions, &request.forgotten);
         if request.is_continuation && session.has_conditions(&request.conditions) {
@@ -205,11 +208,12 @@ impl FetchSessionCache {
             watcher: session.watcher().clone(),
         };
         drop(session);
+
         if used.size == 0 {
-            lock(&self.cache).remove(id);
+            self.cache.lock().remove(id);
             return Ok(FetchContext { partitions, kind: Kind::Sessionless });
         }
-        if !lock(&self.cache).resize(id, used.size, self.partitions_max) {
+        if !self.cache.lock().resize(id, used.size, self.partitions_max) {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
         Ok(FetchContext { partitions, kind: Kind::Incremental(used) })
@@ -227,10 +231,10 @@ impl FetchSessionCache {
             Kind::Sessionless => Ok((NO_SESSION, vec![true; statuses.len()])),
             Kind::Full { uses_topic_ids, conditions } => {
                 // Duplicate partitions count twice here, which only makes the check stricter.
-                let has_space = lock(&self.cache).try_make_space(self, statuses.len(), now);
+                let has_space = self.cache.lock().try_make_space(self, statuses.len(), now);
                 let id = if has_space {
                     let session = FetchSession::new(*uses_topic_ids, conditions.clone(), &fetch.partitions, statuses);
-                    lock(&self.cache).insert(session, now)
+                    self.cache.lock().insert(session, now)
                 } else {
                     NO_SESSION
                 };
@@ -238,15 +242,18 @@ impl FetchSessionCache {
             }
             Kind::Incremental(used) => {
                 let mut session = used.lock().ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
-                let results = fetch.partitions.iter().zip(statuses);
-                Ok((used.id, results.map(|((key, _), status)| session.record_result(key, status)).collect()))
+                let mut included = Vec::with_capacity(statuses.len());
+                for ((key, _), status) in fetch.partitions.iter().zip(statuses) {
+                    included.push(session.record_result(key, status));
+                }
+                Ok((used.id, included))
             }
         }
     }
 
     #[cfg(test)]
     pub(super) fn sizes(&self) -> (usize, usize) {
-        let cache = lock(&self.cache);
+        let cache = self.cache.lock();
         (cache.entries.len(), cache.partition_count)
     }
 }
@@ -284,23 +291,27 @@ impl Cache {
         if self.entries.len() < limits.slots {
             return true;
         }
+        let Some(victim) = self.eviction_victim(size, now) else { return false };
+        self.remove(victim);
+        true
+    }
+
+    /// The session that a new one of `size` partitions may evict: the least recently used if it has long been unused,
+    /// or else the smallest of the old sessions if it is smaller than the new one.
+    fn eviction_victim(&self, size: usize, now: TimestampMs) -> Option<i32> {
         let is_old = |since: TimestampMs| now.0.saturating_sub(since.0) > EVICTION_MS;
-        let least_recently_used = self.entries.iter().min_by_key(|(_, entry)| entry.last_used);
-        let smallest =
-            self.entries.iter().filter(|(_, entry)| is_old(entry.created)).min_by_key(|(_, entry)| entry.size);
-        let victim = least_recently_used
-            .filter(|(_, entry)| is_old(entry.last_used))
-            .or_else(|| smallest.filter(|(_, entry)| entry.size < size))
-            .map(|(id, _)| *id);
-        if let Some(victim) = victim {
-            self.remove(victim);
+        let (id, least_recently_used) = self.entries.iter().min_by_key(|(_, entry)| entry.last_used)?;
+        if is_old(least_recently_used.last_used) {
+            return Some(*id);
         }
-        victim.is_some()
+        let old_entries = self.entries.iter().filter(|(_, entry)| is_old(entry.created));
+        let (id, smallest) = old_entries.min_by_key(|(_, entry)| entry.size)?;
+        (smallest.size < size).then_some(*id)
     }
 
     fn insert(&mut self, session: FetchSession, now: TimestampMs) -> i32 {
         let id = loop {
-            let id = i32::try_from(self.rng.next_u64() >> 33).unwrap_or(NO_SESSION);
+            let id = i32::try_from(self.rng.next_u64() >> 33).expect("31 bits fit");
             if id != NO_SESSION && !self.entries.contains_key(&id) {
                 break id;
             }
@@ -316,10 +327,4 @@ impl Cache {
 pub(super) async fn any_change(watcher: &Watcher) {
     let mut tokens = watcher.subscribe();
     tokens.wait_for(|tokens| !tokens.is_empty()).await.map(drop).expect("the watcher keeps the channel open");
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    // Poisoning is ignored. At worst, a panic under one of these locks makes the next fetch find an unexpected epoch,
-    // and the client creates a new session.
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

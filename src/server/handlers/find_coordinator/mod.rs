@@ -22,10 +22,7 @@ pub(in crate::server) fn handle(context: &Context, request: &FindCoordinatorRequ
     if !matches!(request.key_type, GROUP | TRANSACTION | SHARE) {
         return errors::find_coordinator_error(request, context.version, ErrorCode::InvalidRequest);
     }
-    let find = |key: &str| {
-        let is_valid = request.key_type != SHARE || (context.version >= SHARE_KEY_TYPE_SINCE && is_share_key(key));
-        if is_valid { Ok(Node::of(context)) } else { Err(ErrorCode::InvalidRequest) }
-    };
+    let find = |key: &str| find_node(context, request.key_type, key);
     if context.version >= BATCHED_SINCE {
         let coordinators = request.coordinator_keys.iter().map(|key| coordinator(key, find(key)));
         return message!(FindCoordinatorResponse { coordinators: coordinators.collect() });
@@ -53,6 +50,13 @@ impl Node {
     }
 }
 
+fn find_node(context: &Context, key_type: i8, key: &str) -> Result<Node, ErrorCode> {
+    if key_type == SHARE && (context.version < SHARE_KEY_TYPE_SINCE || !is_share_key(key)) {
+        return Err(ErrorCode::InvalidRequest);
+    }
+    Ok(Node::of(context))
+}
+
 fn node_and_error(lookup: Result<Node, ErrorCode>) -> (Node, ErrorCode) {
     match lookup {
         Ok(node) => (node, ErrorCode::None),
@@ -73,11 +77,9 @@ fn coordinator(key: &StrBytes, lookup: Result<Node, ErrorCode>) -> Coordinator {
 
 /// Whether `key` has the form `group:topic_id:partition`. The group id may contain colons but must not be empty.
 fn is_share_key(key: &str) -> bool {
-    let mut parts = key.rsplitn(3, ':');
-    let (partition, topic_id, group) = (parts.next(), parts.next(), parts.next());
-    partition.is_some_and(|partition| partition.parse::<i32>().is_ok())
-        && topic_id.is_some_and(is_uuid)
-        && group.is_some_and(|group| !group.is_empty())
+    let Some((rest, partition)) = key.rsplit_once(':') else { return false };
+    let Some((group, topic_id)) = rest.rsplit_once(':') else { return false };
+    !group.is_empty() && is_uuid(topic_id) && partition.parse::<i32>().is_ok()
 }
 
 fn is_uuid(text: &str) -> bool {

@@ -26,6 +26,12 @@ const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
 /// First version whose response includes the leader epoch (KIP-320).
 const LEADER_EPOCH_SINCE: i16 = 4;
+/// First versions that accept each special timestamp.
+const MAX_TIMESTAMP_SINCE: i16 = 7;
+const EARLIEST_LOCAL_SINCE: i16 = 8;
+const LATEST_TIERED_SINCE: i16 = 9;
+const EARLIEST_PENDING_UPLOAD_SINCE: i16 = 11;
+
 const READ_COMMITTED: i8 = 1;
 
 /// An offset with its leader epoch and, for a timestamp lookup, its record's timestamp.
@@ -41,10 +47,25 @@ enum Lookup {
     /// The result is known without reading the log.
     Known(Option<OffsetResult>),
     /// The log must be searched.
-    Search { log: Arc<PartitionLog>, timestamp: i64, end: Offset, leader_epoch: i32 },
+    Search(Search),
 }
 
-type Lookups = Vec<(StrBytes, Vec<(i32, Result<Lookup, ErrorCode>)>)>;
+/// A search of a log by timestamp.
+struct Search {
+    log: Arc<PartitionLog>,
+    timestamp: i64,
+    /// The client may not read this offset or later ones.
+    end: Offset,
+    current_epoch: i32,
+}
+
+/// The lookups for one topic, each with its partition index.
+struct TopicLookups {
+    name: StrBytes,
+    partitions: Vec<(i32, Result<Lookup, ErrorCode>)>,
+}
+
+type Lookups = Vec<TopicLookups>;
 
 pub(in crate::server) fn start(context: &Context, request: ListOffsetsRequest) -> Work<ListOffsetsResponse> {
     if is_from_offsets_topic_reader(context, &request) {
@@ -56,10 +77,8 @@ pub(in crate::server) fn start(context: &Context, request: ListOffsetsRequest) -
     }
     let lookups = plan(context, request, Ok(()));
     let version = context.version;
-    let needs_search = lookups
-        .iter()
-        .flat_map(|(_, partitions)| partitions)
-        .any(|(_, lookup)| matches!(lookup, Ok(Lookup::Search { .. })));
+    let mut partitions = lookups.iter().flat_map(|topic| &topic.partitions);
+    let needs_search = partitions.any(|(_, lookup)| matches!(lookup, Ok(Lookup::Search(_))));
     if !needs_search {
         return Work::respond(build_response(lookups, version));
     }
@@ -91,22 +110,27 @@ fn plan(context: &Context, request: ListOffsetsRequest, refreshed: Result<(), Er
             *occurrences.entry((topic.name.clone(), partition.partition_index)).or_default() += 1;
         }
     }
+
     let is_read_committed = request.isolation_level == READ_COMMITTED;
-    let topics = request.topics.into_iter().map(|topic| {
+    let mut lookups = Lookups::new();
+    for topic in request.topics {
         let is_ready = if &*topic.name == OFFSETS_TOPIC { refreshed } else { Ok(()) };
         let topic_lookup = is_ready.and_then(|()| topics::find(&image, TopicRef::Name(&topic.name)));
-        let partitions = topic.partitions.iter().filter_map(|partition| {
+        let mut partitions = Vec::new();
+        for partition in &topic.partitions {
             // A partition that is listed more than once gets a single entry, with an error.
-            let lookup = match occurrences.remove(&(topic.name.clone(), partition.partition_index))? {
-                1 => topic_lookup.and_then(|topic| lookup(context, topic, partition, is_read_committed)),
-                _ => Err(ErrorCode::InvalidRequest),
+            let lookup = match occurrences.remove(&(topic.name.clone(), partition.partition_index)) {
+                Some(1) => topic_lookup.and_then(|topic| lookup(context, topic, partition, is_read_committed)),
+                Some(_) => Err(ErrorCode::InvalidRequest),
+                None => continue,
             };
-            Some((partition.partition_index, lookup))
-        });
-        let partitions = partitions.collect();
-        (topic.name, partitions)
-    });
-    topics.filter(|(_, partitions): &(_, Vec<_>)| !partitions.is_empty()).collect()
+            partitions.push((partition.partition_index, lookup));
+        }
+        if !partitions.is_empty() {
+            lookups.push(TopicLookups { name: topic.name, partitions });
+        }
+    }
+    lookups
 }
 
 fn lookup(
@@ -121,70 +145,75 @@ fn lookup(
     let log = context.handle().logs().get(partition);
     let bounds = log.as_ref().map(|log| log.bounds()).unwrap_or_default();
     let end = bounds.readable_end(is_read_committed);
-    let known_offset = |offset: Offset, leader_epoch| {
-        Ok(Lookup::Known(Some(OffsetResult { timestamp: -1, offset: offset.0, leader_epoch })))
-    };
-    let offset_with_its_epoch = |offset| {
-        known_offset(offset, log.as_ref().map_or(current_epoch, |log| log.leader_epoch_at(offset, current_epoch)))
-    };
-    match requested.timestamp {
-        LATEST => known_offset(end, current_epoch),
-        EARLIEST => offset_with_its_epoch(bounds.log_start),
-        EARLIEST_LOCAL if context.version >= 8 => offset_with_its_epoch(bounds.log_start),
+
+    let version = context.version;
+    let offset = match requested.timestamp {
+        LATEST => return Ok(known_offset(end, current_epoch)),
+        EARLIEST => bounds.log_start,
+        EARLIEST_LOCAL if version >= EARLIEST_LOCAL_SINCE => bounds.log_start,
         // There is no tiered storage.
-        LATEST_TIERED if context.version >= 9 => Ok(Lookup::Known(None)),
-        EARLIEST_PENDING_UPLOAD if context.version >= 11 => Ok(Lookup::Known(None)),
-        MAX_TIMESTAMP if context.version < 7 => Err(ErrorCode::UnsupportedVersion),
-        MAX_TIMESTAMP | 0.. => Ok(match log {
-            Some(log) => Lookup::Search { log, timestamp: requested.timestamp, end, leader_epoch: current_epoch },
-            None => Lookup::Known(None),
-        }),
-        _ => Err(ErrorCode::UnsupportedVersion),
-    }
+        LATEST_TIERED if version >= LATEST_TIERED_SINCE => return Ok(Lookup::Known(None)),
+        EARLIEST_PENDING_UPLOAD if version >= EARLIEST_PENDING_UPLOAD_SINCE => return Ok(Lookup::Known(None)),
+        MAX_TIMESTAMP if version < MAX_TIMESTAMP_SINCE => return Err(ErrorCode::UnsupportedVersion),
+        timestamp @ (MAX_TIMESTAMP | 0..) => {
+            let Some(log) = log else { return Ok(Lookup::Known(None)) };
+            return Ok(Lookup::Search(Search { log, timestamp, end, current_epoch }));
+        }
+        _ => return Err(ErrorCode::UnsupportedVersion),
+    };
+    let leader_epoch = log.map_or(current_epoch, |log| log.leader_epoch_at(offset, current_epoch));
+    Ok(known_offset(offset, leader_epoch))
+}
+
+fn known_offset(offset: Offset, leader_epoch: i32) -> Lookup {
+    Lookup::Known(Some(OffsetResult { timestamp: -1, offset: offset.0, leader_epoch }))
 }
 
 fn build_response(lookups: Lookups, version: i16) -> ListOffsetsResponse {
-    let topics = lookups.into_iter().map(|(name, partitions)| {
-        let partitions = partitions.into_iter().map(|(index, lookup)| {
-            let (result, error) = match lookup.and_then(resolve) {
-                Ok(offset_result) => (offset_result, ErrorCode::None),
-                Err(error) => (None, error),
-            };
-            let no_offset = OffsetResult { timestamp: -1, offset: -1, leader_epoch: -1 };
-            let OffsetResult { timestamp, offset, leader_epoch } = result.unwrap_or(no_offset);
-            message!(ListOffsetsPartitionResponse {
-                partition_index: index,
-                error_code: error.code(),
-                timestamp: timestamp,
-                offset: offset,
-                leader_epoch: if version >= LEADER_EPOCH_SINCE { leader_epoch } else { -1 },
-            })
-        });
-        let partitions = partitions.collect();
-        message!(ListOffsetsTopicResponse { name: name, partitions: partitions })
-    });
-    message!(ListOffsetsResponse { topics: topics.collect() })
+    let mut topics = Vec::with_capacity(lookups.len());
+    for TopicLookups { name, partitions } in lookups {
+        let partitions = partitions.into_iter().map(|(index, lookup)| partition_response(index, lookup, version));
+        topics.push(message!(ListOffsetsTopicResponse { name: name, partitions: partitions.collect() }));
+    }
+    message!(ListOffsetsResponse { topics: topics })
+}
+
+fn partition_response(index: i32, lookup: Result<Lookup, ErrorCode>, version: i16) -> ListOffsetsPartitionResponse {
+    let (result, error) = match lookup.and_then(resolve) {
+        Ok(offset_result) => (offset_result, ErrorCode::None),
+        Err(error) => (None, error),
+    };
+    let no_offset = OffsetResult { timestamp: -1, offset: -1, leader_epoch: -1 };
+    let OffsetResult { timestamp, offset, leader_epoch } = result.unwrap_or(no_offset);
+    message!(ListOffsetsPartitionResponse {
+        partition_index: index,
+        error_code: error.code(),
+        timestamp: timestamp,
+        offset: offset,
+        leader_epoch: if version >= LEADER_EPOCH_SINCE { leader_epoch } else { -1 },
+    })
 }
 
 fn resolve(lookup: Lookup) -> Result<Option<OffsetResult>, ErrorCode> {
-    let (log, timestamp, end, current_epoch) = match lookup {
+    let Search { log, timestamp, end, current_epoch } = match lookup {
         Lookup::Known(result) => return Ok(result),
-        Lookup::Search { log, timestamp, end, leader_epoch } => (log, timestamp, end, leader_epoch),
+        Lookup::Search(search) => search,
     };
-    let search_result = match timestamp {
+    let failed = |error| log.error_code_for(&error);
+    let record = if timestamp == MAX_TIMESTAMP {
         // As in Kafka, this is the largest timestamp in the whole log. A `read_committed` client gets no result until
         // that record is committed.
-        MAX_TIMESTAMP => log.max_timestamp(Offset(i64::MAX)).map(|found| found.filter(|found| found.offset < end)),
-        timestamp => log.offset_for_timestamp(TimestampMs(timestamp), end),
+        let latest = log.max_timestamp(Offset(i64::MAX)).map_err(failed)?;
+        latest.filter(|record| record.offset < end)
+    } else {
+        log.offset_for_timestamp(TimestampMs(timestamp), end).map_err(failed)?
     };
-    match search_result {
-        Ok(maybe_record) => Ok(maybe_record.map(|record| OffsetResult {
-            timestamp: record.timestamp.0,
-            offset: record.offset.0,
-            leader_epoch: log.leader_epoch_at(record.offset, current_epoch),
-        })),
-        Err(error) => Err(log.error_code_for(&error)),
-    }
+    let Some(record) = record else { return Ok(None) };
+    Ok(Some(OffsetResult {
+        timestamp: record.timestamp.0,
+        offset: record.offset.0,
+        leader_epoch: log.leader_epoch_at(record.offset, current_epoch),
+    }))
 }
 
 #[cfg(test)]

@@ -108,7 +108,9 @@ struct Comparison {
 
 impl Comparison {
     fn any_partition(&mut self) -> (&'static str, i32) {
-        (TOPICS[usize::from(self.rng.below(2) == 0)], i32::try_from(self.rng.below(4)).unwrap())
+        let name = TOPICS[usize::from(self.rng.below(2) == 0)];
+        let index = i32::try_from(self.rng.below(4)).unwrap();
+        (name, index)
     }
 
     fn change_the_broker(&mut self) {
@@ -142,7 +144,10 @@ impl Comparison {
                 request.forgotten_topics_data =
                     vec![message!(ForgottenTopic { topic: name.into(), partitions: vec![index] })];
             }
-            1 => drop(self.updates.insert((name.to_owned(), index), i64::try_from(self.rng.below(6)).unwrap())),
+            1 => {
+                let offset = i64::try_from(self.rng.below(6)).unwrap();
+                self.updates.insert((name.to_owned(), index), offset);
+            }
             _ => {}
         }
         for ((name, index), offset) in std::mem::take(&mut self.updates) {
@@ -158,7 +163,8 @@ impl Comparison {
             let Some(topic_id) = image.topic(&topic.topic).map(|topic| topic.id) else { continue };
             for data in &topic.partitions {
                 let log = self.fixture.handle().logs().get_or_empty(partition(topic_id, data.partition_index));
-                if (data.error_code != 0 || !batches_of(data).is_empty()) && self.rng.below(5) != 0 {
+                let has_result = data.error_code != 0 || !batches_of(data).is_empty();
+                if has_result && self.rng.below(5) != 0 {
                     let end = log.bounds().readable_end(self.isolation_level == READ_COMMITTED);
                     self.updates.insert((topic.topic.to_string(), data.partition_index), end.0);
                 }
@@ -184,7 +190,8 @@ impl Comparison {
             settle().await;
         }
         assert!(skipping.is_finished(), "{location}: a wake-up was lost");
-        let (skipping, scanning) = (result(skipping).await, result(scanning).await);
+        let skipping = result(skipping).await;
+        let scanning = result(scanning).await;
         assert_eq!((skipping.error_code, &skipping.responses), (0, &scanning.responses), "{location}");
         self.session_ids = [skipping.session_id, scanning.session_id];
         self.epoch += 1;

@@ -138,7 +138,9 @@ async fn last_batch_is_truncated_at_the_limit_but_the_first_is_always_complete()
         let send = |max_bytes: i32, partition_max_bytes: i32| {
             let mut request = by_name("orders", &[(1, 0), (0, 0)]);
             request.max_bytes = max_bytes;
-            request.topics[0].partitions.iter_mut().for_each(|part| part.partition_max_bytes = partition_max_bytes);
+            for partition in &mut request.topics[0].partitions {
+                partition.partition_max_bytes = partition_max_bytes;
+            }
             fetch(&fixture, 12, request)
         };
         // A batch is 71 bytes with one record and 81 bytes with two.
@@ -149,7 +151,8 @@ async fn last_batch_is_truncated_at_the_limit_but_the_first_is_always_complete()
         assert_eq!(read(&send(1_000_000, 0).await), [(1, vec![0]), (0, vec![])]);
         let all = send(1_000_000, 1_000_000).await;
         assert_eq!(read(&all), [(1, vec![0]), (0, vec![0, 1, 3])]);
-        let (one_batch_bytes, three_batches_bytes) = (size(&all, 0), size(&all, 1));
+        let one_batch_bytes = size(&all, 0);
+        let three_batches_bytes = size(&all, 1);
         let limit = |bytes: usize| i32::try_from(bytes).unwrap();
         for truncated in [
             send(limit(one_batch_bytes + three_batches_bytes) - 1, 1_000_000).await,

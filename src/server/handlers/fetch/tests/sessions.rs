@@ -187,7 +187,8 @@ fn touch(sessions: &FetchSessionCache, id: i32, epoch: i32, now: TimestampMs) ->
 #[test]
 fn full_cache_evicts_a_session_unused_for_two_minutes() {
     let sessions = FetchSessionCache::new(2, 1);
-    let (old, fresh) = (open(&sessions, 1, START), open(&sessions, 1, START));
+    let old = open(&sessions, 1, START);
+    let fresh = open(&sessions, 1, START);
     assert_eq!(open(&sessions, 1, START.plus_ms(120_000)), 0, "no session can be evicted yet");
     touch(&sessions, fresh, 1, START.plus_ms(100_000)).unwrap();
     let third = open(&sessions, 1, START.plus_ms(120_001));
@@ -199,7 +200,8 @@ fn full_cache_evicts_a_session_unused_for_two_minutes() {
 #[test]
 fn old_small_session_is_evicted_by_a_larger_one() {
     let sessions = FetchSessionCache::new(2, 1);
-    let (small, large) = (open(&sessions, 2, START), open(&sessions, 5, START));
+    let small = open(&sessions, 2, START);
+    let large = open(&sessions, 5, START);
     let later = START.plus_ms(120_001);
     for id in [small, large] {
         touch(&sessions, id, 1, later).unwrap();
@@ -234,8 +236,12 @@ fn earlier_of_two_concurrent_fetches_in_a_session_fails() {
     assert_eq!(sessions.finish(&second, &[unchanged()], START), Ok((id, vec![false])));
 }
 
-/// High watermark, log start offset, and whether the partition has an error.
-type State = (i64, i64, bool);
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct State {
+    high_watermark: i64,
+    log_start: i64,
+    has_error: bool,
+}
 
 const PARTITIONS: i32 = 6;
 
@@ -254,7 +260,8 @@ impl ModelClient {
         if rng.below(12) == 0 {
             self.epoch = 0;
         }
-        let (mut partitions, mut forgotten) = (Vec::new(), Vec::new());
+        let mut partitions = Vec::new();
+        let mut forgotten = Vec::new();
         for index in 0..PARTITIONS {
             match rng.below(4) {
                 0 => {
@@ -262,7 +269,8 @@ impl ModelClient {
                     self.fetch_offsets.insert(index, offset);
                     partitions.push((key(index), params_at(offset)));
                 }
-                1 if self.fetch_offsets.len() > 1 && self.fetch_offsets.remove(&index).is_some() => {
+                1 if self.fetch_offsets.len() > 1 && self.fetch_offsets.contains_key(&index) => {
+                    self.fetch_offsets.remove(&index);
                     self.known_states.remove(&index);
                     forgotten.push(key(index));
                 }
@@ -283,8 +291,10 @@ impl ModelClient {
         actual: &BTreeMap<i32, State>,
         (id, included): (i32, Vec<bool>),
     ) {
-        for ((key, _), _) in fetch_context.partitions().iter().zip(included).filter(|(_, is_included)| *is_included) {
-            self.known_states.insert(key.partition, actual[&key.partition]);
+        for ((key, _), is_included) in fetch_context.partitions().iter().zip(included) {
+            if is_included {
+                self.known_states.insert(key.partition, actual[&key.partition]);
+            }
         }
         self.epoch = if id == 0 { 0 } else { self.epoch + 1 };
         self.id = id;
@@ -292,7 +302,7 @@ impl ModelClient {
 }
 
 fn status_of(actual: &BTreeMap<i32, State>, key: &PartitionKey) -> PartitionStatus {
-    let (high_watermark, log_start, has_error) = actual[&key.partition];
+    let State { high_watermark, log_start, has_error } = actual[&key.partition];
     let (high_watermark, log_start) = if has_error { (-1, -1) } else { (high_watermark, log_start) };
     PartitionStatus { has_records: false, has_error, is_diverging: false, high_watermark, log_start, idle: None }
 }
@@ -302,14 +312,14 @@ fn session_client_always_knows_the_current_partition_state() {
     for seed in 0..300 {
         let mut rng = Rng::from_seed(seed);
         let sessions = FetchSessionCache::new(3, seed);
-        let mut actual: BTreeMap<i32, State> = (0..PARTITIONS).map(|index| (index, (0, 0, false))).collect();
+        let mut actual: BTreeMap<i32, State> = (0..PARTITIONS).map(|index| (index, State::default())).collect();
         let mut client = ModelClient::default();
         for step in 0..60 {
             for state in actual.values_mut() {
                 match rng.below(6) {
-                    0 => state.0 += 1,
-                    1 => state.1 += 1,
-                    2 => state.2 = !state.2,
+                    0 => state.high_watermark += 1,
+                    1 => state.log_start += 1,
+                    2 => state.has_error = !state.has_error,
                     _ => {}
                 }
             }
@@ -325,8 +335,9 @@ fn session_client_always_knows_the_current_partition_state() {
             let finished = sessions.finish(&fetch_context, &statuses, START).unwrap();
             client.apply_response(&fetch_context, &actual, finished);
             for index in client.fetch_offsets.keys() {
-                let (state, known) = (actual[index], client.known_states.get(index));
-                let is_up_to_date = known.is_some_and(|known| (state.2 && known.2) || *known == state);
+                let state = actual[index];
+                let known = client.known_states.get(index);
+                let is_up_to_date = known.is_some_and(|known| (state.has_error && known.has_error) || *known == state);
                 assert!(is_up_to_date, "{location}: partition {index} is {state:?}, the client knows {known:?}");
             }
         }
