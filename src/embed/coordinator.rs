@@ -8,7 +8,7 @@ use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::protocol::errors::error_response;
 use crate::protocol::{Request, Response, messages};
-use crate::runtime::{self, Clock, Durability, Options, Reply, Runtime, random_seed};
+use crate::runtime::{self, Clock, Durability, Options, Runtime, random_seed};
 use crate::state::coordinator::{Assignors, Input};
 use crate::state::{ReplyTo, RequestContext};
 use crate::types::{Authorizer, ErrorCode};
@@ -186,9 +186,6 @@ impl Coordinator {
             authorizer: Authorizer::default(),
             request,
         };
-        match slot.submit(|to| to_input(context(to))).await.map_err(to_error)? {
-            Reply::Response(response) => Ok(response),
-            _ => Err(CoordinatorError::Ended("unexpected reply type".to_owned())),
-        }
+        slot.submit(|to| to_input(context(to))).await.map_err(to_error)
     }
 }

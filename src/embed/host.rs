@@ -23,7 +23,7 @@ use crate::http::{ControlError, Waiter};
 use crate::metrics::Metrics;
 use crate::protocol::messages::InitProducerIdRequest;
 use crate::protocol::{Response, message};
-use crate::runtime::{Clock, Handle, Input, Options, PredecessorState, Reply, Runtime, random_seed};
+use crate::runtime::{Clock, Handle, Input, Options, PredecessorState, Runtime, random_seed};
 use crate::server::chaos::Chaos;
 use crate::server::{self, ConnectionRegistry, Faults, KafkaListener, Running, ServerState};
 use crate::state::coordinator::Assignors;
@@ -318,7 +318,7 @@ impl Host {
                 .await
                 .ok()?
             {
-                Reply::Response(Response::InitProducerId(response)) => Some(response.producer_id),
+                Response::InitProducerId(response) => Some(response.producer_id),
                 _ => None,
             }
         };

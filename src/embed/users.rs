@@ -7,7 +7,7 @@ use super::StartError;
 use crate::protocol::messages::AlterUserScramCredentialsRequest;
 use crate::protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use crate::protocol::{Response, message};
-use crate::runtime::{Handle, Input, Reply, Unavailable};
+use crate::runtime::{Handle, Input, Unavailable};
 use crate::security::scram::{ITERATIONS, random_text, salted_password};
 use crate::security::{PLACEHOLDER_ERROR, is_placeholder};
 use crate::state::{RequestContext, access};
@@ -70,9 +70,7 @@ async fn create(handle: &Handle, name: &str, password: &str) -> Result<(), Strin
     let reply = async {
         handle.reserve().await?.submit(|to| Input::Access(access::Input::AlterUserScramCredentials(context(to)))).await
     };
-    let Reply::Response(Response::AlterUserScramCredentials(response)) =
-        reply.await.map_err(|error| error.to_string())?
-    else {
+    let Response::AlterUserScramCredentials(response) = reply.await.map_err(|error| error.to_string())? else {
         return Err(Unavailable::Panicked.to_string());
     };
     let failed = response.results.iter().find(|result| result.error_code != 0);

@@ -2,8 +2,7 @@
 
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::protocol::{Response, StrBytes};
-use crate::runtime::remote::{self, Output};
-use crate::runtime::{Handle, Input, Reply};
+use crate::runtime::{Call, Handle, Input, remote};
 use crate::state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
 use crate::state::metadata::TopicSpec;
 use crate::state::{ReplyTo, RequestContext};
@@ -18,7 +17,8 @@ pub(super) struct Coordinator(pub(super) Handle);
 impl Coordinator {
     /// Submits a Kafka request and returns its response.
     pub(super) async fn request(&self, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Response, ErrorCode> {
-        if let Reply::Response(response) = self.call(make_input).await? { Ok(response) } else { Err(UNEXPECTED_REPLY) }
+        let slot = self.0.reserve().await.map_err(|error| error.error_code(false))?;
+        slot.submit(make_input).await.map_err(|error| error.error_code(false))
     }
 
     /// See [`remote::Input::Heartbeat`].
@@ -26,17 +26,12 @@ impl Coordinator {
         &self,
         make_input: impl FnOnce(ReplyTo) -> RequestContext<StreamsGroupHeartbeatRequest>,
     ) -> Result<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>), ErrorCode> {
-        let output = self.remote(|to| remote::Input::Heartbeat(make_input(to))).await?;
-        if let Output::Heartbeat(response, to_create) = output {
-            Ok((*response, to_create))
-        } else {
-            Err(UNEXPECTED_REPLY)
-        }
+        self.call(|to| Call::gateway_heartbeat(make_input(to))).await
     }
 
     /// See [`remote::Input::ConfirmOwnership`].
     pub(super) async fn confirm_ownership(&self) -> Result<(), ErrorCode> {
-        self.call(|to| Input::Remote(remote::Input::ConfirmOwnership(to))).await.map(drop)
+        self.call(|to| Call::completion(Input::Remote(remote::Input::ConfirmOwnership(to)))).await
     }
 
     pub(super) async fn group_status(&self, group: &str) -> Result<GroupStatus, ErrorCode> {
@@ -72,22 +67,10 @@ impl Coordinator {
     }
 
     async fn query(&self, query: GatewayQuery) -> Result<GatewayReply, ErrorCode> {
-        if let Output::QueryResult(reply) = self.remote(|to| remote::Input::Query(to, query)).await? {
-            Ok(reply)
-        } else {
-            Err(UNEXPECTED_REPLY)
-        }
+        self.call(|to| Call::gateway_query(to, query)).await
     }
 
-    async fn remote(&self, make_input: impl FnOnce(ReplyTo) -> remote::Input) -> Result<Output, ErrorCode> {
-        if let Reply::Remote(output) = self.call(|to| Input::Remote(make_input(to))).await? {
-            Ok(*output)
-        } else {
-            Err(UNEXPECTED_REPLY)
-        }
-    }
-
-    async fn call(&self, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, ErrorCode> {
-        async { self.0.reserve().await?.submit(make_input).await }.await.map_err(|error| error.error_code(false))
+    async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, ErrorCode> {
+        self.0.call(build).await.map_err(|error| error.error_code(false))
     }
 }

@@ -4,7 +4,7 @@ use crate::config::NewTopic;
 use crate::protocol::messages::CreateTopicsRequest;
 use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::protocol::{Response, message};
-use crate::runtime::{Handle, Input, Reply, Unavailable};
+use crate::runtime::{Handle, Input, Unavailable};
 use crate::state::{RequestContext, metadata};
 use crate::types::{Authorizer, ErrorCode};
 
@@ -26,10 +26,7 @@ pub(super) async fn submit<R>(
 ) -> Result<Response, Unavailable> {
     let (client_id, client_host, authorizer) = ("streamkeeper".into(), "".into(), Authorizer::default());
     let context = |to| RequestContext { to, version, client_id, client_host, authorizer, request };
-    match handle.reserve().await?.submit(|to| input(context(to))).await? {
-        Reply::Response(response) => Ok(response),
-        _ => Err(Unavailable::Panicked),
-    }
+    handle.reserve().await?.submit(|to| input(context(to))).await
 }
 
 /// Creates topics. Returns the first topic that was rejected, if any.

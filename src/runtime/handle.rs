@@ -7,16 +7,17 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backup::Backups;
 use super::maintenance::disk_space::LowDiskSpace;
 use super::maintenance::{PassRequest, Trigger, offsets_topic};
-use super::{BusyTime, Clock, Durability, Expiry, Input, Reply, Status};
+use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Status};
 use crate::config::Config;
 use crate::memory::{Budget, Reservation};
+use crate::protocol::Response;
 use crate::state::ReplyTo;
 use crate::state::registry::RegistryImage;
 use crate::storage::log::{Logs, PartitionLog};
@@ -35,7 +36,7 @@ pub(crate) enum Unavailable {
     /// The input would grow the data while the disk is nearly full. The client should retry later.
     #[error("{0}")]
     LowDiskSpace(LowDiskSpace),
-    /// A state machine panicked, which is a bug in the broker.
+    /// A bug in the broker: a state machine panicked, or its reply does not belong to the input.
     #[error("internal error; see the broker log")]
     Panicked,
 }
@@ -55,7 +56,7 @@ impl Unavailable {
     }
 }
 
-/// The result that a caller receives.
+/// The result that the runtime sends to a caller.
 pub(crate) type Outcome = Result<Reply, Unavailable>;
 
 /// An input and the channel for its reply.
@@ -112,13 +113,25 @@ impl Handle {
         }
     }
 
+    /// Reserves a slot, submits one input and waits for its reply.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the input got no reply.
+    pub(crate) async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, Unavailable> {
+        self.reserve().await?.call(build).await
+    }
+
+    /// Waits until the inputs submitted so far and all expired timers have been processed.
+    pub(super) async fn process_due_timers(&self) -> Result<(), Unavailable> {
+        self.call(|to| Call::completion(Input::CatchUp { to })).await
+    }
+
     /// Expires a timer early and waits until its effects have been processed. Returns whether the timer existed.
     ///
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
     pub(crate) async fn expire_now(&self, timer: Expiry) -> Result<bool, Unavailable> {
-        let reply = self.reserve().await?.submit(|to| Input::ExpireNow { to, timer }).await?;
-        Ok(matches!(reply, Reply::Done(true)))
+        self.call(|to| Call::expire_now(to, timer)).await
     }
 
     /// The latest durable metadata image.
@@ -185,7 +198,7 @@ impl Handle {
     /// [`Unavailable`] if the runtime has stopped.
     pub(crate) async fn catch_up(&self) -> Result<(), Unavailable> {
         // Process timers first, because a group's offsets expire only after its members have expired.
-        self.reserve().await?.submit(|to| Input::CatchUp { to }).await?;
+        self.process_due_timers().await?;
         self.expire_now(Expiry::PeriodicChecks).await?;
         for trigger in &self.shared.maintenance_triggers {
             self.run_pass(trigger, None).await?;
@@ -269,15 +282,29 @@ impl Slot {
         self
     }
 
+    /// Submits a Kafka request without waiting. Any other input is submitted with [`Slot::call`].
+    pub(crate) fn submit(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending<Response> {
+        self.call(|to| Call::request(build(to)))
+    }
+
+    /// Submits an input of any kind without waiting.
+    #[cfg(test)]
+    pub(super) fn submit_any(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending<Reply> {
+        self.call(|to| Call::any(build(to)))
+    }
+
     /// Submits one input without waiting.
-    pub(crate) fn submit(self, build: impl FnOnce(ReplyTo) -> Input) -> Pending {
+    pub(crate) fn call<T>(self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Pending<T> {
         let (submission, pending) = self.shared.submission(&self.busy, build);
         self.permit.send(vec![Submission { memory: self.memory, ..submission }]);
         pending
     }
 
     /// Submits several inputs of one request in order, without waiting. No other request is interleaved with them.
-    pub(crate) fn submit_all<F: FnOnce(ReplyTo) -> Input>(self, builders: impl IntoIterator<Item = F>) -> Vec<Pending> {
+    pub(crate) fn call_all<T, F: FnOnce(ReplyTo) -> Call<T>>(
+        self,
+        builders: impl IntoIterator<Item = F>,
+    ) -> Vec<Pending<T>> {
         let (mut submissions, pending): (Vec<_>, _) =
             builders.into_iter().map(|build| self.shared.submission(&self.busy, build)).unzip();
         if let Some(last) = submissions.last_mut() {
@@ -323,24 +350,30 @@ impl Shared {
         }
     }
 
-    fn submission(self: &Arc<Self>, busy: &BusyTime, build: impl FnOnce(ReplyTo) -> Input) -> (Submission, Pending) {
+    fn submission<T>(
+        self: &Arc<Self>,
+        busy: &BusyTime,
+        build: impl FnOnce(ReplyTo) -> Call<T>,
+    ) -> (Submission, Pending<T>) {
         let to = ReplyTo(self.next_reply_id.fetch_add(1, Ordering::Relaxed));
         let (sender, receiver) = oneshot::channel();
-        let pending = Pending { receiver, shared: Arc::clone(self) };
-        (Submission { input: build(to), caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new() }, pending)
+        let Call { input, extract } = build(to);
+        let pending = Pending { receiver, extract, shared: Arc::clone(self) };
+        (Submission { input, caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new() }, pending)
     }
 }
 
 /// A future for a reply. It resolves once every change that the reply depends on is durable.
-pub(crate) struct Pending {
+pub(crate) struct Pending<T> {
     receiver: oneshot::Receiver<Outcome>,
+    extract: fn(Reply) -> Option<T>,
     shared: Arc<Shared>,
 }
 
-impl Pending {
+impl<T> Pending<T> {
     /// Awaits the outcomes in order. `join_all` would poll every future again whenever the task yields, which takes
     /// quadratic time.
-    pub(crate) async fn all(pending: Vec<Self>) -> Vec<Outcome> {
+    pub(crate) async fn all(pending: Vec<Self>) -> Vec<Result<T, Unavailable>> {
         let mut outcomes = Vec::with_capacity(pending.len());
         for reply in pending {
             outcomes.push(reply.await);
@@ -349,13 +382,23 @@ impl Pending {
     }
 }
 
-impl Future for Pending {
-    type Output = Outcome;
+impl<T> Future for Pending<T> {
+    type Output = Result<T, Unavailable>;
 
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Outcome> {
-        Pin::new(&mut self.receiver).poll(context).map(|received| {
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
+        let Ok(outcome) = ready!(Pin::new(&mut self.receiver).poll(context)) else {
             // The sender was dropped without a reply: the runtime stopped, or the caller's soft state was rebuilt.
-            received.unwrap_or_else(|_| Err(Handle { shared: Arc::clone(&self.shared) }.stop_reason()))
-        })
+            let handle = Handle { shared: Arc::clone(&self.shared) };
+            return Poll::Ready(Err(handle.stop_reason()));
+        };
+        let reply = outcome?;
+        Poll::Ready((self.extract)(reply).ok_or_else(unexpected_reply::<T>))
     }
+}
+
+/// Logs a reply that does not belong to its input. The contents are left out because they may be a client's data.
+#[cold]
+fn unexpected_reply<T>() -> Unavailable {
+    tracing::error!(expected = std::any::type_name::<T>(), "a state machine sent a reply of the wrong type");
+    Unavailable::Panicked
 }

@@ -5,6 +5,7 @@
 //!
 //! The main submodules, starting with the path of a request:
 //!
+//! - `handle` and `calls`: how callers submit inputs, and the type of the reply to each input.
 //! - `sequencer`: the task that owns the engine, puts all inputs in one order and collects their results in commit
 //!   batches.
 //! - `engine`: all state machines together. It turns one input into a journal entry and replies, without any I/O.
@@ -24,6 +25,7 @@
 mod assignments;
 mod backup;
 mod busy;
+mod calls;
 mod checkpoint;
 mod clock;
 mod commit;
@@ -59,6 +61,7 @@ pub(crate) use backup::{
     BackupContents, BackupView, StoredGroup, StoredPartition, StoredTopic, ViewError, finish_restore,
 };
 pub(crate) use busy::BusyTime;
+pub(crate) use calls::{AppendReply, Call};
 pub(crate) use checkpoint::dumps::dumps_in;
 pub(crate) use checkpoint::rewrite::rewrite;
 pub use clock::Clock;

@@ -21,10 +21,10 @@ use super::{BATCHES_QUEUED_MAX, Clock, Handle, Loaded, Reply, Status, assignment
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::protocol::Response;
-use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInventory};
+use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::state::coordinator::remote::{GatewayQuery, GroupInventory};
 use crate::state::coordinator::{self, Assignors};
-use crate::state::metadata::{self, TopicSpec, TopicValue};
+use crate::state::metadata::{self, TopicValue};
 use crate::state::{Env, ReplyTo, RequestContext};
 use crate::storage::journal::Entry;
 use crate::storage::log::Logs;
@@ -61,13 +61,6 @@ pub(crate) enum Input {
     ConfirmOwnership(ReplyTo),
 }
 
-/// The replies that only the gateway's runtime sends.
-#[derive(Debug)]
-pub(crate) enum Output {
-    Heartbeat(Box<StreamsGroupHeartbeatResponse>, Vec<TopicSpec>),
-    QueryResult(GatewayReply),
-}
-
 impl Engine {
     pub(super) fn step_remote(&mut self, input: Input, step: &mut Step) {
         match input {
@@ -82,13 +75,7 @@ impl Engine {
                         machine.query(&query)
                     });
                 if let Some((value, required_lsn)) = result {
-                    self.finish(
-                        Vec::new(),
-                        required_lsn,
-                        vec![(to, Box::new(Output::QueryResult(value)))],
-                        Reply::Remote,
-                        step,
-                    );
+                    self.finish(Vec::new(), required_lsn, vec![(to, Box::new(value))], Reply::GatewayQuery, step);
                 }
             }
             Input::ConfirmOwnership(to) => {
@@ -114,7 +101,7 @@ impl Engine {
             step.replies.iter_mut().find(|outgoing| outgoing.to == to)
             && let Reply::Response(Response::StreamsGroupHeartbeat(response)) = reply
         {
-            *reply = Reply::Remote(Box::new(Output::Heartbeat(std::mem::take(response), to_create)));
+            *reply = Reply::GatewayHeartbeat(std::mem::take(response), to_create);
         }
     }
 

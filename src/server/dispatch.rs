@@ -13,7 +13,7 @@ use crate::protocol::apis::Payload;
 use crate::protocol::errors::{error_response, set_error_message};
 use crate::protocol::messages::JoinGroupRequest;
 use crate::protocol::{ApiKey, Exchange, Request, Response, message};
-use crate::runtime::{Input, Pending, Reply, Slot, Unavailable};
+use crate::runtime::{Input, Pending, Slot, Unavailable};
 use crate::state::access::{self, Input as Access};
 use crate::state::coordinator::Input as Coordinator;
 use crate::state::metadata::{Input as Metadata, list_partition_reassignments};
@@ -84,7 +84,7 @@ macro_rules! routes {
 /// stops.
 ///
 /// The frame is freed during the wait. `stub` keeps the fields that an error response needs.
-fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending: Pending) -> Work<T> {
+fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending: Pending<Response>) -> Work<T> {
     let (stop, version) = (context.stop.clone(), context.version);
     Work::relaying(async move {
         let outcome = tokio::select! {
@@ -92,7 +92,7 @@ fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending
             outcome = pending => outcome,
             () = stop.cancelled() => Err(Unavailable::Stopping),
         };
-        outcome.or_else(|reason| Ok(Reply::Response(unavailable_response(&stub, version, reason))))
+        outcome.or_else(|reason| Ok(unavailable_response(&stub, version, reason)))
     })
 }
 

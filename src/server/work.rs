@@ -8,7 +8,7 @@ use futures_util::FutureExt;
 
 use crate::memory::Reservation;
 use crate::protocol::Response;
-use crate::runtime::{Pending, Reply, Unavailable};
+use crate::runtime::{Pending, Unavailable};
 
 /// The result of handling a request. `T` is the API's response type, or [`Response`] once the type has been erased.
 #[derive(Debug)]
@@ -55,7 +55,7 @@ pub(super) enum Work<T = Response> {
     /// The outcome is already known.
     Done(Outcome<T>),
     /// The runtime's reply will be the response.
-    Submitted(Pending),
+    Submitted(Pending<Response>),
     /// An async handler, polled once this request is the connection's oldest.
     Running(Pin<Box<dyn Future<Output = Outcome> + Send>>),
     /// The request turned out to be long work. It has had no effect, and must be started again off the worker.
@@ -72,7 +72,7 @@ impl<T: Into<Response> + 'static> Work<T> {
 
     /// Wraps an async handler that forwards a state machine's response. The response's type is not checked here,
     /// because the state machine has already checked it.
-    pub(super) fn relaying(reply: impl Future<Output = Result<Reply, Unavailable>> + Send + 'static) -> Self {
+    pub(super) fn relaying(reply: impl Future<Output = Result<Response, Unavailable>> + Send + 'static) -> Self {
         Self::Running(Box::pin(reply.map(outcome_of_reply)))
     }
 
@@ -109,10 +109,9 @@ impl Work {
 }
 
 /// Converts the runtime's reply to an outcome.
-fn outcome_of_reply(reply: Result<Reply, Unavailable>) -> Outcome {
+fn outcome_of_reply(reply: Result<Response, Unavailable>) -> Outcome {
     match reply {
-        Ok(Reply::Response(response)) => Outcome::Response(response),
-        Ok(_) => Outcome::Unavailable(Unavailable::Panicked),
+        Ok(response) => Outcome::Response(response),
         Err(unavailable) => Outcome::Unavailable(unavailable),
     }
 }

@@ -15,7 +15,7 @@ use super::sampler::{Sampler, query_stats};
 use crate::config::nearest;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::protocol::{Response, StrBytes, message};
-use crate::runtime::{Handle, Input, Reply, Unavailable};
+use crate::runtime::{Call, Handle, Input, Unavailable};
 use crate::server::blocking::in_place;
 use crate::server::lookups;
 use crate::state::coordinator::stats::StatsQuery;
@@ -160,10 +160,7 @@ pub(super) enum ExplainError {
 /// Queries the coordinator for the state of a group.
 pub(super) async fn query_group(handle: &Handle, group: &str) -> Result<GroupExplanation, Unavailable> {
     let group = GroupId::from(group);
-    match handle.reserve().await?.submit(|to| Input::Explain { to, group }).await? {
-        Reply::Explanation(explained) => Ok(*explained),
-        _ => Err(Unavailable::Panicked),
-    }
+    handle.call(|to| Call::explain(to, group)).await
 }
 
 /// Builds the explanation, without warnings. Returns `None` if the group does not exist.

@@ -34,13 +34,11 @@ pub(crate) use parsed::ParsedSchemas;
 use super::responses::{HttpResponse, with_content_type};
 use super::{HttpAuth, Service};
 use crate::memory::{Pool, Purpose};
-use crate::runtime::{Handle, Input, Reply, Unavailable};
+use crate::runtime::{self, Handle, Unavailable};
 use crate::schema::SchemaError;
 use crate::schema::wire::SchemaKey;
 use crate::server::{Running, ServerState};
-use crate::state::registry::{
-    self, Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue,
-};
+use crate::state::registry::{Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue};
 use crate::storage::disk::DescriptorBudget;
 use fingerprints::Fingerprints;
 use parsed::Parsed;
@@ -203,11 +201,7 @@ impl Registry<'_> {
     }
 
     async fn submit(&self, change: Change) -> Result<Outcome, RegistryError> {
-        let input = |to| Input::Registry(registry::Input::Change { to, change });
-        match self.handle.reserve().await?.submit(input).await? {
-            Reply::Registry(reply) => reply,
-            _ => Err(Unavailable::Panicked.into()),
-        }
+        self.handle.call(|to| runtime::Call::change_registry(to, change)).await?
     }
 }
 

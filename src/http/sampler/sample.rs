@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::Serialize;
 use tokio::time::Instant;
 
-use crate::runtime::{Handle, Input, Reply, Unavailable};
+use crate::runtime::{Call, Handle, Unavailable};
 use crate::server::blocking::in_place;
 use crate::server::lookups::{self, Lookup};
 use crate::state::coordinator::stats::{GroupStats, Position, StatsPage, StatsQuery};
@@ -84,8 +84,7 @@ pub(in crate::http) struct LogSample {
 
 /// Sends a query about groups to the coordinator.
 pub(in crate::http) async fn query_stats(handle: &Handle, query: StatsQuery) -> Result<StatsPage, Unavailable> {
-    let reply = handle.reserve().await?.submit(|to| Input::GroupStats { to, query }).await?;
-    if let Reply::GroupStats(page) = reply { Ok(*page) } else { Err(Unavailable::Panicked) }
+    handle.call(|to| Call::group_stats(to, query)).await
 }
 
 impl Sample {

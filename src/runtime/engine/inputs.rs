@@ -4,7 +4,9 @@ use tokio::sync::oneshot;
 
 use super::offsets_topic;
 use crate::protocol::Response;
-use crate::protocol::messages::{DescribeShareGroupOffsetsRequest, TxnOffsetCommitRequest};
+use crate::protocol::messages::{
+    DescribeShareGroupOffsetsRequest, StreamsGroupHeartbeatResponse, TxnOffsetCommitRequest,
+};
 use crate::runtime::backup::ViewRequest;
 use crate::runtime::commit::pause;
 use crate::runtime::remote;
@@ -81,8 +83,10 @@ pub(crate) enum Reply {
     OffsetsTopic(offsets_topic::Output),
     /// The operation has completed. `false` means that there was nothing to do.
     Done(bool),
-    /// A reply that only the gateway uses.
-    Remote(Box<remote::Output>),
+    /// The response to a heartbeat in the gateway, and the internal topics that the caller must create.
+    GatewayHeartbeat(Box<StreamsGroupHeartbeatResponse>, Vec<metadata::TopicSpec>),
+    /// The result of a query of the gateway.
+    GatewayQuery(Box<coordinator::remote::GatewayReply>),
 }
 
 impl Reply {

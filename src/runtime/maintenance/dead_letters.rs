@@ -11,8 +11,8 @@ use bytes::BytesMut;
 use crate::config::{GroupConfig, TopicConfig};
 use crate::memory::Budget;
 use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, FieldKind, NewRecord, RecordStream};
-use crate::runtime::{Handle, Input, Reply, Unavailable};
-use crate::state::share_partitions::{self, DeadLetters, RecordState};
+use crate::runtime::{Call, Handle, Input, Unavailable};
+use crate::state::share_partitions::{DeadLetters, RecordState};
 use crate::state::{metadata, partitions};
 use crate::storage::log::{PartitionLog, ReadLimit};
 use crate::types::{GroupId, Offset, TimestampMs, TopicImage, TopicName, TopicPartition};
@@ -46,9 +46,7 @@ pub(crate) async fn run(handle: &Handle) {
 }
 
 async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(), Unavailable> {
-    let next =
-        handle.reserve().await?.submit(|to| Input::SharePartitions(share_partitions::Input::NextDeadLetters { to }));
-    let Reply::SharePartitions(share_partitions::Reply::DeadLetters(letters)) = next.await? else { return Ok(()) };
+    let Some(letters) = handle.call(Call::next_dead_letters).await? else { return Ok(()) };
     if let Some(low_space) = handle.low_disk_space() {
         return Err(Unavailable::LowDiskSpace(low_space));
     }
@@ -62,12 +60,7 @@ async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(
                 let (group, topic) = (&letters.group, &config.errors_deadletterqueue_topic_name);
                 tracing::warn!(?group, ?topic, "records are archived without dead letters: {reason}");
             }
-            return handle
-                .reserve()
-                .await?
-                .submit(|to| Input::CompleteDeadLetters { to, letters, append: None })
-                .await
-                .map(drop);
+            return handle.call(|to| Call::completion(Input::CompleteDeadLetters { to, letters, append: None })).await;
         }
     };
     let partition =
@@ -89,9 +82,9 @@ async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(
     let build_input = |to| {
         let append =
             Some(partitions::Append { to, partition, meta, batch: batch.freeze(), has_epoch_per_transaction: false });
-        Input::CompleteDeadLetters { to, letters, append }
+        Call::completion(Input::CompleteDeadLetters { to, letters, append })
     };
-    handle.reserve().await?.submit(build_input).await.map(drop)
+    handle.call(build_input).await
 }
 
 /// Returns the named dead-letter topic, creating it if allowed. The inner error says why the topic cannot be used.
@@ -111,7 +104,7 @@ async fn dead_letter_topic(
             vec![metadata::TopicSpec { name: name.into(), partition_count: 1, replication_factor: -1, configs }];
         let create = Input::Metadata(metadata::Input::CreateInternalTopics { group: group.clone(), topics });
         handle.reserve().await?.submit_detached(create);
-        handle.reserve().await?.submit(|to| Input::CatchUp { to }).await?;
+        handle.process_due_timers().await?;
         if let Some(low_space) = handle.low_disk_space() {
             return Err(Unavailable::LowDiskSpace(low_space));
         }

@@ -11,7 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::protocol::batch::{self, BatchHeader, RecordIter};
 use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
-use crate::runtime::{self, Handle, Reply};
+use crate::runtime::{Call, Handle};
 use crate::state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
 use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
 use crate::types::topic_names::OFFSETS_TOPIC;
@@ -121,10 +121,5 @@ fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenK
 }
 
 async fn submit(handle: &Handle, input: Input) -> Result<Output, ErrorCode> {
-    let outcome = async { handle.reserve().await?.submit(|to| runtime::Input::OffsetsTopic { to, input }).await };
-    match outcome.await {
-        Ok(Reply::OffsetsTopic(output)) => Ok(output),
-        Ok(_) => Err(ErrorCode::UnknownServerError),
-        Err(unavailable) => Err(unavailable.error_code(true)),
-    }
+    handle.call(|to| Call::offsets_topic(to, input)).await.map_err(|unavailable| unavailable.error_code(true))
 }

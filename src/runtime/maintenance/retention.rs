@@ -16,7 +16,7 @@ use super::disk_space::DiskMonitor;
 use crate::config::TopicConfig;
 use crate::runtime::commit::CommitBatch;
 use crate::runtime::commit::appender::segment_settings_of;
-use crate::runtime::{Handle, Input, Pending, Reply, Unavailable};
+use crate::runtime::{Call, Handle, Input, Pending, Reply, Unavailable};
 use crate::state::ReplyTo;
 use crate::storage::log::{PartitionLog, Retention, TrimError, TrimStep};
 use crate::storage::store::DataDir;
@@ -213,11 +213,13 @@ impl RetentionTask {
     async fn submit(&self, handle: &Handle, Changes { log_starts, rolls }: Changes) -> Result<(), Unavailable> {
         if !log_starts.is_empty() {
             let slot = handle.reserve().await?;
-            let inputs = log_starts
-                .into_iter()
-                .map(|(partition, offset)| move |to: ReplyTo| Input::Retention { to, partition, offset });
+            let inputs = log_starts.into_iter().map(|(partition, offset)| {
+                move |to: ReplyTo| Call::completion(Input::Retention { to, partition, offset })
+            });
             // Ignore the replies: a partition that has since been deleted returns an error, but needs no retention.
-            Pending::all(slot.submit_all(inputs)).await.into_iter().try_for_each(|outcome| outcome.map(drop))?;
+            for outcome in Pending::all(slot.call_all(inputs)).await {
+                outcome?;
+            }
         }
         if rolls.is_empty() {
             return Ok(());

@@ -22,11 +22,11 @@ async fn write_until_failure(handle: &Handle) -> (i64, Unavailable) {
     for number in 1..10_000 {
         let partition = partition_of(handle, i32::try_from(number % 6).unwrap());
         let Ok(slot) = handle.reserve().await else { return (last_acked, Unavailable::Failed) };
-        if let Err(rejection) = slot.submit(|to| append(to, number, partition, 4)).await {
+        if let Err(rejection) = slot.submit_any(|to| append(to, number, partition, 4)).await {
             return (last_acked, rejection);
         }
         let Ok(slot) = handle.reserve().await else { return (last_acked, Unavailable::Failed) };
-        match slot.submit(|to| commit(to, number, &[0])).await {
+        match slot.submit_any(|to| commit(to, number, &[0])).await {
             Ok(_) => last_acked = i64::try_from(number).unwrap(),
             Err(rejection) => return (last_acked, rejection),
         }
@@ -105,7 +105,7 @@ async fn unreadable_journal_fails_startup_and_is_left_unchanged() {
     let runtime = harness.start(&disk).unwrap();
     create_topic(runtime.handle()).await;
     for number in 1..=20 {
-        runtime.handle().reserve().await.unwrap().submit(|to| commit(to, number, &[0])).await.unwrap();
+        runtime.handle().reserve().await.unwrap().submit_any(|to| commit(to, number, &[0])).await.unwrap();
     }
     runtime.crash().await;
 

@@ -47,12 +47,12 @@ async fn failed_dump_is_reported_and_does_not_stop_the_broker() {
         let mut number = 0;
         while !has_failed() {
             number += 1;
-            handle.reserve().await.unwrap().submit(|to| commit(to, number, &[0])).await.unwrap();
+            handle.reserve().await.unwrap().submit_any(|to| commit(to, number, &[0])).await.unwrap();
         }
         disk.heal();
         while has_failed() {
             number += 1;
-            handle.reserve().await.unwrap().submit(|to| commit(to, number, &[0])).await.unwrap();
+            handle.reserve().await.unwrap().submit_any(|to| commit(to, number, &[0])).await.unwrap();
         }
         assert!(!dumps_in(&disk, &dir).unwrap().is_empty());
         runtime.stop().await.unwrap();

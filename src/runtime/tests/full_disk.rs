@@ -5,12 +5,13 @@ use super::*;
 use crate::protocol::messages::create_topics_request::CreatableTopic;
 use crate::protocol::messages::{CreateTopicsRequest, DeleteTopicsRequest, DeleteTopicsResponse};
 use crate::protocol::{Response, message};
+use crate::runtime::Call;
 use crate::state::{ReplyTo, metadata, partitions};
 use crate::storage::disk::Disk;
 use crate::types::{ErrorCode, Offset};
 
 async fn submit(handle: &Handle, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Reply, Unavailable> {
-    handle.reserve().await?.submit(make_input).await
+    handle.reserve().await?.submit_any(make_input).await
 }
 
 /// Appends one record of nearly the maximum size that the workload generates.
@@ -160,8 +161,8 @@ async fn journal_files_stay_within_journal_max_bytes() {
             submit(handle, |to| commit(to, number, &[0])).await.unwrap();
             assert_within_bound();
         }
-        let appends = (0..250).map(|_| move |to| append(to, 81, partition, 4));
-        for pending in handle.reserve().await.unwrap().submit_all(appends) {
+        let appends = (0..250).map(|_| move |to| Call::completion(append(to, 81, partition, 4)));
+        for pending in handle.reserve().await.unwrap().call_all(appends) {
             pending.await.unwrap();
             assert_within_bound();
         }
@@ -184,14 +185,14 @@ async fn a_batch_that_would_fill_the_disk_is_rejected_before_it_is_written() {
 }
 
 /// Fills the disk after an append is decided and before it is written. Returns once the write has been retried.
-async fn stall_an_append(harness: &Harness) -> (Runtime, Pending) {
+async fn stall_an_append(harness: &Harness) -> (Runtime, Pending<Reply>) {
     let disk = harness.disk();
     let runtime = harness.start_without_images(&disk).unwrap();
     let handle = runtime.handle();
     create_topic(handle).await;
     append_one(handle).await.unwrap();
     let (partition, paused) = (partition_of(handle, 0), handle.pause().await.unwrap());
-    let mut pending = handle.reserve().await.unwrap().submit(|to| append(to, 81, partition, 10));
+    let mut pending = handle.reserve().await.unwrap().submit_any(|to| append(to, 81, partition, 10));
     committed_offsets(handle).await.unwrap();
     disk.set_free_bytes(5_000);
     let changes = disk.change_count();

@@ -127,7 +127,7 @@ async fn change_is_neither_acknowledged_nor_visible_before_fsync() {
 
     let sync_delay_guard = disk.delay_syncs();
     let before = journal();
-    let mut committed = handle.reserve().await.unwrap().submit(|to| workload::commit(to, 7, &[0]));
+    let mut committed = handle.reserve().await.unwrap().submit_any(|to| workload::commit(to, 7, &[0]));
     while journal() == before {
         tokio::task::yield_now().await;
     }
@@ -154,7 +154,7 @@ async fn request_with_a_slot_reserved_before_shutdown_gets_a_reply() {
     while handle.reserve().await.is_ok() {
         tokio::task::yield_now().await;
     }
-    let response = tokio::time::timeout(Duration::from_mins(1), slot.submit(workload::offset_fetch)).await;
+    let response = tokio::time::timeout(Duration::from_mins(1), slot.submit_any(workload::offset_fetch)).await;
     assert!(response.expect("the request gets a reply").is_ok());
     stopping.await.unwrap().unwrap();
 }

@@ -28,7 +28,7 @@ impl RemoteJournal for NoJournal {
     }
 }
 
-async fn queue_heartbeat(handle: &Handle, epoch: i32) -> Pending {
+async fn queue_heartbeat(handle: &Handle, epoch: i32) -> Pending<Reply> {
     let request = message!(ConsumerGroupHeartbeatRequest {
         group_id: "group".into(),
         member_id: "member".into(),
@@ -38,11 +38,11 @@ async fn queue_heartbeat(handle: &Handle, epoch: i32) -> Pending {
         topic_partitions: Some(Vec::new()),
     });
     let input = |to| Input::Coordinator(coordinator::Input::ConsumerGroupHeartbeat(context(to, 1, request)));
-    handle.reserve().await.unwrap().submit(input)
+    handle.reserve().await.unwrap().submit_any(input)
 }
 
 /// Returns the response's error code and member epoch.
-async fn result_of(pending: Pending) -> (i16, i32) {
+async fn result_of(pending: Pending<Reply>) -> (i16, i32) {
     let Ok(Reply::Response(Response::ConsumerGroupHeartbeat(response))) = pending.await else { panic!() };
     (response.error_code, response.member_epoch)
 }

@@ -66,10 +66,10 @@ impl Workload {
             self.operations.push(operation.clone());
             let number = self.operations.len() as u64;
             let pending = match operation {
-                Operation::OffsetCommit(partitions) => slot.submit(|to| commit(to, number, &partitions)),
+                Operation::OffsetCommit(partitions) => slot.submit_any(|to| commit(to, number, &partitions)),
                 Operation::Append(partition, records) => {
                     let partition = partition_of(handle, partition);
-                    slot.submit(|to| append(to, number, partition, records))
+                    slot.submit_any(|to| append(to, number, partition, records))
                 }
             };
             let task_acks = acks.clone();
@@ -151,7 +151,7 @@ pub(super) fn topic_creation(to: ReplyTo) -> Input {
 }
 
 pub(super) async fn create_topic(handle: &Handle) {
-    handle.reserve().await.unwrap().submit(topic_creation).await.unwrap();
+    handle.reserve().await.unwrap().submit_any(topic_creation).await.unwrap();
 }
 
 pub(super) fn partition_of(handle: &Handle, partition: i32) -> TopicPartition {
@@ -201,7 +201,7 @@ pub(super) fn offset_fetch(to: ReplyTo) -> Input {
 }
 
 pub(super) async fn committed_offsets(handle: &Handle) -> Result<BTreeMap<i32, i64>, Unavailable> {
-    let response = handle.reserve().await?.submit(offset_fetch).await?;
+    let response = handle.reserve().await?.submit_any(offset_fetch).await?;
     let Reply::Response(Response::OffsetFetch(fetched)) = response else { panic!("{response:?}") };
     let partitions = fetched.groups[0].topics.iter().flat_map(|topic| &topic.partitions);
     let with_offset = partitions.filter(|partition| partition.committed_offset >= 0);

@@ -1,9 +1,9 @@
 //! A helper for requests that submit one input per partition to the partition state machine.
 
 use crate::protocol::{Response, StrBytes};
-use crate::runtime::{Input, Pending, Reply, Slot, Unavailable};
+use crate::runtime::{Call, Pending, Slot, Unavailable};
 use crate::server::work::{Outcome, Work};
-use crate::state::{ReplyTo, partitions};
+use crate::state::ReplyTo;
 use crate::types::ErrorCode;
 
 /// A value for each partition, grouped by topic.
@@ -16,9 +16,9 @@ pub(super) struct PartitionInputs<F> {
 }
 
 /// The result of each partition.
-pub(super) type PartitionResults = ByTopic<Result<partitions::Reply, ErrorCode>>;
+pub(super) type PartitionResults<R> = ByTopic<Result<R, ErrorCode>>;
 
-impl<F: FnOnce(ReplyTo) -> Input> PartitionInputs<F> {
+impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> PartitionInputs<F> {
     pub(super) fn new() -> Self {
         Self { topics: Vec::new(), inputs: Vec::new() }
     }
@@ -37,10 +37,10 @@ impl<F: FnOnce(ReplyTo) -> Input> PartitionInputs<F> {
     pub(super) fn submit<T: Into<Response> + 'static>(
         self,
         slot: Slot,
-        build_response: impl FnOnce(PartitionResults) -> T + Send + 'static,
+        build_response: impl FnOnce(PartitionResults<R>) -> T + Send + 'static,
     ) -> Work<T> {
         let topics = self.topics;
-        let pending = if self.inputs.is_empty() { Vec::new() } else { slot.submit_all(self.inputs) };
+        let pending = if self.inputs.is_empty() { Vec::new() } else { slot.call_all(self.inputs) };
         Work::running(async move {
             let mut outcomes = Pending::all(pending).await.into_iter();
             let by_topic = topics.into_iter().map(|(name, partitions)| {
@@ -55,11 +55,7 @@ impl<F: FnOnce(ReplyTo) -> Input> PartitionInputs<F> {
     }
 }
 
-fn partition_result(outcome: Option<Result<Reply, Unavailable>>) -> Result<partitions::Reply, ErrorCode> {
-    match outcome {
-        Some(Ok(Reply::Partitions(partitions::Reply::Rejected { error, .. }))) => Err(error),
-        Some(Ok(Reply::Partitions(reply))) => Ok(reply),
-        Some(Err(unavailable)) => Err(unavailable.error_code(true)),
-        Some(Ok(_)) | None => Err(ErrorCode::UnknownServerError),
-    }
+fn partition_result<R>(outcome: Option<Result<Result<R, ErrorCode>, Unavailable>>) -> Result<R, ErrorCode> {
+    let outcome = outcome.expect("every submitted partition has an outcome");
+    outcome.map_err(|unavailable| unavailable.error_code(true))?
 }

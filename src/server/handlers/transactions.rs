@@ -13,7 +13,7 @@ use crate::protocol::messages::{
     DescribeProducersRequest, DescribeProducersResponse, WriteTxnMarkersRequest, WriteTxnMarkersResponse,
 };
 use crate::protocol::{ResponseMeter, TooLarge, message};
-use crate::runtime::{Input, Slot};
+use crate::runtime::{Call, Slot};
 use crate::server::context::Context;
 use crate::server::work::Work;
 use crate::state::partitions::{self, TxnMarker};
@@ -27,9 +27,7 @@ pub(in crate::server) fn describe_producers(
     request: DescribeProducersRequest,
     slot: Slot,
 ) -> Work<DescribeProducersResponse> {
-    let input = |partition: TopicPartition| {
-        move |to: ReplyTo| Input::Partitions(partitions::Input::DescribeProducers { to, partition })
-    };
+    let input = |partition: TopicPartition| move |to: ReplyTo| Call::describe_producers(to, partition);
     let image = context.handle().image();
     let mut inputs = PartitionInputs::new();
     for topic in request.topics {
@@ -45,17 +43,17 @@ pub(in crate::server) fn describe_producers(
     inputs.submit(slot, |results| describe_response(results, meter))
 }
 
-fn describe_response(results: PartitionResults, mut meter: ResponseMeter) -> DescribeProducersResponse {
+fn describe_response(
+    results: PartitionResults<Vec<partitions::ProducerDescription>>,
+    mut meter: ResponseMeter,
+) -> DescribeProducersResponse {
     let topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, outcome)| {
             let (producers, error, text) = match outcome {
-                Ok(partitions::Reply::Producers(producers)) => {
-                    match meter.collect(producers.iter().map(producer_state)) {
-                        Ok(producers) => (producers, ErrorCode::None, None),
-                        Err(TooLarge) => (Vec::new(), TooLarge::CODE, meter.message()),
-                    }
-                }
-                Ok(_) => (Vec::new(), ErrorCode::UnknownServerError, None),
+                Ok(producers) => match meter.collect(producers.iter().map(producer_state)) {
+                    Ok(producers) => (producers, ErrorCode::None, None),
+                    Err(TooLarge) => (Vec::new(), TooLarge::CODE, meter.message()),
+                },
                 Err(error @ ErrorCode::UnknownTopicOrPartition) => (Vec::new(), error, Some(NO_SUCH_PARTITION.into())),
                 Err(error) => (Vec::new(), error, None),
             };
@@ -112,12 +110,15 @@ pub(in crate::server) fn write_markers(
     inputs.submit(slot, move |results| markers_response(&markers, results))
 }
 
-fn write_marker_input(partition: TopicPartition, marker: TxnMarker) -> impl FnOnce(ReplyTo) -> Input {
-    move |to| Input::Partitions(partitions::Input::WriteMarker { to, partition, marker })
+fn write_marker_input(
+    partition: TopicPartition,
+    marker: TxnMarker,
+) -> impl FnOnce(ReplyTo) -> Call<Result<(), ErrorCode>> {
+    move |to| Call::write_marker(to, partition, marker)
 }
 
 /// Builds the `WriteTxnMarkers` response. `markers` holds each marker's producer id and number of topics.
-fn markers_response(markers: &[(i64, usize)], results: PartitionResults) -> WriteTxnMarkersResponse {
+fn markers_response(markers: &[(i64, usize)], results: PartitionResults<()>) -> WriteTxnMarkersResponse {
     let mut topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, outcome)| {
             let error = outcome.err().unwrap_or(ErrorCode::None);

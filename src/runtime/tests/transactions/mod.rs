@@ -198,7 +198,7 @@ fn partition_of(handle: &Handle, topic: usize) -> TopicPartition {
 
 pub(super) async fn submit(handle: &Handle, make: impl FnOnce(ReplyTo) -> Input) -> Reply {
     let slot = handle.reserve().await.unwrap();
-    slot.submit(make).await.unwrap()
+    slot.submit_any(make).await.unwrap()
 }
 
 pub(super) async fn create_topics(handle: &Handle) {

@@ -7,10 +7,10 @@ use crate::config::TopicConfig;
 use crate::protocol::message;
 use crate::protocol::messages::delete_records_response::{DeleteRecordsPartitionResult, DeleteRecordsTopicResult};
 use crate::protocol::messages::{DeleteRecordsRequest, DeleteRecordsResponse};
-use crate::runtime::{Input, Slot};
+use crate::runtime::{Call, Slot};
 use crate::server::context::Context;
 use crate::server::work::Work;
-use crate::state::{ReplyTo, partitions};
+use crate::state::ReplyTo;
 use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, MetadataImage, Offset, TopicImage, TopicPartition};
 
@@ -36,8 +36,11 @@ pub(in crate::server) fn submit(
     inputs.submit(slot, build_response)
 }
 
-fn advance_log_start(partition: TopicPartition, offset: Offset) -> impl FnOnce(ReplyTo) -> Input {
-    move |to| Input::Partitions(partitions::Input::AdvanceLogStartOffset { to, partition, offset })
+fn advance_log_start(
+    partition: TopicPartition,
+    offset: Offset,
+) -> impl FnOnce(ReplyTo) -> Call<Result<Offset, ErrorCode>> {
+    move |to| Call::advance_log_start(to, partition, offset)
 }
 
 fn validate_partition(
@@ -58,12 +61,11 @@ fn validate_partition(
     Ok(partition)
 }
 
-fn build_response(results: PartitionResults) -> DeleteRecordsResponse {
+fn build_response(results: PartitionResults<Offset>) -> DeleteRecordsResponse {
     let topics = results.into_iter().map(|(name, partitions)| {
         let partitions = partitions.into_iter().map(|(index, outcome)| {
             let (low_watermark, error) = match outcome {
-                Ok(partitions::Reply::LogStartOffset { low_watermark }) => (low_watermark.0, ErrorCode::None),
-                Ok(_) => (-1, ErrorCode::UnknownServerError),
+                Ok(low_watermark) => (low_watermark.0, ErrorCode::None),
                 Err(error) => (-1, error),
             };
             message!(DeleteRecordsPartitionResult {

@@ -3,8 +3,9 @@
 use super::*;
 use crate::protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
 use crate::protocol::{Response, StrBytes};
-use crate::runtime::{Reply, Unavailable};
+use crate::runtime::{Input, Reply, Unavailable};
 use crate::server::testing::{Fixture, partition, response_of};
+use crate::state::partitions;
 
 fn topic(name: &str, partitions: &[(i32, i64)]) -> DeleteRecordsTopic {
     let partitions = partitions

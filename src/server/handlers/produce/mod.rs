@@ -27,7 +27,7 @@ use crate::protocol::messages::produce_response::{
 };
 use crate::protocol::messages::{ProduceRequest, ProduceResponse, produce_request};
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
-use crate::runtime::{Input, Pending, Reply, Slot, Unavailable};
+use crate::runtime::{AppendReply, Call, Pending, Slot, Unavailable};
 use crate::server::context::Context;
 use crate::server::offload::{self, LONG_COST};
 use crate::server::work::{Outcome, Work};
@@ -117,7 +117,7 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     let slot = slot.holding((growth > 0).then(|| produce_pool(context).charge(growth).into()));
     let transactional_id = TransactionalId::from(request.transactional_id.as_deref().unwrap_or_default());
     let version = context.version;
-    let pending = slot.submit_all(validated.into_iter().map(|valid| append(valid, &transactional_id, version)));
+    let pending = slot.call_all(validated.into_iter().map(|valid| append(valid, &transactional_id, version)));
     Work::running(async move { plan.complete(&Pending::all(pending).await) })
 }
 
@@ -149,7 +149,11 @@ fn record_producer(context: &Context, batches: &[ValidBatch]) {
     }
 }
 
-fn append(valid: ValidBatch, transactional_id: &TransactionalId, version: i16) -> impl FnOnce(ReplyTo) -> Input {
+fn append(
+    valid: ValidBatch,
+    transactional_id: &TransactionalId,
+    version: i16,
+) -> impl FnOnce(ReplyTo) -> Call<AppendReply> {
     let ValidBatch { partition, meta, batch } = valid;
     let txn_write = meta.is_transactional.then(|| TxnWrite {
         transactional_id: transactional_id.clone(),
@@ -164,10 +168,7 @@ fn append(valid: ValidBatch, transactional_id: &TransactionalId, version: i16) -
     let has_epoch_per_transaction = version >= IMPLICIT_ADD_SINCE;
     move |to| {
         let append = partitions::Append { to, partition, meta, batch, has_epoch_per_transaction };
-        match txn_write {
-            Some(txn_write) => Input::TransactionalAppend(txn_write, append),
-            None => Input::Partitions(partitions::Input::Append(append)),
-        }
+        Call::append(append, txn_write)
     }
 }
 
@@ -304,7 +305,7 @@ impl ResponsePlan {
     }
 
     /// Completes the response with the runtime's replies, which are in submission order.
-    fn complete(self, outcomes: &[Result<Reply, Unavailable>]) -> Outcome<ProduceResponse> {
+    fn complete(self, outcomes: &[Result<AppendReply, Unavailable>]) -> Outcome<ProduceResponse> {
         let mut outcomes = outcomes.iter();
         let responses = self.topics.into_iter().map(|topic| {
             let partitions = topic.partitions.into_iter().map(|(index, rejection)| match rejection {
@@ -348,9 +349,9 @@ fn error_response(index: i32, rejection: BatchError) -> PartitionProduceResponse
     })
 }
 
-fn appended_response(index: i32, outcome: Option<&Result<Reply, Unavailable>>) -> PartitionProduceResponse {
-    match outcome {
-        Some(Ok(Reply::Partitions(partitions::Reply::Appended { base_offset, log_append_time, log_start_offset }))) => {
+fn appended_response(index: i32, outcome: Option<&Result<AppendReply, Unavailable>>) -> PartitionProduceResponse {
+    match outcome.expect("every submitted batch has an outcome") {
+        Ok(AppendReply::Appended { base_offset, log_append_time, log_start_offset }) => {
             message!(PartitionProduceResponse {
                 index: index,
                 base_offset: base_offset.0,
@@ -358,11 +359,10 @@ fn appended_response(index: i32, outcome: Option<&Result<Reply, Unavailable>>) -
                 log_start_offset: log_start_offset.0,
             })
         }
-        Some(Ok(Reply::Partitions(partitions::Reply::Rejected { error, log_start_offset }))) => {
+        Ok(AppendReply::Rejected { error, log_start_offset }) => {
             error_response(index, BatchError { log_start: log_start_offset.0, ..(*error).into() })
         }
-        Some(Err(unavailable)) => error_response(index, unavailable.error_code(true).into()),
-        Some(Ok(_)) | None => error_response(index, ErrorCode::UnknownServerError.into()),
+        Err(unavailable) => error_response(index, unavailable.error_code(true).into()),
     }
 }
 

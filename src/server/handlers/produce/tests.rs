@@ -6,6 +6,7 @@ use super::*;
 use crate::protocol::Response;
 use crate::protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use crate::runtime::mock::PendingInput;
+use crate::runtime::{Input, Reply};
 use crate::server::testing::{Fixture, START, batch, outcome_of, partition};
 use crate::types::{Offset, TimestampMs};
 

@@ -12,11 +12,11 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::{Mutex, MutexGuard};
 
-use super::{config_of, reply};
+use super::config_of;
 use crate::config::{GroupConfig, OffsetReset};
 use crate::memory::Reservation;
 use crate::protocol::messages::ShareFetchRequest;
-use crate::runtime::{Input, Pending, Unavailable};
+use crate::runtime::{Call, Pending, Unavailable};
 use crate::server::context::Context;
 use crate::server::{cost, offload, throttle};
 use crate::state::ReplyTo;
@@ -181,7 +181,7 @@ impl ShareFetch {
         let (session, limits) = (self.session.clone(), self.limits);
         let pending = self.submit(|to| share_partitions::Input::Acquire { to, session, batches, limits }).await?;
         drop(guard);
-        let Reply::Acquired(Some(acquired)) = reply(pending).await? else { return Ok(Attempt::Done) };
+        let Reply::Acquired(Some(acquired)) = pending.await? else { return Ok(Attempt::Done) };
         offload::prepare(cost::of_bytes(read.bytes)).await;
         for ((partition, batches), acquired) in
             read.batches.into_iter().zip(acquired).filter(|(_, acquired_ranges)| !acquired_ranges.is_empty())
@@ -195,8 +195,11 @@ impl ShareFetch {
         Ok(Attempt::Done)
     }
 
-    async fn submit(&self, input: impl FnOnce(ReplyTo) -> share_partitions::Input) -> Result<Pending, Unavailable> {
-        Ok(self.context.handle().reserve().await?.submit(|to| Input::SharePartitions(input(to))))
+    async fn submit(
+        &self,
+        input: impl FnOnce(ReplyTo) -> share_partitions::Input,
+    ) -> Result<Pending<Reply>, Unavailable> {
+        Ok(self.context.handle().reserve().await?.call(|to| Call::share_partitions(input(to))))
     }
 
     async fn find_available(
@@ -205,11 +208,9 @@ impl ShareFetch {
         may_wait: bool,
     ) -> Result<Reply, Unavailable> {
         let (session, max_records) = (self.session.clone(), self.limits.max_records);
-        reply(
-            self.submit(|to| share_partitions::Input::FindAvailable { to, session, logs, max_records, may_wait })
-                .await?,
-        )
-        .await
+        self.submit(|to| share_partitions::Input::FindAvailable { to, session, logs, max_records, may_wait })
+            .await?
+            .await
     }
 
     fn readable_range(&self, log: &PartitionLog) -> Range<i64> {
@@ -266,7 +267,7 @@ impl ShareFetch {
             }
         }
         let group = self.session.group.clone();
-        reply(self.submit(|to| share_partitions::Input::InitStartOffsets { to, group, starts }).await?).await.map(drop)
+        self.submit(|to| share_partitions::Input::InitStartOffsets { to, group, starts }).await?.await.map(drop)
     }
 
     async fn read(&self, ranges_to_read: Arc<[(Log, Vec<Range<i64>>)]>) -> Result<(Read, Reservation), Unavailable> {

@@ -19,13 +19,13 @@ use crate::protocol::messages::{
     ShareAcknowledgeRequest, ShareAcknowledgeResponse, ShareFetchRequest, ShareFetchResponse,
 };
 use crate::protocol::{ErrorMessages, Response, StrBytes, is_share_member_id, message, topic_id, wire_uuid};
-use crate::runtime::{Input, Pending, Reply, Slot, Unavailable};
+use crate::runtime::{Call, Pending, Slot, Unavailable};
 use crate::server::context::Context;
 use crate::server::cost;
 use crate::server::offload::{LONG_COST, off_worker};
 use crate::server::work::{Outcome, Work};
 use crate::state::share_partitions::{
-    self, AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
+    AcknowledgeError, CLOSE_EPOCH, OPEN_EPOCH, SessionId, SessionUpdate, ShareRequest,
 };
 use crate::types::{ErrorCode, TopicId, TopicPartition};
 use acknowledgements::Acknowledgements;
@@ -203,20 +203,8 @@ fn config_of(context: &Context, session: &SessionId) -> GroupConfig {
 }
 
 /// Submits the request before returning the future, so that its position in the processing order is fixed by this call.
-fn submit(
-    slot: Slot,
-    request: ShareRequest,
-) -> impl Future<Output = Result<Result<SessionUpdate, ErrorCode>, Unavailable>> {
-    let pending = slot.submit(|to| Input::SharePartitions(share_partitions::Input::Begin { to, request }));
-    async move {
-        let share_partitions::Reply::Begun(outcome) = reply(pending).await? else { return Err(Unavailable::Panicked) };
-        Ok(outcome)
-    }
-}
-
-async fn reply(pending: Pending) -> Result<share_partitions::Reply, Unavailable> {
-    let Reply::SharePartitions(reply) = pending.await? else { return Err(Unavailable::Panicked) };
-    Ok(reply)
+fn submit(slot: Slot, request: ShareRequest) -> Pending<Result<SessionUpdate, ErrorCode>> {
+    slot.call(|to| Call::begin_share_request(to, request))
 }
 
 fn run_fallible<T: Into<Response> + 'static>(

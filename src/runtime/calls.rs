@@ -1,0 +1,200 @@
+//! The type of the reply to each input that a caller can wait for.
+//!
+//! The engine sends all replies as one enum. A [`Call`] pairs an input with the variant that it gets, so that callers
+//! never see the others.
+
+use super::engine::inputs::{Expiry, Input, Reply};
+use super::engine::offsets_topic;
+use super::remote;
+use crate::protocol::Response;
+use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use crate::state::coordinator::GroupExplanation;
+use crate::state::coordinator::remote::{GatewayQuery, GatewayReply};
+use crate::state::coordinator::stats::{StatsPage, StatsQuery};
+use crate::state::metadata::TopicSpec;
+use crate::state::partitions::{self, Append, ProducerDescription, TxnMarker};
+use crate::state::share_partitions::{self, DeadLetters, SessionUpdate, ShareRequest};
+use crate::state::transactions::TxnWrite;
+use crate::state::{ReplyTo, RequestContext, registry};
+use crate::types::{ErrorCode, GroupId, Offset, TimestampMs, TopicPartition};
+
+/// An input whose reply is a `T`.
+pub(crate) struct Call<T> {
+    pub(super) input: Input,
+    /// Returns `None` for a reply that this input never gets.
+    pub(super) extract: fn(Reply) -> Option<T>,
+}
+
+/// The reply to [`Call::append`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum AppendReply {
+    /// The batch was appended, either now or (for a duplicate) earlier.
+    Appended { base_offset: Offset, log_append_time: TimestampMs, log_start_offset: Offset },
+    /// The batch was rejected. The log start offset is -1 in the cases where Kafka's response omits it.
+    Rejected { error: ErrorCode, log_start_offset: Offset },
+}
+
+/// Builds a [`Call`] from its input and the replies that the input can get, written as match arms.
+macro_rules! call {
+    ($input:expr, $($reply:pat => $value:expr),+ $(,)?) => {
+        Call {
+            input: $input,
+            extract: |reply| match reply {
+                $($reply => Some($value),)+
+                _ => None,
+            },
+        }
+    };
+}
+
+impl Call<Response> {
+    /// An input that carries a Kafka request.
+    pub(super) fn request(input: Input) -> Self {
+        call!(input, Reply::Response(response) => response)
+    }
+}
+
+impl Call<()> {
+    /// An input of which the caller only needs to know that it has been processed.
+    pub(crate) fn completion(input: Input) -> Self {
+        Self { input, extract: |_| Some(()) }
+    }
+}
+
+impl Call<bool> {
+    /// Expires a timer early. The reply is whether the timer existed.
+    pub(super) fn expire_now(to: ReplyTo, timer: Expiry) -> Self {
+        call!(Input::ExpireNow { to, timer }, Reply::Done(existed) => existed)
+    }
+}
+
+impl Call<AppendReply> {
+    /// Appends a batch. A transactional batch has a `txn_write`.
+    pub(crate) fn append(append: Append, txn_write: Option<TxnWrite>) -> Self {
+        let input = match txn_write {
+            Some(txn_write) => Input::TransactionalAppend(txn_write, append),
+            None => Input::Partitions(partitions::Input::Append(append)),
+        };
+        call!(
+            input,
+            Reply::Partitions(partitions::Reply::Appended { base_offset, log_append_time, log_start_offset }) =>
+                AppendReply::Appended { base_offset, log_append_time, log_start_offset },
+            Reply::Partitions(partitions::Reply::Rejected { error, log_start_offset }) =>
+                AppendReply::Rejected { error, log_start_offset },
+        )
+    }
+}
+
+impl Call<Result<Offset, ErrorCode>> {
+    /// Advances a partition's log start offset. The reply is the resulting log start offset.
+    pub(crate) fn advance_log_start(to: ReplyTo, partition: TopicPartition, offset: Offset) -> Self {
+        call!(
+            Input::Partitions(partitions::Input::AdvanceLogStartOffset { to, partition, offset }),
+            Reply::Partitions(partitions::Reply::LogStartOffset { low_watermark }) => Ok(low_watermark),
+            Reply::Partitions(partitions::Reply::Rejected { error, .. }) => Err(error),
+        )
+    }
+}
+
+impl Call<Result<Vec<ProducerDescription>, ErrorCode>> {
+    /// Lists the producers that have state in a partition.
+    pub(crate) fn describe_producers(to: ReplyTo, partition: TopicPartition) -> Self {
+        call!(
+            Input::Partitions(partitions::Input::DescribeProducers { to, partition }),
+            Reply::Partitions(partitions::Reply::Producers(producers)) => Ok(producers),
+            Reply::Partitions(partitions::Reply::Rejected { error, .. }) => Err(error),
+        )
+    }
+}
+
+impl Call<Result<(), ErrorCode>> {
+    /// Ends a producer's transaction in one partition.
+    pub(crate) fn write_marker(to: ReplyTo, partition: TopicPartition, marker: TxnMarker) -> Self {
+        call!(
+            Input::Partitions(partitions::Input::WriteMarker { to, partition, marker }),
+            Reply::Partitions(partitions::Reply::Rejected { error, .. }) => Err(error),
+            Reply::Partitions(_) => Ok(()),
+        )
+    }
+}
+
+impl Call<Result<SessionUpdate, ErrorCode>> {
+    /// Updates the session and applies the acknowledgements of a `ShareFetch` or `ShareAcknowledge`.
+    pub(crate) fn begin_share_request(to: ReplyTo, request: ShareRequest) -> Self {
+        call!(
+            Input::SharePartitions(share_partitions::Input::Begin { to, request }),
+            Reply::SharePartitions(share_partitions::Reply::Begun(update)) => update,
+        )
+    }
+}
+
+impl Call<share_partitions::Reply> {
+    /// One step of a `ShareFetch`.
+    pub(crate) fn share_partitions(input: share_partitions::Input) -> Self {
+        call!(Input::SharePartitions(input), Reply::SharePartitions(reply) => reply)
+    }
+}
+
+impl Call<Option<DeadLetters>> {
+    /// Takes pending dead letters. If there are none, the reply is `None` and is sent once there are some.
+    pub(super) fn next_dead_letters(to: ReplyTo) -> Self {
+        call!(
+            Input::SharePartitions(share_partitions::Input::NextDeadLetters { to }),
+            Reply::SharePartitions(share_partitions::Reply::DeadLetters(letters)) => Some(letters),
+            Reply::SharePartitions(share_partitions::Reply::Changed) => None,
+        )
+    }
+}
+
+impl Call<registry::Reply> {
+    /// Changes the schema registry.
+    pub(crate) fn change_registry(to: ReplyTo, change: registry::Change) -> Self {
+        call!(Input::Registry(registry::Input::Change { to, change }), Reply::Registry(reply) => reply)
+    }
+}
+
+impl Call<GroupExplanation> {
+    /// Explains a group's current state.
+    pub(crate) fn explain(to: ReplyTo, group: GroupId) -> Self {
+        call!(Input::Explain { to, group }, Reply::Explanation(explanation) => *explanation)
+    }
+}
+
+impl Call<StatsPage> {
+    /// Collects statistics about groups.
+    pub(crate) fn group_stats(to: ReplyTo, query: StatsQuery) -> Self {
+        call!(Input::GroupStats { to, query }, Reply::GroupStats(page) => *page)
+    }
+}
+
+impl Call<offsets_topic::Output> {
+    /// One step of bringing `__consumer_offsets` up to date.
+    pub(super) fn offsets_topic(to: ReplyTo, input: offsets_topic::Input) -> Self {
+        call!(Input::OffsetsTopic { to, input }, Reply::OffsetsTopic(output) => output)
+    }
+}
+
+impl Call<(StreamsGroupHeartbeatResponse, Vec<TopicSpec>)> {
+    /// See [`remote::Input::Heartbeat`].
+    pub(crate) fn gateway_heartbeat(context: RequestContext<StreamsGroupHeartbeatRequest>) -> Self {
+        call!(
+            Input::Remote(remote::Input::Heartbeat(context)),
+            Reply::GatewayHeartbeat(response, to_create) => (*response, to_create),
+        )
+    }
+}
+
+impl Call<GatewayReply> {
+    /// See [`remote::Input::Query`].
+    pub(crate) fn gateway_query(to: ReplyTo, query: GatewayQuery) -> Self {
+        call!(Input::Remote(remote::Input::Query(to, query)), Reply::GatewayQuery(reply) => *reply)
+    }
+}
+
+#[cfg(test)]
+impl Call<Reply> {
+    /// Any input, with its reply as the engine sent it.
+    pub(super) fn any(input: Input) -> Self {
+        Self { input, extract: Some }
+    }
+}
