@@ -1,5 +1,5 @@
-//! Tests that data directories of every earlier format can be opened. `migrations/` has one fixture per format, as
-//! text.
+//! Tests that data directories of every earlier format since the first release can be opened. `migrations/` has one
+//! fixture per format, as text.
 //!
 //! `mNNNN_before.dump` describes the directory before migration NNNN. `mNNNN_after.dump` is the expected output of
 //! `streamkeeper dump` afterwards.
@@ -16,22 +16,16 @@ use crate::types::ClusterId;
 /// - `line PATH TEXT`: appends a line to a text file;
 /// - `file PATH LENGTH`: creates a zero-filled file;
 /// - `bytes PATH POSITION HEX`: overwrites bytes of that file;
-/// - `entry HEX HEX`: adds a key and value to the sled database in `state/`;
 /// - `#`: a comment.
 fn create_from_fixture(dir: &Path, text: &str) {
     let bytes = |hex: &str| -> Vec<u8> {
         let digits = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
         (0..hex.len()).step_by(2).map(digits).collect()
     };
-    let mut entries = Vec::new();
     let mut files = Files::new();
     for line in text.lines().filter(|line| !line.starts_with('#')) {
         let (kind, rest) = line.split_once(' ').unwrap();
         let (first, rest) = rest.split_once(' ').unwrap();
-        if kind == "entry" {
-            entries.push((bytes(first), bytes(rest)));
-            continue;
-        }
         let file = files.entry(PathBuf::from(first)).or_default();
         match kind {
             "line" => file.extend(format!("{rest}\n").into_bytes()),
@@ -45,9 +39,6 @@ fn create_from_fixture(dir: &Path, text: &str) {
         }
     }
     power_loss::write(dir, &files);
-    if !entries.is_empty() {
-        crate::storage::store::create_plain_db(&dir.join("state"), entries);
-    }
 }
 
 fn fixture_dir() -> PathBuf {
@@ -76,7 +67,7 @@ fn every_old_format_migrates_without_data_loss() {
     let old_formats = fixtures();
     assert_eq!(
         u32::try_from(old_formats.len()).unwrap(),
-        migrate::FORMAT,
+        migrate::FORMAT - migrate::OLDEST_FORMAT,
         "every format except the newest has a fixture"
     );
     for (path, text) in old_formats {
@@ -86,7 +77,6 @@ fn every_old_format_migrates_without_data_loss() {
         assert!(error.contains("start the broker once"), "{error}");
         drop(open(dir.path()).unwrap());
         assert_eq!(run_verify(dir.path()).0, 0);
-        assert!(!dir.path().join("state/conf").exists(), "the old store is removed");
         expect_test::expect_file![after_path(&path)].assert_eq(&dump_text(dir.path(), true));
         observe(dir.path()).unwrap();
     }
@@ -133,8 +123,7 @@ fn migration_recovers_from_a_crash_after_any_write() {
         create_from_fixture(dir.path(), &text);
         let old = files(dir.path());
         let (_, snapshots) = open_with_snapshots(&old);
-        let is_rewritten = text.contains("\nentry ");
-        assert!(snapshots.len() > if is_rewritten { 20 } else { 0 }, "{}", snapshots.len());
+        assert!(!snapshots.is_empty());
         for (write_index, files) in snapshots.iter().enumerate() {
             if files[Path::new("FORMAT")] == old[Path::new("FORMAT")] {
                 let is_unchanged = |(path, bytes): (&PathBuf, &Vec<u8>)| files.get(path) == Some(bytes);
@@ -150,7 +139,6 @@ fn migration_recovers_from_a_crash_after_any_write() {
                 dir = open_with_snapshots(files).0;
             }
             assert!(dump_text(dir.path(), true) == expected, "killed after write {write_index}");
-            assert!(!dir.path().join("state/conf").exists());
             let entry_count = fs::read_dir(dir.path().join("state")).unwrap().count();
             assert_eq!(entry_count, 2, "no leftover files, killed after write {write_index}");
         }

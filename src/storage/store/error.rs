@@ -63,6 +63,13 @@ pub(crate) enum StoreError {
         path.display()
     )]
     NewerFormat { path: PathBuf, format: u32, oldest_reader: u32, supported: u32, writer: String },
+    /// The directory has a format that no release has written, and from which there is no migration.
+    #[error(
+        "the data directory {} has format {format}, written by a development build; the oldest supported format is \
+         {oldest}. Nothing has been changed. Use an empty or new directory",
+        path.display()
+    )]
+    UnsupportedFormat { path: PathBuf, format: u32, oldest: u32 },
     /// The directory needs a migration, which runs only at broker startup.
     #[error(
         "the data directory {} has format {format}, and this command reads format {supported}; start the broker \

@@ -1,14 +1,14 @@
-//! The data directory's format version and the list of migrations. The migrations themselves are in `migrations/`,
-//! whose README explains how to write one.
+//! The data directory's format version and the list of migrations. `migrations/README.md` explains how to write one.
 
-#[path = "../../../migrations/m0001_pages.rs"]
-mod m0001_pages;
+use std::path::Path;
 
-use super::{DataDir, Key, KvStore, SledStore, StoreError, envelope};
+use super::StoreError;
 
 /// The format version that this build writes. Increment it for any change to the bytes specified in
 /// `migrations/README.md`.
 pub(crate) const FORMAT: u32 = 5;
+/// The oldest format that this build can migrate, which is that of the first release.
+pub(crate) const OLDEST_FORMAT: u32 = 1;
 /// The lowest `FORMAT` that a build must have to open a directory written by this build.
 pub(crate) const OLDEST_READER: u32 = 5;
 /// The lowest `FORMAT` that a build must have to read this build's keys and values, such as those in a backup.
@@ -16,21 +16,20 @@ pub(crate) const OLDEST_RECORD_READER: u32 = 4;
 /// The same for the keys and values that a gateway stores, which exclude those of the schema registry.
 pub(crate) const OLDEST_GATEWAY_READER: u32 = 2;
 
-/// A migration from one format version to the next.
+/// A migration from one format version to the next. Its functions get the path of the locked data directory.
 pub(super) struct Migration {
     /// The format version after the migration.
     pub(super) format: u32,
     /// Writes the new data next to the old and verifies that they match. Must be safe to run again after an
     /// interruption.
-    pub(super) up: fn(&DataDir) -> Result<(), StoreError>,
+    pub(super) up: fn(&Path) -> Result<(), StoreError>,
     /// Removes the old data once the `FORMAT` file has the new version. Runs at every startup, in case it was
     /// interrupted.
-    pub(super) clean_up: fn(&DataDir) -> Result<(), StoreError>,
+    pub(super) clean_up: fn(&Path) -> Result<(), StoreError>,
 }
 
 /// All migrations, in order.
 pub(super) const MIGRATIONS: &[Migration] = &[
-    Migration { format: 1, up: m0001_pages::up, clean_up: m0001_pages::clean_up },
     // Format 2 adds compressed pages and more record types. Existing data stays valid, so nothing is rewritten.
     Migration { format: 2, up: |_| Ok(()), clean_up: |_| Ok(()) },
     // Format 3 adds references to the journal, and the records of the schema registry.

@@ -34,9 +34,6 @@ pub(crate) use self::loss_marker::{LastRun, LossMarker};
 #[cfg(test)]
 pub(crate) use self::mem::MemStore;
 pub(crate) use self::scratch::ScratchStore;
-use self::sled::call_sled;
-#[cfg(test)]
-pub(crate) use self::sled::create_plain_db;
 pub(crate) use self::sled::{SledStore, StoreBuilder};
 
 use crate::types::Lsn;

@@ -11,7 +11,7 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
-use super::migrate::{self, FORMAT, OLDEST_READER};
+use super::migrate::{self, FORMAT, OLDEST_FORMAT, OLDEST_READER};
 use super::{StoreError, last_backup, replace, retention_hold};
 use crate::platform;
 use crate::storage::disk::{Disk, FileLock, OpenMode, RealDisk, private};
@@ -130,12 +130,12 @@ impl DataDir {
         for migration in migrate::MIGRATIONS {
             if migration.format > format.version {
                 tracing::info!(dir = %self.path.display(), from = format.version, to = migration.format, "migrating the data directory");
-                (migration.up)(self)?;
+                (migration.up)(&self.path)?;
                 let next = Format { version: migration.format, ..Format::new(self.cluster_id.clone()) };
                 format = next.write(&RealDisk::new(), &self.path)?;
                 migrate::after_write();
             }
-            (migration.clean_up)(self)?;
+            (migration.clean_up)(&self.path)?;
         }
         Ok(())
     }
@@ -370,6 +370,10 @@ impl Format {
     }
 
     fn check_readable(&self, dir: &Path) -> Result<(), StoreError> {
+        if self.version < OLDEST_FORMAT {
+            let path = dir.to_owned();
+            return Err(StoreError::UnsupportedFormat { path, format: self.version, oldest: OLDEST_FORMAT });
+        }
         if migrate::is_readable(self.oldest_reader) {
             return Ok(());
         }

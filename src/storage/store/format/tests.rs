@@ -1,6 +1,7 @@
 //! Tests for creating, validating and locking a data directory.
 
 use super::*;
+use crate::storage::store::power_loss;
 
 fn open(path: &Path) -> Result<DataDir, StoreError> {
     DataDir::open(path, || ClusterId::from("4L6g3nShT-eMCtK--X86sw"))
@@ -167,6 +168,22 @@ fn newer_format_is_rejected_unless_oldest_reader_allows_it() {
     assert_eq!(names(dir.path()), ["FORMAT"], "nothing is changed");
     write_format(dir.path(), 7, 5);
     assert_eq!(open(dir.path()).unwrap().cluster_id().as_str(), "c");
+}
+
+#[test]
+fn format_0_is_rejected_and_unchanged() {
+    let dir = tempfile::tempdir().unwrap();
+    write_format(dir.path(), 0, 0);
+    fs::create_dir(dir.path().join("state")).unwrap();
+    fs::write(dir.path().join("state/db"), "entries").unwrap();
+    let before = power_loss::read(dir.path());
+
+    for error in [open(dir.path()).unwrap_err(), DataDir::open_existing(dir.path()).unwrap_err()] {
+        let text = error.to_string();
+        assert!(matches!(error, StoreError::UnsupportedFormat { format: 0, oldest: 1, .. }), "{text}");
+        assert!(text.contains("has format 0") && text.contains("Nothing has been changed"), "{text}");
+    }
+    assert_eq!(power_loss::read(dir.path()), before);
 }
 
 #[test]

@@ -249,16 +249,6 @@ fn last_checkpoint(dir: &Path, db: &sled::Db) -> Result<(Lsn, Digest), StoreErro
     Ok((value.lsn, value.value()?))
 }
 
-/// Creates a plain sled database with these entries and no pages, as format 0 stored them.
-#[cfg(test)]
-pub(crate) fn create_plain_db(dir: &Path, entries: Vec<(Vec<u8>, Vec<u8>)>) {
-    let db = sled::Config::new().path(dir).flush_every_ms(None).open().unwrap();
-    for (key, value) in entries {
-        db.insert(key, value).unwrap();
-    }
-    db.flush().unwrap();
-}
-
 /// Our own handle to sled's `db` file.
 struct DbFile {
     file: File,
@@ -282,7 +272,7 @@ fn corrupt(dir: &Path, reason: &str) -> StoreError {
 }
 
 /// Calls into sled and converts errors and panics to `StoreError`. sled may panic on corrupt data.
-pub(super) fn call_sled<T>(dir: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
+fn call_sled<T>(dir: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T, StoreError> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(sled::Error::Io(source))) => Err(StoreError::io("access", dir)(source)),
