@@ -49,9 +49,13 @@ impl ReadBuffers {
 
     /// Returns a buffer of `len` bytes with arbitrary contents, for reading the file at `path`.
     pub(super) fn take(&self, len: usize, path: &Path) -> Result<Vec<u8>, LogError> {
+        if len < POOLED_BYTES_MIN {
+            return try_alloc_buffer(len, path);
+        }
         let reused = lock(&self.idle).remove_fitting(len);
         let Some(mut buffer) = reused else {
-            self.shrink_to_limit();
+            let limit = self.idle_bytes_max();
+            lock(&self.idle).shrink_to(limit);
             return try_alloc_buffer(len, path);
         };
         buffer.resize(len, 0);
@@ -80,22 +84,35 @@ impl ReadBuffers {
         }
     }
 
-    /// Frees the oldest idle buffers until the rest fit into the free part of the fetch pool.
+    /// Keeps a buffer for later reads, unless it exceeds the limit on its own and would evict all others.
+    fn release(&self, buffer: Vec<u8>) {
+        let limit = self.idle_bytes_max();
+        let mut idle = lock(&self.idle);
+        if buffer.capacity() <= limit {
+            idle.push(buffer);
+        }
+        idle.shrink_to(limit);
+    }
+
+    /// The limit on the total size of the idle buffers, which is the free part of the fetch pool.
     ///
     /// The limit is at most half of the pool, which holds the largest response. It is at least an eighth, so that a
     /// full pool still reuses buffers.
-    fn shrink_to_limit(&self) {
+    fn idle_bytes_max(&self) -> usize {
         let usage = self.fetch_pool.usage();
         let free_bytes = usage.capacity.saturating_sub(usage.used);
-        let limit = free_bytes.clamp(usage.capacity / 8, usage.capacity / 2);
-        let mut idle = lock(&self.idle);
-        while idle.bytes > limit {
-            idle.remove(0);
-        }
+        free_bytes.clamp(usage.capacity / 8, usage.capacity / 2)
     }
 }
 
 impl IdleBuffers {
+    /// Frees the oldest buffers until the rest take at most `bytes_max`.
+    fn shrink_to(&mut self, bytes_max: usize) {
+        while self.bytes > bytes_max {
+            self.remove(0);
+        }
+    }
+
     fn push(&mut self, buffer: Vec<u8>) {
         self.bytes += buffer.capacity();
         self.buffers.push_back(IdleBuffer { buffer, is_stale: false });
@@ -123,8 +140,7 @@ impl AsRef<[u8]> for Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        lock(&self.pool.idle).push(std::mem::take(&mut self.buffer));
-        self.pool.shrink_to_limit();
+        self.pool.release(std::mem::take(&mut self.buffer));
     }
 }
 
@@ -132,7 +148,7 @@ impl Drop for Lease {
 mod tests {
     use super::*;
 
-    const LEN: usize = POOLED_BYTES_MIN;
+    const LEN: usize = 2 * POOLED_BYTES_MIN;
 
     /// Returns buffers to `buffers`, each filled with one of `markers`.
     fn release(buffers: &Arc<ReadBuffers>, markers: impl IntoIterator<Item = u8>) {
@@ -172,6 +188,23 @@ mod tests {
         responses.resize(8 * LEN);
         assert_eq!(take(&buffers, 2 * LEN), 0, "an allocation frees idle buffers first");
         assert_eq!(take_all(&buffers), [3]);
+    }
+
+    #[test]
+    fn a_buffer_above_the_limit_evicts_no_other() {
+        let buffers = ReadBuffers::new(Pool::new(4 * LEN));
+        release(&buffers, [1, 2]);
+        drop(buffers.freeze(vec![3; 3 * LEN], 3 * LEN));
+        assert_eq!(take(&buffers, 3 * LEN), 0);
+        assert_eq!(take_all(&buffers), [2, 1]);
+    }
+
+    #[test]
+    fn a_small_read_takes_no_idle_buffer() {
+        let buffers = ReadBuffers::new(Pool::new(4 * LEN));
+        drop(buffers.freeze(vec![1; POOLED_BYTES_MIN], POOLED_BYTES_MIN));
+        assert_eq!(take(&buffers, POOLED_BYTES_MIN - 1), 0);
+        assert_eq!(take(&buffers, POOLED_BYTES_MIN), 1);
     }
 
     #[test]
