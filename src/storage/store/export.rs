@@ -4,10 +4,10 @@
 use std::fs::File;
 use std::io::{self, BufRead, Read, Seek, SeekFrom, Write};
 use std::path::Path;
-use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 use lz4_flex::frame::{BlockSize, FrameDecoder, FrameEncoder, FrameInfo};
+use parking_lot::Mutex;
 
 use super::{KvStore, StoreError};
 use crate::types::Lsn;
@@ -36,7 +36,7 @@ impl ExportedStore {
     }
 
     pub(crate) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
-        let mut file = self.file.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut file = self.file.lock();
         file.seek(SeekFrom::Start(position))?;
         file.read_exact(buffer)
     }
@@ -52,7 +52,8 @@ impl EntryWriter {
 
     pub(super) fn write(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         for field in [key, value] {
-            self.0.write_all(&u32::try_from(field.len()).map_err(io::Error::other)?.to_be_bytes())?;
+            let len = u32::try_from(field.len()).map_err(io::Error::other)?;
+            self.0.write_all(&len.to_be_bytes())?;
             self.0.write_all(field)?;
         }
         Ok(())
@@ -68,9 +69,15 @@ pub(crate) fn exported_entries(input: impl Read) -> impl Iterator<Item = io::Res
     let mut input = FrameDecoder::new(input);
     std::iter::from_fn(move || match input.fill_buf() {
         Ok([]) => None,
-        Ok(_) => Some(read_field(&mut input).and_then(|key| Ok((key, read_field(&mut input)?)))),
+        Ok(_) => Some(read_entry(&mut input)),
         Err(error) => Some(Err(error)),
     })
+}
+
+fn read_entry(input: &mut impl Read) -> io::Result<(Bytes, Bytes)> {
+    let key = read_field(input)?;
+    let value = read_field(input)?;
+    Ok((key, value))
 }
 
 fn read_field(input: &mut impl Read) -> io::Result<Bytes> {

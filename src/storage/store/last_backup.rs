@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use super::format::{read_time, replace_file};
+use super::files::{read_time, replace_file};
 use crate::storage::disk::{Disk, private};
 use crate::types::TimestampMs;
 

@@ -55,16 +55,7 @@ impl LossMarker {
         let path = data_dir.join(FILE_NAME);
         let cache_id = disk.cache_id(data_dir).unwrap_or_default();
         let contents = [&acknowledged.0.to_be_bytes(), cache_id.as_bytes()].concat();
-        let write = || {
-            let mode = if disk.exists(&path)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
-            let file = disk.open(&path, mode)?;
-            file.write_all_at(&contents, 0)?;
-            file.set_len(contents.len() as u64)?;
-            file.sync_data()?;
-            disk.sync_dir(data_dir)?;
-            Ok(file)
-        };
-        let file = write().map_err(StoreError::io("write", &path))?;
+        let file = write_durably(&**disk, data_dir, &contents).map_err(StoreError::io("write", &path))?;
         Ok(Self { disk: Arc::clone(disk), data_dir: data_dir.to_owned(), file })
     }
 
@@ -82,6 +73,17 @@ impl LossMarker {
         disk.remove_file(&path).map_err(StoreError::io("remove", &path))?;
         disk.sync_dir(&data_dir).map_err(StoreError::io("sync", &data_dir))
     }
+}
+
+fn write_durably(disk: &dyn Disk, data_dir: &Path, contents: &[u8]) -> io::Result<Arc<dyn DiskFile>> {
+    let path = data_dir.join(FILE_NAME);
+    let mode = if disk.exists(&path)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
+    let file = disk.open(&path, mode)?;
+    file.write_all_at(contents, 0)?;
+    file.set_len(contents.len() as u64)?;
+    file.sync_data()?;
+    disk.sync_dir(data_dir)?;
+    Ok(file)
 }
 
 /// Returns `None` if the marker is unreadable or was written through another cache.

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 
 use super::{Change, Key, KvStore, StoreError, Visit};
 use crate::types::Lsn;
@@ -35,7 +36,7 @@ pub(crate) enum Failure {
 
 impl MemStore {
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 }
 
@@ -65,9 +66,13 @@ impl MemStore {
     fn take_due_failure(&self) -> Option<Failure> {
         let mut state = self.state();
         let (nth, failure) = state.failure?;
-        state.failure = (nth > 1).then(|| (nth - 1, failure));
-        state.is_poisoned = nth <= 1;
-        state.is_poisoned.then_some(failure)
+        if nth > 1 {
+            state.failure = Some((nth - 1, failure));
+            return None;
+        }
+        state.failure = None;
+        state.is_poisoned = true;
+        Some(failure)
     }
 }
 

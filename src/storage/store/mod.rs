@@ -4,11 +4,13 @@
 //! [`keys`] and [`envelope`] define the encoding of keys and values. [`SledStore`] is the durable implementation, and
 //! [`ScratchStore`] serves ephemeral brokers. `migrations/README.md` specifies the format.
 
+mod clear;
 #[cfg(test)]
 mod conformance;
 pub(crate) mod envelope;
 mod error;
 mod export;
+mod files;
 mod format;
 pub(crate) mod keys;
 pub(crate) mod last_backup;

@@ -77,20 +77,26 @@ fn mix(synced: &[u8], later: &[u8], survival_percent: u64, rng: &mut Rng) -> Vec
 
 /// Returns an image of the KV store's directory after a power loss between the snapshots `synced` and `later`.
 pub(crate) fn simulate_for_store(synced: &Files, later: &Files, survival_percent: u64, rng: &mut Rng) -> Files {
-    let (before, after) = (active_copy(synced), active_copy(later));
+    let before = active_copy(synced);
+    let after = active_copy(later);
     let (active, files) = if before == after {
-        (before, simulate(&files_of_copy(synced, before), &files_of_copy(later, before), survival_percent, rng))
+        let synced_copy = files_of_copy(synced, before);
+        let later_copy = files_of_copy(later, before);
+        (before, simulate(&synced_copy, &later_copy, survival_percent, rng))
     } else if rng.below(2) == 0 {
         (before, files_of_copy(synced, before))
     } else {
         (after, files_of_copy(later, after))
     };
+
     // The other copies of the store are being created or removed.
     let others: Files = later.iter().filter(|(path, _)| !is_in_copy(path, active)).map(clone_entry).collect();
     let mut image = simulate(&Files::new(), &others, survival_percent, rng);
     image.retain(|path, _| path.extension().is_none_or(|extension| extension != "whole"));
     image.extend(files);
-    image.extend(active.map(|number| (PathBuf::from(format!("{number}.whole")), Vec::new())));
+    if let Some(number) = active {
+        image.insert(PathBuf::from(format!("{number}.whole")), Vec::new());
+    }
     image
 }
 

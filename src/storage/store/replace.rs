@@ -11,15 +11,14 @@ use std::{fs, io};
 
 use bytes::Bytes;
 
-use super::format::{DataDir, FORMAT_FILE, LOCK_FILE, sync};
+use super::clear::{DATA_SUBDIRS, MARKER, remove_data};
+use super::files::sync_dir;
+use super::format::{DataDir, FORMAT_FILE, LOCK_FILE};
 use super::sled::sync_all;
-use super::{KvStore, SledStore, StoreBuilder, StoreError, loss_marker, retention_hold};
+use super::{KvStore, SledStore, StoreBuilder, StoreError};
 use crate::platform;
 use crate::storage::disk::private;
 
-const MARKER: &str = "REPLACING";
-/// The subdirectories that hold data.
-const DATA_SUBDIRS: [&str; 4] = ["journal", "state", "logs", "dumps"];
 /// Files that hold no data and are not copied: spare journal files, and snapshots that sled leaves if it is killed
 /// while opening.
 const SKIPPED_EXTENSIONS: [&str; 2] = ["spare", "generating"];
@@ -59,7 +58,7 @@ impl DataDir {
     /// Replaces the data in `path` with a copy of `data`, or removes the data if `data` is `None`. The directory must
     /// not be open, and keeps its cluster id. Unless `should_sync` is set, a power loss may undo the replacement.
     pub(crate) fn replace(path: &Path, data: Option<&Path>, should_sync: bool) -> Result<(), StoreError> {
-        let sync = |dir| if should_sync { sync(dir) } else { Ok(()) };
+        let sync = |dir| if should_sync { sync_dir(dir) } else { Ok(()) };
         let dir = Self::open_existing(path)?;
         let marker = path.join(MARKER);
         private::create_file(&marker).map_err(StoreError::io("create", &marker))?;
@@ -69,11 +68,15 @@ impl DataDir {
             copy_data(data, path, &DATA_SUBDIRS)?;
             if should_sync {
                 // Sync only the data subdirectories, because only root can read a volume's `lost+found`.
-                let dirs = DATA_SUBDIRS.map(|name| path.join(name));
-                dirs.iter().filter(|subdir| subdir.exists()).try_for_each(|data_dir| sync_all(data_dir))?;
+                for subdir in DATA_SUBDIRS.map(|name| path.join(name)) {
+                    if subdir.exists() {
+                        sync_all(&subdir)?;
+                    }
+                }
                 sync(path)?;
             }
         }
+
         platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
         sync(path)?;
         drop(dir);
@@ -81,38 +84,16 @@ impl DataDir {
     }
 }
 
-/// Empties the directory if a replacement was interrupted.
-pub(super) fn recover(path: &Path) -> Result<(), StoreError> {
-    let marker = path.join(MARKER);
-    if marker.try_exists().map_err(StoreError::io("check for", &marker))? {
-        remove_data(path)?;
-        platform::fs::remove_file(&marker).map_err(StoreError::io("remove", &marker))?;
-    }
-    Ok(())
-}
-
-fn remove_data(path: &Path) -> Result<(), StoreError> {
-    let ignore_not_found = |result: io::Result<()>, path: &Path| match result {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(StoreError::io("remove", path)(error)),
-        _ => Ok(()),
-    };
-    for dir in DATA_SUBDIRS.map(|name| path.join(name)) {
-        ignore_not_found(platform::fs::remove_dir_all(&dir), &dir)?;
-    }
-    for file in [loss_marker::FILE_NAME, retention_hold::FILE_NAME].map(|name| path.join(name)) {
-        ignore_not_found(platform::fs::remove_file(&file), &file)?;
-    }
-    Ok(())
-}
-
 fn copy_data(from: &Path, to: &Path, subdirs: &[&str]) -> Result<(), StoreError> {
     let mut result = Ok(());
     for _ in 0..COPY_ATTEMPTS_MAX {
         result = subdirs.iter().try_for_each(|name| copy_dir(&from.join(name), &to.join(name)));
-        match &result {
-            Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => remove_data(to)?,
-            _ => break,
+        let was_file_replaced =
+            matches!(&result, Err(StoreError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound);
+        if !was_file_replaced {
+            break;
         }
+        remove_data(to)?;
     }
     result
 }
@@ -125,7 +106,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
     private::create_dir(to).map_err(StoreError::io("create", to))?;
     let paths = paths_in(from)?;
     for path in &paths {
-        let copy = to.join(path.file_name().unwrap_or_default());
+        let copy = to.join(path.file_name().expect("a directory entry has a name"));
         let extension = path.extension().and_then(OsStr::to_str).unwrap_or_default();
         if path.is_dir() {
             copy_dir(path, &copy)?;
@@ -133,6 +114,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
             platform::fs::copy(path, &copy).map_err(StoreError::io("copy", path))?;
         }
     }
+
     // A segment may have been replaced under a new name. Report it as a missing file, so that the copy is retried.
     let is_new_segment = |path: &PathBuf| path.extension() == Some(OsStr::new("log")) && !paths.contains(path);
     match paths_in(from)?.into_iter().find(is_new_segment) {
@@ -160,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_copy_by_entry_has_the_entries_and_the_checkpoint_of_the_open_store() {
-        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let from = tempfile::tempdir().unwrap();
+        let to = tempfile::tempdir().unwrap();
         let data = DataDir::open(from.path(), || ClusterId::from("ours")).unwrap();
         let mut store = StoreBuilder::begin(&data, false).unwrap();
         store.put("key".into(), "value".into()).unwrap();
@@ -178,7 +161,8 @@ mod tests {
 
     #[test]
     fn replacement_is_atomic_and_keeps_the_cluster_id() {
-        let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let dir = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         let open = |dir: &Path, id: &str| DataDir::open(dir, || ClusterId::from(id)).unwrap();
         drop((open(dir.path(), "ours"), open(other.path(), "other")));
         fs::create_dir_all(other.path().join("state/3")).unwrap();

@@ -6,7 +6,7 @@
 use std::io;
 use std::path::Path;
 
-use super::format::{read_time, replace_file};
+use super::files::{read_time, replace_file};
 use crate::storage::disk::Disk;
 use crate::types::TimestampMs;
 
@@ -26,6 +26,7 @@ pub(crate) fn resume(disk: &dyn Disk, data_dir: &Path, now: TimestampMs) -> Opti
     if !path.exists() {
         return None;
     }
+
     let latest_end = now.plus_ms(DURATION_MS);
     // A broker must start on a full disk. If the file cannot be changed, the next startup tries again.
     match read_time(&path) {
@@ -49,7 +50,8 @@ mod tests {
 
     #[test]
     fn hold_runs_from_the_first_startup_and_is_not_extended_by_a_restart() {
-        let (dir, disk) = (tempfile::tempdir().unwrap(), RealDisk::without_sync());
+        let dir = tempfile::tempdir().unwrap();
+        let disk = RealDisk::without_sync();
         let end_hour =
             |hour: i64| resume(&disk, dir.path(), TimestampMs(hour * 3_600_000)).map(|end| end.0 / 3_600_000);
         assert_eq!(end_hour(0), None);

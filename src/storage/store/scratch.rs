@@ -63,23 +63,33 @@ impl ScratchStore {
         let mut file = private::create_file(path)?;
         file.write_all(&lsn.0.to_be_bytes())?;
         let mut out = EntryWriter::new(file);
-        let mut write = |key: &[u8], value: Option<&[u8]>| value.map_or(Ok(()), |value| out.write(key, value));
-        let mut values = edits.values.into_iter().peekable();
+        let mut edited = edits.values.into_iter().peekable();
         let mut prefixes = edits.deleted_prefixes.into_iter().peekable();
-        for entry in self.read()?.1 {
+
+        let (_, stored) = self.read()?;
+        for entry in stored {
             let (key, value) = entry?;
             let key = &key[..];
-            while let Some((earlier_key, value)) = values.next_if(|(edited, _)| *edited < key) {
-                write(earlier_key, value)?;
+            while let Some((earlier_key, new_value)) = edited.next_if(|(edited_key, _)| *edited_key < key) {
+                if let Some(new_value) = new_value {
+                    out.write(earlier_key, new_value)?;
+                }
             }
+            // Skip the prefixes that match only earlier keys.
             while prefixes.next_if(|prefix| *prefix < key && !key.starts_with(prefix)).is_some() {}
+
             let is_deleted = prefixes.peek().is_some_and(|prefix| key.starts_with(prefix));
-            let is_edited = values.peek().is_some_and(|(edited, _)| *edited == key);
+            let is_edited = edited.peek().is_some_and(|(edited_key, _)| *edited_key == key);
             if !is_deleted && !is_edited {
-                write(key, Some(&value))?;
+                out.write(key, &value)?;
             }
         }
-        values.try_for_each(|(key, value)| write(key, value))?;
+
+        for (later_key, new_value) in edited {
+            if let Some(new_value) = new_value {
+                out.write(later_key, new_value)?;
+            }
+        }
         out.finish().map(drop)
     }
 }
@@ -91,8 +101,12 @@ impl<'a> Edits<'a> {
         for change in changes {
             match change {
                 Change::Put { key, .. } if *key == checkpoint_key => {}
-                Change::Put { key, value } => _ = edits.values.insert(key, Some(value)),
-                Change::Delete { key } => _ = edits.values.insert(key, None),
+                Change::Put { key, value } => {
+                    edits.values.insert(key, Some(value));
+                }
+                Change::Delete { key } => {
+                    edits.values.insert(key, None);
+                }
                 Change::DeletePrefix { prefix } => {
                     let later_values = edits.values.range_mut(&prefix[..]..);
                     for (_, value) in later_values.take_while(|(key, _)| key.starts_with(prefix)) {
@@ -108,7 +122,8 @@ impl<'a> Edits<'a> {
 
 impl KvStore for ScratchStore {
     fn checkpoint_lsn(&mut self) -> Result<Lsn, StoreError> {
-        Ok(self.read().map_err(StoreError::io("read", &self.path()))?.0)
+        let (lsn, _) = self.read().map_err(StoreError::io("read", &self.path()))?;
+        Ok(lsn)
     }
 
     fn load(&mut self, visit: Visit<'_>) -> Result<Lsn, StoreError> {

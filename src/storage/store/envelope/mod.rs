@@ -67,7 +67,8 @@ fn checksum(key: &[u8], envelope: &[u8]) -> u32 {
 
 /// Encodes a value to be stored under `key`.
 pub(crate) fn encode<T: Serialize>(key: &[u8], record_type: u8, version: u16, lsn: Lsn, value: &T) -> Bytes {
-    encode_after_key(&mut BytesMut::from(key), record_type, version, lsn, value).1
+    let (_key, envelope) = encode_after_key(&mut BytesMut::from(key), record_type, version, lsn, value);
+    envelope
 }
 
 /// Appends a value to `out`, which must contain only the encoded key. Returns the key and the value, which share
@@ -80,12 +81,13 @@ pub(crate) fn encode_after_key<T: Serialize>(
     value: &T,
 ) -> (Bytes, Bytes) {
     let key_bytes = out.len();
-    let payload_bytes = codec().serialized_size(value).ok().and_then(|bytes| usize::try_from(bytes).ok());
-    let payload_bytes = payload_bytes.expect("a record has a known length");
+    let payload_bytes = codec().serialized_size(value).expect("a record has a known length");
+    let payload_bytes = usize::try_from(payload_bytes).expect("a record fits in memory");
     put_header(out, record_type, version, lsn, payload_bytes);
     let start = out.len();
     out.resize(start + payload_bytes, 0);
-    codec().serialize_into(out.split_at_mut(start).1, value).expect("the buffer has the measured size");
+    let (_, payload) = out.split_at_mut(start);
+    codec().serialize_into(payload, value).expect("the buffer has the measured size");
     let crc = crc32c::crc32c(out);
     out.extend_from_slice(&crc.to_be_bytes());
     (out.split_to(key_bytes).freeze(), out.split().freeze())
@@ -114,7 +116,8 @@ fn put_header(out: &mut impl BufMut, record_type: u8, version: u16, lsn: Lsn, pa
 
 /// Parses and verifies the value stored under `key`.
 pub(crate) fn decode<'a>(key: &'a [u8], bytes: &'a [u8]) -> Result<Envelope<'a>, EnvelopeError> {
-    decode_as(Key::decode(key).ok().map(|key| key.record_type()), key, bytes)
+    let expected_type = Key::decode(key).ok().map(|key| key.record_type());
+    decode_as(expected_type, key, bytes)
 }
 
 /// Like [`decode`], for callers that have already decoded the key and know the expected record type.
@@ -129,6 +132,7 @@ pub(crate) fn decode_as<'a>(
     if u32::from_be_bytes(*crc) != checksum(key, checked) {
         return Err(corrupt("checksum mismatch"));
     }
+
     let (header, payload) = checked.split_first_chunk::<HEADER_BYTES>().ok_or_else(|| corrupt("it is too short"))?;
     let [magic, record_type, v0, v1, codec, flags, lsn @ .., l0, l1, l2, l3] = *header;
     if magic != MAGIC {
@@ -137,18 +141,22 @@ pub(crate) fn decode_as<'a>(
     if codec != BINCODE {
         return Err(newer("codec", u16::from(codec)));
     }
+
     if flags != 0 {
         return Err(newer("flags", u16::from(flags)));
     }
     if usize::try_from(u32::from_be_bytes([l0, l1, l2, l3])) != Ok(payload.len()) {
         return Err(corrupt("payload length mismatch"));
     }
+
     if let Some(expected) = expected
         && expected != record_type
     {
         return Err(EnvelopeError::WrongType { key: Key::describe(key), expected, got: record_type });
     }
-    let (version, lsn) = (u16::from_be_bytes([v0, v1]), Lsn(u64::from_be_bytes(lsn)));
+
+    let version = u16::from_be_bytes([v0, v1]);
+    let lsn = Lsn(u64::from_be_bytes(lsn));
     Ok(Envelope { key, record_type, version, lsn, payload })
 }
 
@@ -167,7 +175,7 @@ impl Encoded for &Envelope<'_> {
     }
 
     fn decode<T: DeserializeOwned>(self) -> Result<T, EnvelopeError> {
-        let limit = u64::try_from(self.payload.len()).unwrap_or(u64::MAX);
+        let limit = self.payload.len() as u64;
         codec().with_limit(limit).deserialize(self.payload).map_err(|_| EnvelopeError::Corrupt {
             key: Key::describe(self.key),
             reason: "the payload does not match its version",

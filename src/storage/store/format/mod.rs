@@ -11,11 +11,12 @@ use std::fs::{self, File, TryLockError};
 use std::io::{self, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
+use super::files::{replace_file, sync_dir};
 use super::migrate::{self, FORMAT, OLDEST_FORMAT, OLDEST_READER};
-use super::{StoreError, last_backup, replace, retention_hold};
+use super::{StoreError, clear, last_backup, retention_hold};
 use crate::platform;
-use crate::storage::disk::{Disk, FileLock, OpenMode, RealDisk, private};
-use crate::types::{ClusterId, TimestampMs};
+use crate::storage::disk::{Disk, FileLock, RealDisk, private};
+use crate::types::ClusterId;
 
 pub(super) const FORMAT_FILE: &str = "FORMAT";
 /// The temporary file used to write `FORMAT`. It is ignored if a crash leaves it behind.
@@ -89,22 +90,26 @@ impl DataDir {
         if let Some(format) = Format::read(path)? {
             format.check_readable(path)?;
         }
+
         if !exists {
             create_dirs(path)?;
         }
         let lock = lock(path)?;
+
         // Read `FORMAT` again under the lock, because another process may have been initializing the directory.
         let existing_format = Format::read(path)?;
         let is_new = existing_format.is_none();
         if is_new {
             private::restrict(path);
         }
+
         let format = match existing_format {
             Some(format) => format,
             None => Format::new(new_cluster_id()).write(disk, path)?,
         };
+
         format.check_readable(path)?;
-        replace::recover(path)?;
+        clear::recover(path)?;
         let dir = Self { path: path.to_owned(), cluster_id: format.cluster_id.clone(), is_new, _lock: lock };
         dir.check_subdirs_writable()?;
         dir.migrate(format)?;
@@ -145,13 +150,16 @@ impl DataDir {
     pub(crate) fn open_existing(path: &Path) -> Result<Self, StoreError> {
         let existing_format = match check_path(path) {
             Err(StoreError::NotADirectory { .. } | StoreError::NotADataDirectory { .. }) => None,
-            result => result.and_then(|_| Format::read(path))?,
+            Err(error) => return Err(error),
+            Ok(_) => Format::read(path)?,
         };
+
         let Some(format) = existing_format else { return Err(StoreError::NoDataDirectory { path: path.to_owned() }) };
         format.check_readable(path)?;
         if format.version < FORMAT {
             return Err(StoreError::OlderFormat { path: path.to_owned(), format: format.version, supported: FORMAT });
         }
+
         let lock = match lock(path) {
             Err(StoreError::NotWritable { .. }) => lock_read_only(path)?,
             lock => lock?,
@@ -197,11 +205,12 @@ impl DataDir {
     /// Whether `path` is a data directory that no running process has locked.
     pub(crate) fn is_abandoned(path: &Path) -> bool {
         // Opening a named pipe would block.
-        if ![LOCK_FILE, FORMAT_FILE].iter().all(|name| path.join(name).is_file()) {
+        if !path.join(LOCK_FILE).is_file() || !Self::exists(path) {
             return false;
         }
-        let Ok(lock) = File::open(path.join(LOCK_FILE)) else { return false };
-        FileLock::try_acquire(lock).is_some_and(|_lock| matches!(Format::read(path), Ok(Some(_))))
+        let Ok(lock_file) = File::open(path.join(LOCK_FILE)) else { return false };
+        let Some(_lock) = FileLock::try_acquire(lock_file) else { return false };
+        matches!(Format::read(path), Ok(Some(_)))
     }
 
     /// The id of the cluster that the data belongs to.
@@ -240,12 +249,8 @@ impl DataDir {
 
 /// Lists the names in a directory, except [`IGNORED_ENTRIES`]. Returns `None` if the directory does not exist.
 pub(crate) fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
-    let name = |entry: io::Result<fs::DirEntry>| entry.map(|entry| entry.file_name().to_string_lossy().into_owned());
-    match fs::read_dir(path).and_then(|entries| entries.map(name).collect::<io::Result<Vec<_>>>()) {
-        Ok(mut names) => {
-            names.retain(|name| !IGNORED_ENTRIES.contains(&name.as_str()) && !name.starts_with(".Trash-"));
-            Ok(Some(names))
-        }
+    match listed_names(path) {
+        Ok(names) => Ok(Some(names)),
         // The error for a file, or for a path below one, differs between systems.
         Err(error) if error.kind() == io::ErrorKind::NotADirectory || path.ancestors().any(Path::is_file) => {
             Err(StoreError::NotADirectory { path: path.to_owned() })
@@ -255,11 +260,24 @@ pub(crate) fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError
     }
 }
 
+fn listed_names(dir: &Path) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(dir)? {
+        let name = entry?.file_name().to_string_lossy().into_owned();
+        let is_ignored = IGNORED_ENTRIES.contains(&name.as_str()) || name.starts_with(".Trash-");
+        if !is_ignored {
+            names.push(name);
+        }
+    }
+    Ok(names)
+}
+
 /// Returns whether the directory exists. Fails if `path` cannot be used as a data directory.
 fn check_path(path: &Path) -> Result<bool, StoreError> {
     let Some(names) = entry_names(path)? else { return Ok(false) };
     let has = |expected: &str| names.iter().any(|name| name == expected);
-    if has(FORMAT_FILE) || names.iter().all(|name| name == NEW_FORMAT_FILE || name == LOCK_FILE) {
+    let is_uninitialized = names.iter().all(|name| name == NEW_FORMAT_FILE || name == LOCK_FILE);
+    if has(FORMAT_FILE) || is_uninitialized {
         Ok(true)
     } else if has(KAFKA_META_FILE) {
         Err(StoreError::KafkaData { path: path.to_owned() })
@@ -273,11 +291,7 @@ fn create_dirs(path: &Path) -> Result<(), StoreError> {
     let absolute_path = std::path::absolute(path).map_err(StoreError::io("find", path))?;
     let missing: Vec<_> = absolute_path.ancestors().take_while(|dir| !dir.exists()).collect();
     private::create_dir_all(path).map_err(write_error("create", path))?;
-    missing.into_iter().filter_map(Path::parent).try_for_each(sync)
-}
-
-pub(super) fn sync(dir: &Path) -> Result<(), StoreError> {
-    platform::fs::sync_dir(dir).map_err(StoreError::io("sync", dir))
+    missing.into_iter().filter_map(Path::parent).try_for_each(sync_dir)
 }
 
 fn write_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> StoreError {
@@ -297,17 +311,27 @@ fn lock(path: &Path) -> Result<FileLock, StoreError> {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
             // On Windows, the lock keeps the process id from being read.
-            let mut pid = String::new();
-            let _ = lock.take(20).read_to_string(&mut pid);
-            let holder = pid.trim().parse::<u32>().map(|pid| format!(" (pid {pid})"));
-            return Err(StoreError::InUse { path: path.to_owned(), holder: holder.unwrap_or_default() });
+            let mut text = String::new();
+            let _ = lock.take(20).read_to_string(&mut text);
+            let holder = match text.trim().parse::<u32>() {
+                Ok(pid) => format!(" (pid {pid})"),
+                Err(_) => String::new(),
+            };
+            return Err(StoreError::InUse { path: path.to_owned(), holder });
         }
         Err(TryLockError::Error(source)) => return Err(StoreError::io("lock", &lock_path)(source)),
     }
+
     // Ignore errors: the process id is only for messages, and the broker must start on a full disk so that data can be
     // deleted.
-    let _ = lock.set_len(0).and_then(|()| lock.rewind()).and_then(|()| writeln!(lock, "{}", std::process::id()));
+    let _ = write_process_id(&mut lock);
     Ok(FileLock::new(lock))
+}
+
+fn write_process_id(lock: &mut File) -> io::Result<()> {
+    lock.set_len(0)?;
+    lock.rewind()?;
+    writeln!(lock, "{}", std::process::id())
 }
 
 /// Takes the lock without write permission. If there is no `LOCK` file, no broker has run here, so this function locks
@@ -331,7 +355,7 @@ impl Format {
         let path = dir.join(FORMAT_FILE);
         let file = match File::open(&path) {
             Ok(file) => file,
-            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound) => return Ok(None),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             Err(error) => return Err(StoreError::io("open", &path)(error)),
         };
         let mut bytes = Vec::new();
@@ -350,6 +374,7 @@ impl Format {
         if crc.len() != 8 || u32::from_str_radix(crc, 16) != Ok(crc32c::crc32c(checked.as_bytes())) {
             return Err("checksum mismatch");
         }
+
         let value = |name: &str| body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('='));
         let number = |name: &str| value(name).and_then(|text| text.parse::<u32>().ok());
         Ok(Self {
@@ -377,6 +402,7 @@ impl Format {
         if migrate::is_readable(self.oldest_reader) {
             return Ok(());
         }
+
         Err(StoreError::NewerFormat {
             path: dir.to_owned(),
             format: self.version,
@@ -399,23 +425,4 @@ impl Format {
         disk.sync_dir(dir).map_err(StoreError::io("sync", dir))?;
         Ok(self)
     }
-}
-
-/// Replaces a file atomically, through a temporary file with the extension `new`. The directory is not synced.
-pub(super) fn replace_file(disk: &dyn Disk, path: &Path, contents: &[u8]) -> io::Result<()> {
-    let new_path = path.with_extension("new");
-    if disk.exists(&new_path)? {
-        disk.remove_file(&new_path)?;
-    }
-    let file = disk.open(&new_path, OpenMode::CreateNew)?;
-    file.write_all_at(contents, 0)?;
-    file.sync_data()?;
-    disk.rename(&new_path, path)
-}
-
-/// Reads a file that holds a time in decimal Unix milliseconds. Returns `None` if it is missing, empty or unreadable.
-pub(super) fn read_time(path: &Path) -> Option<TimestampMs> {
-    let mut text = String::new();
-    File::open(path).ok()?.take(32).read_to_string(&mut text).ok()?;
-    text.trim().parse().ok().map(TimestampMs)
 }

@@ -16,7 +16,8 @@ fn names(path: &Path) -> Vec<String> {
 
 /// Writes a `FORMAT` file with a valid checksum.
 fn write_format(dir: &Path, version: u32, oldest_reader: u32) {
-    let (writer, cluster_id) = ("9.1.0".to_owned(), ClusterId::from("c"));
+    let writer = "9.1.0".to_owned();
+    let cluster_id = ClusterId::from("c");
     fs::write(dir.join("FORMAT"), Format { version, oldest_reader, writer, cluster_id }.text()).unwrap();
 }
 
@@ -66,7 +67,8 @@ fn directory_is_initialized_again_after_a_crash_during_initialization() {
 #[test]
 fn root_of_a_new_volume_counts_as_empty() {
     for name in ["lost+found", ".snapshot", ".Trash-1000", ".gitkeep", ".DS_Store"] {
-        let (served, restored) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let served = tempfile::tempdir().unwrap();
+        let restored = tempfile::tempdir().unwrap();
         for dir in [&served, &restored] {
             fs::create_dir(dir.path().join(name)).unwrap();
         }

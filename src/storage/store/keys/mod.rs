@@ -293,6 +293,7 @@ impl Key {
             }
             _ => {}
         }
+
         out.extend_from_slice(&[rank]);
         match self {
             Self::Topic(topic_id) => out.extend_from_slice(&topic_id.to_bytes()),
@@ -339,7 +340,8 @@ impl Key {
             }
             SHARE_PARTITIONS => {
                 let key = Self::SharePartition(GroupId::from(&*reader.escaped()?), reader.partition()?);
-                reader.kind(space).map(|_| key)?
+                reader.kind(space)?;
+                key
             }
             PARTITIONS => {
                 let partition = reader.partition()?;
@@ -360,7 +362,10 @@ impl Key {
         let Self::OffsetCommit(group, topic, _) = self else { return None };
         let (prefix, _) = bytes.split_last_chunk::<4>()?;
         let mut reader = Reader(other.strip_prefix(prefix)?);
-        let partition = reader.ordered_i32().ok().filter(|_| reader.0.is_empty())?;
+        let partition = reader.ordered_i32().ok()?;
+        if !reader.0.is_empty() {
+            return None;
+        }
         Some(Self::OffsetCommit(group.clone(), topic.clone(), partition))
     }
 
@@ -408,7 +413,7 @@ impl Key {
         }
         let start = bytes.get(..SHOWN_BYTES).unwrap_or(bytes);
         let more = if start.len() < bytes.len() { "…" } else { "" };
-        format!("0x{}{more}", hex(start))
+        format!("0x{}{more}", hex::encode(start))
     }
 }
 
@@ -455,11 +460,6 @@ impl fmt::Display for Key {
             }
         }
     }
-}
-
-/// Formats bytes as lowercase hex.
-pub(super) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::new(), |hex, byte| hex + &format!("{byte:02x}"))
 }
 
 /// Writes a zero byte as `00 ff` and terminates the text with `00 00`. The terminator sorts before any continuation, so
@@ -524,7 +524,8 @@ impl<'a> Reader<'a> {
     fn escaped(&mut self) -> Result<Cow<'a, str>, KeyError> {
         let mut text = Cow::Borrowed("");
         loop {
-            let (piece, rest) = self.0.split_at(self.0.iter().position(|byte| *byte == 0).ok_or(KeyError::Malformed)?);
+            let first_zero = self.0.iter().position(|byte| *byte == 0).ok_or(KeyError::Malformed)?;
+            let (piece, rest) = self.0.split_at(first_zero);
             text += std::str::from_utf8(piece).map_err(|_| KeyError::Malformed)?;
             self.0 = rest;
             match self.array()? {
@@ -581,7 +582,8 @@ impl<'a> Reader<'a> {
         Ok(match kind {
             OFFSET_COMMIT => Key::OffsetCommit(group, TopicName::from(&*self.escaped()?), self.ordered_i32()?),
             PENDING_OFFSET => {
-                let (topic, partition) = (TopicName::from(&*self.escaped()?), self.ordered_i32()?);
+                let topic = TopicName::from(&*self.escaped()?);
+                let partition = self.ordered_i32()?;
                 Key::PendingOffset(group, topic, partition, ProducerId(self.ordered_i64()?))
             }
             // The caller rejects any trailing bytes.

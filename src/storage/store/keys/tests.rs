@@ -77,57 +77,58 @@ fn key() -> impl Strategy<Value = Key> {
     ]
 }
 
-/// The expected sort order of keys, as a tuple that is independent of the encoding.
-type Order = (u8, String, Option<TopicId>, i32, u8, String, i64, (String, i64));
+/// The expected sort order of keys, independent of the encoding. The fields are compared from top to bottom.
+#[derive(Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Order {
+    space: u8,
+    group: String,
+    topic_id: Option<TopicId>,
+    partition: i32,
+    rank: u8,
+    name: String,
+    number: i64,
+    second_name: String,
+    second_number: i64,
+}
 
 fn order(key: &Key) -> Order {
     let Kind { space, rank, .. } = key.kind();
-    let (mut group, mut topic_id, mut partition, mut name, mut number) = (String::new(), None, 0, String::new(), 0);
-    let mut last = (String::new(), 0);
+    let base = || Order { space, rank, ..Order::default() };
+    let in_partition = |at: &TopicPartition| Order { topic_id: Some(at.topic_id), partition: at.partition, ..base() };
+    let in_group = |group: &GroupId, name: &str| Order { group: group.to_string(), name: name.to_owned(), ..base() };
     match key {
-        Key::Checkpoint | Key::Cluster | Key::ProducerIds | Key::SchemaIds => {}
-        Key::Schema(id) => number = i64::from(*id),
-        Key::SubjectVersion(subject, version) => (name, number) = (subject.to_string(), i64::from(*version)),
-        Key::BrokerConfig { default } => number = i64::from(*default),
-        Key::Topic(topic_id) => name = hex(&topic_id.to_bytes()),
-        Key::GroupConfig(group) => name = group.to_string(),
-        Key::Acl(id) | Key::ClientQuota(id) => number = *id,
-        Key::ScramCredentials(text) | Key::SubjectConfig(text) => name = text.to_string(),
-        Key::TransactionalId(id) => name = id.to_string(),
-        Key::TransactionPartition(id, topic_partition) => {
-            (number, last) = (id.0, (hex(&topic_partition.topic_id.to_bytes()), i64::from(topic_partition.partition)));
+        Key::Checkpoint | Key::Cluster | Key::ProducerIds | Key::SchemaIds => base(),
+        Key::Schema(id) => Order { number: i64::from(*id), ..base() },
+        Key::SubjectVersion(subject, version) => {
+            Order { name: subject.to_string(), number: i64::from(*version), ..base() }
         }
-        Key::AbortedTransaction(topic_partition, end) => {
-            (topic_id, partition, number) = (Some(topic_partition.topic_id), topic_partition.partition, end.0);
-        }
-        Key::LeaderEpoch(topic_partition, epoch) => {
-            (topic_id, partition, number) =
-                (Some(topic_partition.topic_id), topic_partition.partition, i64::from(*epoch));
-        }
-        Key::LogStartOffset(topic_partition) | Key::LogEndOffset(topic_partition) => {
-            (topic_id, partition) = (Some(topic_partition.topic_id), topic_partition.partition);
-        }
-        Key::Producer(topic_partition, id) => {
-            (topic_id, partition, number) = (Some(topic_partition.topic_id), topic_partition.partition, id.0);
-        }
-        Key::SharePartition(group_id, topic_partition) => {
-            (group, topic_id, partition) =
-                (group_id.to_string(), Some(topic_partition.topic_id), topic_partition.partition);
-        }
-        Key::Group(_, group_id, suffix) => (group, name) = (group_id.to_string(), suffix.to_string()),
-        Key::OffsetCommit(group_id, topic, index) => {
-            (group, name, number) = (group_id.to_string(), topic.to_string(), i64::from(*index));
-        }
-        Key::PendingOffset(group_id, topic, index, id) => {
-            (group, name, number) = (group_id.to_string(), topic.to_string(), i64::from(*index));
-            last.1 = id.0;
+        Key::BrokerConfig { default } => Order { number: i64::from(*default), ..base() },
+        Key::Topic(topic_id) => Order { name: hex::encode(topic_id.to_bytes()), ..base() },
+        Key::GroupConfig(group) => Order { name: group.to_string(), ..base() },
+        Key::Acl(id) | Key::ClientQuota(id) => Order { number: *id, ..base() },
+        Key::ScramCredentials(text) | Key::SubjectConfig(text) => Order { name: text.to_string(), ..base() },
+        Key::TransactionalId(id) => Order { name: id.to_string(), ..base() },
+        Key::TransactionPartition(id, at) => Order {
+            number: id.0,
+            second_name: hex::encode(at.topic_id.to_bytes()),
+            second_number: i64::from(at.partition),
+            ..base()
+        },
+        Key::AbortedTransaction(at, end) => Order { number: end.0, ..in_partition(at) },
+        Key::LeaderEpoch(at, epoch) => Order { number: i64::from(*epoch), ..in_partition(at) },
+        Key::LogStartOffset(at) | Key::LogEndOffset(at) => in_partition(at),
+        Key::Producer(at, id) => Order { number: id.0, ..in_partition(at) },
+        Key::SharePartition(group, at) => Order { group: group.to_string(), ..in_partition(at) },
+        Key::Group(_, group, suffix) => in_group(group, suffix),
+        Key::OffsetCommit(group, topic, index) => Order { number: i64::from(*index), ..in_group(group, topic) },
+        Key::PendingOffset(group, topic, index, id) => {
+            Order { number: i64::from(*index), second_number: id.0, ..in_group(group, topic) }
         }
     }
-    (space, group, topic_id, partition, rank, name, number, last)
 }
 
 fn belongs_to(key: &Key, id: &GroupId) -> bool {
-    key.kind().space == GROUPS && order(key).1 == id.as_str()
+    key.kind().space == GROUPS && order(key).group == id.as_str()
 }
 
 proptest! {
@@ -161,7 +162,7 @@ proptest! {
 
     #[test]
     fn topic_prefix_matches_exactly_the_topics_partition_state(key in key(), id in topic_id()) {
-        prop_assert_eq!(key.encode().starts_with(&Key::topic_prefix(id)), key.kind().space == PARTITIONS && order(&key).2 == Some(id));
+        prop_assert_eq!(key.encode().starts_with(&Key::topic_prefix(id)), key.kind().space == PARTITIONS && order(&key).topic_id == Some(id));
     }
 
     #[test]
@@ -234,7 +235,8 @@ fn unknown_kind_error_suggests_a_newer_version() {
 #[test]
 #[allow(clippy::too_many_lines, reason = "two lines for each kind of key")]
 fn golden_keys() {
-    let (group, topic) = (GroupId::from("g\0x"), TopicName::from("t"));
+    let group = GroupId::from("g\0x");
+    let topic = TopicName::from("t");
     let topic_id = TopicId::from_bytes([0xaa; 16]);
     let partition = TopicPartition { topic_id, partition: 3 };
     let group_kinds = KINDS.iter().filter(|kind| kind.space == GROUPS && kind.rank < OFFSET_COMMIT.rank);
@@ -265,7 +267,7 @@ fn golden_keys() {
         Key::SubjectConfig("s".into()),
     ];
     let keys = others.iter().chain(&group_record_keys);
-    let lines = keys.map(|key| format!("{:3} {key} {}\n", key.record_type(), hex(&key.encode())));
+    let lines = keys.map(|key| format!("{:3} {key} {}\n", key.record_type(), hex::encode(key.encode())));
     expect_test::expect![[r#"
         128 Checkpoint 0101
         129 Cluster 0201

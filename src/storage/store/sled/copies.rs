@@ -17,6 +17,7 @@ use tempfile::TempDir;
 use super::StoreError;
 use crate::platform;
 use crate::storage::disk::{Volume, bytes_under, private, volume};
+use crate::storage::store::files::sync_dir;
 
 /// An empty marker file `N.whole` marks directory `N` as the active copy.
 const ACTIVE_SUFFIX: &str = ".whole";
@@ -64,6 +65,7 @@ impl WorkingCopy {
         if is_unsynced {
             sync_dir(parent)?;
         }
+
         if active.is_some() {
             listing.remove_all_but(parent, active)?;
         }
@@ -74,6 +76,7 @@ impl WorkingCopy {
             }
             None => 0,
         };
+
         check_disk_space(parent.parent().unwrap_or(parent), copied_bytes.saturating_add(HEADROOM_BYTES))?;
         let working_copy = Self::next_unused(parent, &listing);
         match active {
@@ -124,7 +127,8 @@ impl WorkingCopy {
     /// Picks the next unused number, without creating the directory.
     fn next_unused(parent: &Path, listing: &Listing) -> Self {
         let last = listing.dirs.last().max(listing.markers.last()).copied().unwrap_or(0);
-        let (parent, number) = (parent.to_owned(), last.saturating_add(1));
+        let parent = parent.to_owned();
+        let number = last.saturating_add(1);
         Self { parent, number, is_active: false, keeps_old: false, temp_dir: None }
     }
 
@@ -152,6 +156,7 @@ impl WorkingCopy {
         if let Some(data_dir) = self.parent.parent() {
             sync_dir(data_dir)?;
         }
+
         let marker = self.parent.join(format!("{}{ACTIVE_SUFFIX}", self.number));
         private::create_file(&marker).map_err(StoreError::io("create", &marker))?;
         self.is_active = true;
@@ -165,15 +170,18 @@ impl WorkingCopy {
 
 /// Overwrites a file with its own contents, so that the next fsync writes every page.
 fn rewrite_in_place(path: &Path) -> std::io::Result<()> {
-    let (mut from, mut to) =
-        (BufReader::with_capacity(1 << 20, File::open(path)?), File::options().write(true).open(path)?);
+    let mut from = BufReader::with_capacity(1 << 20, File::open(path)?);
+    let mut to = File::options().write(true).open(path)?;
     // Avoid `io::copy`, which a file system may optimize into a no-op.
-    while let bytes @ [_, ..] = from.fill_buf()? {
+    loop {
+        let bytes = from.fill_buf()?;
+        if bytes.is_empty() {
+            return Ok(());
+        }
         to.write_all(bytes)?;
         let written = bytes.len();
         from.consume(written);
     }
-    Ok(())
 }
 
 impl Drop for WorkingCopy {
@@ -204,11 +212,11 @@ impl Listing {
 
     /// The number of the active copy, if there is one.
     fn active(&self, parent: &Path) -> Result<Option<u64>, StoreError> {
-        let active = self.markers.last().copied();
-        match active.filter(|number| !self.dirs.contains(number)) {
-            Some(missing) => Err(StoreError::MissingStore { path: parent.join(missing.to_string()) }),
-            None => Ok(active),
+        let Some(&active) = self.markers.last() else { return Ok(None) };
+        if !self.dirs.contains(&active) {
+            return Err(StoreError::MissingStore { path: parent.join(active.to_string()) });
         }
+        Ok(Some(active))
     }
 
     /// Renames the other copies to `N.damaged`. Later cleanups ignore that name.
@@ -259,8 +267,9 @@ fn check_disk_space(dir: &Path, needed_bytes: u64) -> Result<(), StoreError> {
 fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
     private::create_dir(to).map_err(StoreError::io("create", to))?;
     for entry in fs::read_dir(from).map_err(StoreError::io("list", from))? {
-        let path = entry.map_err(StoreError::io("list", from))?.path();
-        let copied = to.join(path.file_name().unwrap_or_default());
+        let entry = entry.map_err(StoreError::io("list", from))?;
+        let path = entry.path();
+        let copied = to.join(entry.file_name());
         if path.is_dir() {
             copy_dir(&path, &copied)?;
         } else if path.extension() != Some(OsStr::new(PARTIAL_SNAPSHOT)) {
@@ -281,10 +290,6 @@ pub(in crate::storage::store) fn sync_all(dir: &Path) -> Result<(), StoreError> 
         }
     }
     sync_dir(dir)
-}
-
-fn sync_dir(dir: &Path) -> Result<(), StoreError> {
-    platform::fs::sync_dir(dir).map_err(StoreError::io("sync", dir))
 }
 
 #[cfg(test)]

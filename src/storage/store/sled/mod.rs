@@ -85,8 +85,8 @@ impl SledStore {
 
     /// Whether the data directory at `path` has a copy of a sled database.
     pub(super) fn exists_in(path: &Path) -> bool {
-        let entries = std::fs::read_dir(path.join("state")).into_iter().flatten().flatten();
-        entries.map(|entry| entry.path()).any(|entry| entry.is_dir())
+        let Ok(entries) = std::fs::read_dir(path.join("state")) else { return false };
+        entries.flatten().any(|entry| entry.path().is_dir())
     }
 
     fn open_in(dir: PathBuf, copy: WorkingCopy) -> Result<Self, StoreError> {
@@ -106,6 +106,7 @@ impl SledStore {
         if digest != pages.digest().plus(overflow.digest()) {
             return Err(corrupt(&dir, "its contents do not match the digest of the last checkpoint"));
         }
+
         Ok(Self {
             dir,
             db,
@@ -121,7 +122,8 @@ impl SledStore {
     /// Translates the changes into sled writes, including the new checkpoint entry.
     fn prepare_writes(&mut self, lsn: Lsn, changes: &[Change]) -> Result<Writes, StoreError> {
         let checkpoint = Key::Checkpoint.encode();
-        let (mut edits, mut writes) = (Edits::new(), Writes::new());
+        let mut edits = Edits::new();
+        let mut writes = Writes::new();
         for change in changes {
             match change {
                 Change::Put { key, .. } if *key == checkpoint => {}
@@ -142,6 +144,7 @@ impl SledStore {
                 }
             }
         }
+
         self.pages.edit(&self.dir, &self.db, &edits, &mut writes)?;
         let digest = self.pages.digest().plus(self.overflow.digest());
         let value = envelope::encode(&checkpoint, Key::Checkpoint.record_type(), Digest::VERSION, lsn, &digest);
@@ -198,6 +201,7 @@ impl SledStore {
                 visit(key, value)?;
             }
         }
+
         for key in overflow_keys {
             visit(key, &self.overflow.value(&self.dir, &self.db, key)?)?;
         }
@@ -278,9 +282,9 @@ fn call_sled<T>(dir: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T,
         Ok(Err(sled::Error::Io(source))) => Err(StoreError::io("access", dir)(source)),
         Ok(Err(error)) => Err(corrupt(dir, &error.to_string())),
         Err(panic) => {
-            let text = panic.downcast_ref::<String>().map(String::as_str);
-            let text = text.or(panic.downcast_ref::<&str>().copied());
-            Err(corrupt(dir, text.unwrap_or("sled panicked")))
+            let formatted = panic.downcast_ref::<String>().map(String::as_str);
+            let literal = panic.downcast_ref::<&str>().copied();
+            Err(corrupt(dir, formatted.or(literal).unwrap_or("sled panicked")))
         }
     }
 }

@@ -64,15 +64,17 @@ fn part_key(id: u64, part: u32) -> Bytes {
 
 fn id_of(part_key: &[u8]) -> Option<u64> {
     let rest = part_key.strip_prefix(&[STORE])?;
-    if rest.len() + 1 == PART_KEY_BYTES { rest.first_chunk().map(|id| u64::from_be_bytes(*id)) } else { None }
+    if part_key.len() != PART_KEY_BYTES {
+        return None;
+    }
+    Some(u64::from_be_bytes(*rest.first_chunk()?))
 }
 
 impl Overflow {
     /// Builds the index by scanning the database.
     pub(super) fn load(dir: &Path, db: &sled::Db) -> Result<Self, StoreError> {
         let mut overflow = Self::default();
-        while let Some((key, _)) = call_sled(dir, || db.range(&part_key(overflow.next_id, 0)[..]..).next().transpose())?
-        {
+        while let Some(key) = first_part_key_from(dir, db, overflow.next_id)? {
             let id = id_of(&key).ok_or_else(|| corrupt(dir, "an overflow part has a malformed key"))?;
             let OverflowEntry { key, part_count, digest, .. } = read(dir, db, id)?;
             overflow.locations.insert(key, Location { id, part_count, digest });
@@ -113,6 +115,7 @@ impl Overflow {
         for len in [key.len(), value.len()] {
             encoded.extend(u32::try_from(len).expect("a key or value fits in a journal entry").to_be_bytes());
         }
+
         encoded.extend_from_slice(key);
         encoded.extend_from_slice(value);
         let bytes = Bytes::from(encoded);
@@ -123,6 +126,7 @@ impl Overflow {
             writes.insert(part_key(id, part_count), Some(part));
             part_count += 1;
         }
+
         let replaced = self.locations.insert(key.clone(), Location { id, part_count, digest });
         assert!(replaced.is_none(), "the parts of the previous value have been deleted");
         self.digest = self.digest.plus(digest);
@@ -134,6 +138,13 @@ impl Overflow {
         self.digest = self.digest.minus(digest);
         writes.extend((0..part_count).map(|part| (part_key(id, part), None)));
     }
+}
+
+/// The key of the first stored part whose id is at least `id`.
+fn first_part_key_from(dir: &Path, db: &sled::Db, id: u64) -> Result<Option<sled::IVec>, StoreError> {
+    let start = part_key(id, 0);
+    let first = call_sled(dir, || db.range(&start[..]..).next().transpose())?;
+    Ok(first.map(|(key, _)| key))
 }
 
 /// Reads and reassembles the entry with this id.
@@ -148,16 +159,19 @@ fn read(dir: &Path, db: &sled::Db, id: u64) -> Result<OverflowEntry, StoreError>
         encoded.extend_from_slice(&part);
         part_count += 1;
     }
+
     let digest = Digest::of(&part_key(id, 0), &encoded);
     let bytes = Bytes::from(encoded);
     let lengths = bytes.first_chunk::<LENGTHS_BYTES>().ok_or_else(|| corrupt(dir, "an overflow entry is too short"))?;
     let [k0, k1, k2, k3, v0, v1, v2, v3] = *lengths;
-    let [key_len, value_len] = [[k0, k1, k2, k3], [v0, v1, v2, v3]].map(u32::from_be_bytes);
-    let [key_len, value_len] = [key_len, value_len].map(|len| usize::try_from(len).unwrap_or(usize::MAX));
+    let key_len = u32::from_be_bytes([k0, k1, k2, k3]) as usize;
+    let value_len = u32::from_be_bytes([v0, v1, v2, v3]) as usize;
     if key_len.saturating_add(value_len).saturating_add(LENGTHS_BYTES) != bytes.len() {
         return Err(corrupt(dir, "an overflow entry has the wrong length"));
     }
+
     let value_start = LENGTHS_BYTES + key_len;
-    let (key, value) = (bytes.slice(LENGTHS_BYTES..value_start), bytes.slice(value_start..));
+    let key = bytes.slice(LENGTHS_BYTES..value_start);
+    let value = bytes.slice(value_start..);
     Ok(OverflowEntry { key, value, part_count, digest })
 }

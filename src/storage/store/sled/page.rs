@@ -58,9 +58,12 @@ fn first_entry(plain: &[u8]) -> Option<(Pair<'_>, &[u8])> {
 /// in half, so that both pages have space to grow.
 pub(super) fn encode_pages<'a>(entries: &[Pair<'a>]) -> Vec<(&'a [u8], Bytes)> {
     let Some((first, _)) = entries.first() else { return Vec::new() };
-    let single_page = (entries.len() == 1 || plain_bytes(entries) <= MAX_PLAIN_BYTES).then(|| encode(entries));
-    if let Some(page) = single_page.filter(|page| entries.len() == 1 || page.len() <= MAX_STORED_BYTES) {
-        return vec![(first, page.into())];
+    let is_single = entries.len() == 1;
+    if is_single || plain_bytes(entries) <= MAX_PLAIN_BYTES {
+        let page = encode(entries);
+        if is_single || page.len() <= MAX_STORED_BYTES {
+            return vec![(first, page.into())];
+        }
     }
     entries.chunks(entries.len().div_ceil(2)).flat_map(encode_pages).collect()
 }

@@ -70,21 +70,17 @@ impl Pages {
         while let Some(&(key, _)) = edits.peek() {
             // A key below the first bound goes into the first page.
             let bound = self.bounds.range(..=key.clone()).next_back().or(self.bounds.first()).cloned();
-            let page = bound.as_ref().map_or(Ok(Bytes::new()), |bound| read(dir, db, bound))?;
+            let page = match &bound {
+                Some(bound) => read(dir, db, bound)?,
+                None => Bytes::new(),
+            };
             let opened = Page::open(dir, &page)?;
             let old_entries = opened.entries()?;
+
             let next_bound = bound.as_ref().and_then(|bound| self.next_bound(bound));
-            let (mut entries, mut old) =
-                (Vec::with_capacity(old_entries.len()), old_entries.iter().copied().peekable());
-            while let Some((key, value)) =
-                edits.next_if(|(key, _)| next_bound.as_ref().is_none_or(|next_bound| *key < next_bound))
-            {
-                let key: &[u8] = key;
-                entries.extend(std::iter::from_fn(|| old.next_if(|(other, _)| *other < key)));
-                old.next_if(|(other, _)| *other == key);
-                entries.extend(value.as_deref().map(|value| (key, value)));
-            }
-            entries.extend(old);
+            let is_in_page = |key: &Bytes| next_bound.as_ref().is_none_or(|next_bound| key < next_bound);
+            let page_edits = std::iter::from_fn(|| edits.next_if(|(key, _)| is_in_page(key)));
+            let entries = merge(&old_entries, page_edits);
             if entries != old_entries {
                 if let Some(bound) = &bound {
                     self.digest = self.digest.minus(Digest::of(bound, &page));
@@ -104,18 +100,43 @@ impl Pages {
     fn replace(&mut self, old_bound: Option<Bytes>, entries: &[Pair<'_>], writes: &mut Writes) {
         let mut keeps_bound = false;
         for (index, (first, page)) in page::encode_pages(entries).into_iter().enumerate() {
-            let reused_bound = old_bound.clone().filter(|bound| index == 0 && **bound <= *first);
-            let bound = reused_bound.unwrap_or_else(|| Bytes::copy_from_slice(first));
+            let bound = match &old_bound {
+                Some(old_bound) if index == 0 && **old_bound <= *first => old_bound.clone(),
+                _ => Bytes::copy_from_slice(first),
+            };
             keeps_bound |= Some(&bound) == old_bound.as_ref();
             self.digest = self.digest.plus(Digest::of(&bound, &page));
             self.bounds.insert(bound.clone());
             writes.insert(bound, Some(page));
         }
-        if let Some(bound) = old_bound.filter(|_| !keeps_bound) {
+
+        if !keeps_bound && let Some(bound) = old_bound {
             self.bounds.remove(&bound);
             writes.insert(bound, None);
         }
     }
+}
+
+/// Applies edits to a page's entries. Both are in key order.
+fn merge<'a, 'edits: 'a>(
+    old_entries: &[Pair<'a>],
+    edits: impl Iterator<Item = (&'edits Bytes, &'edits Option<Bytes>)>,
+) -> Vec<Pair<'a>> {
+    let mut entries = Vec::with_capacity(old_entries.len());
+    let mut old = old_entries.iter().copied().peekable();
+    for (key, new_value) in edits {
+        let key: &[u8] = key;
+        while let Some(unchanged) = old.next_if(|(old_key, _)| *old_key < key) {
+            entries.push(unchanged);
+        }
+        // Skip the entry that this edit replaces or deletes.
+        old.next_if(|(old_key, _)| *old_key == key);
+        if let Some(new_value) = new_value {
+            entries.push((key, &new_value[..]));
+        }
+    }
+    entries.extend(old);
+    entries
 }
 
 fn read(dir: &Path, db: &sled::Db, bound: &[u8]) -> Result<Bytes, StoreError> {

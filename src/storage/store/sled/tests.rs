@@ -208,7 +208,8 @@ fn startup_fails_early_without_disk_space_for_the_copy() {
     drop(store);
     // A sparse file whose copy would need twice the free space. If the space check fails to reject it, the dangling
     // symlink aborts the copy before the disk fills up.
-    let (large, link) = (dir.join("blobs/large"), dir.join("link"));
+    let large = dir.join("blobs/large");
+    let link = dir.join("link");
     let free_bytes = crate::storage::disk::volume(&dir).unwrap().usable_bytes;
     File::create(&large).unwrap().set_len(2 * free_bytes).unwrap();
     std::os::unix::fs::symlink("nowhere", &link).unwrap();
@@ -285,7 +286,8 @@ fn open_image(image: &Files) -> Result<(Lsn, Content), StoreError> {
 
 #[test]
 fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
-    let (mut images, mut new_checkpoint_count) = (0, 0);
+    let mut images = 0;
+    let mut new_checkpoint_count = 0;
     for seed in 0..power_loss::image_count(60).div_ceil(21) {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
@@ -298,7 +300,8 @@ fn power_loss_leaves_either_the_old_or_the_new_checkpoint() {
             workload.apply(&changes);
             let after = (Lsn(lsn), workload.content.clone());
             let later = power_loss::read(&store.copy.path());
-            for percent in [20, 90, 100].into_iter().filter(|_| lsn % 4 == 0) {
+            let survival_percents: &[u64] = if lsn % 4 == 0 { &[20, 90, 100] } else { &[] };
+            for &percent in survival_percents {
                 let image = power_loss::simulate(&synced, &later, percent, &mut workload.rng);
                 let actual =
                     open_image(&image).unwrap_or_else(|error| panic!("seed {seed}, checkpoint {lsn}: {error}"));
@@ -361,7 +364,10 @@ fn opening_does_not_modify_the_active_copy() {
 /// detects.
 #[test]
 fn corruption_never_yields_a_partial_checkpoint() {
-    let (mut errors, mut found_by_digest, mut older, mut unaffected) = (0, 0, 0, 0);
+    let mut errors = 0;
+    let mut found_by_digest = 0;
+    let mut older = 0;
+    let mut unaffected = 0;
     for seed in 0..2 {
         let (_dir, data) = data_dir();
         let mut workload = Workload { rng: Rng::from_seed(seed), content: Content::new() };
