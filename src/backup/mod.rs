@@ -1,107 +1,15 @@
-//! Backups: copies a running broker's data to a directory or a tar stream, and verifies and restores the copies.
+//! Backups of a running broker. `migrations/backups.md` specifies the routes and the format.
 //!
-//! A backup consists of the exported KV store, the segment files and a [`Manifest`], which lists the files with their
-//! checksums. The manifest is written last, so a backup without one is incomplete and is never restored.
-//! `migrations/backups.md` specifies the format. The broker's side is in `runtime/backup/` and `http/backup.rs`.
+//! [`access`] and [`listing`] are what the broker shares with the [`client`], which takes, verifies and restores
+//! backups. They do not depend on it. The rest of the broker's side is in `runtime/backup/` and `http/backup.rs`.
 
 mod access;
-mod add;
-mod archive;
-mod batches;
-mod directory;
-mod history;
-mod manifest;
-mod plan;
-mod records;
-mod restore;
-mod salvage;
-mod scrub;
-mod source;
-#[cfg(test)]
-mod tests;
-mod verify;
-
-use std::io;
-use std::ops::Range;
-use std::path::{Path, PathBuf};
+mod client;
+mod listing;
 
 pub(crate) use access::LocalAccess;
-pub(crate) use add::Options;
-pub(crate) use archive::write_archive;
-pub(crate) use directory::BackupDir;
-pub(crate) use manifest::Manifest;
-pub(crate) use records::CommittedRecords;
-pub(crate) use restore::{RestoreOptions, StoredBackup, restore};
-pub(crate) use salvage::Loss;
-pub(crate) use scrub::Scrub;
-pub(crate) use source::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, ROUTE, Source};
-pub(crate) use verify::verify;
-
-use crate::runtime::OpenError;
-use crate::storage::disk::hint;
-use crate::storage::log::LogError;
-use crate::storage::store::StoreError;
-
-/// An error taking, verifying or restoring a backup. The message tells the user what to do.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum BackupError {
-    #[error("cannot {action} {}: {source}{}", path.display(), hint(source))]
-    Io { action: &'static str, path: PathBuf, source: io::Error },
-    /// A data directory cannot be created or does not open.
-    #[error(transparent)]
-    Open(#[from] OpenError),
-    /// The operation cannot be carried out, for the reason given in the message.
-    #[error("{0}")]
-    Rejected(String),
-}
-
-impl BackupError {
-    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
-        move |source| Self::Io { action, path: path.to_owned(), source }
-    }
-
-    /// Whether this is a mistake of the user and no sign of corruption.
-    fn is_permission_denied(&self) -> bool {
-        matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
-    }
-}
-
-impl From<StoreError> for BackupError {
-    fn from(error: StoreError) -> Self {
-        Self::Open(error.into())
-    }
-}
-
-impl From<LogError> for BackupError {
-    fn from(error: LogError) -> Self {
-        Self::Open(error.into())
-    }
-}
-
-/// Receives the progress of a long operation.
-pub(crate) trait Progress {
-    /// Starts a phase, such as "copying". `total_bytes` is `None` if it is not known.
-    fn begin(&mut self, phase: &'static str, total_bytes: Option<u64>);
-    /// Reports that `bytes` more have been processed. May sleep, to limit the rate.
-    fn advance(&mut self, bytes: u64);
-    /// Reports a problem that does not fail the operation.
-    fn warn(&mut self, message: &str);
-    /// Reports that a backup has been deleted. `manifest` is `None` if it was unreadable.
-    fn deleted(&mut self, number: u64, manifest: Option<&Manifest>, reason: &str);
-}
-
-/// A backup that has been taken.
-#[derive(Debug)]
-pub(crate) struct Summary {
-    pub(crate) manifest: Manifest,
-    /// The bytes that were not in an earlier backup.
-    pub(crate) copied_bytes: u64,
-    /// The number of corrupt files that were found, on the broker or in the earlier backups.
-    pub(crate) corrupt_files: usize,
-}
-
-/// Splits `range` into consecutive ranges of at most `bytes_max`.
-pub(crate) fn pieces(range: Range<u64>, bytes_max: u64) -> impl Iterator<Item = Range<u64>> {
-    let step = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-    range.clone().step_by(step).map(move |start| start..range.end.min(start.saturating_add(bytes_max)))
-}
+pub(crate) use client::{
+    BackupDir, BackupError, CommittedRecords, Loss, Manifest, Options, Progress, RestoreOptions, Scrub, Source,
+    StoredBackup, Summary, restore, verify, write_archive,
+};
+pub(crate) use listing::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, ROUTE, pieces};

@@ -14,7 +14,8 @@ fn problems(disk: &SimDisk) -> Vec<String> {
 
 /// Two backups that share a segment.
 fn two_backups() -> (SimDisk, Broker) {
-    let (disk, mut broker) = (SimDisk::new(), Broker::with("a", &[(FIRST, &["one", "two"])]));
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &["one", "two"])]);
     Broker::with("a", &[(FIRST, &["one"])]).back_up(&disk, OPTIONS).unwrap();
     broker.back_up(&disk, OPTIONS).unwrap();
     (disk, broker)
@@ -93,7 +94,8 @@ fn every_file_is_due_once_a_week_and_the_reads_are_spread() {
 fn corrupt_batch_on_the_broker_is_backed_up_with_the_rest_and_reported() {
     let intact = Broker::with("a", &[(FIRST, &["one", "two"]), (SECOND, &["six"])]);
     for position in 0..intact.segments[0].1.len() {
-        let (disk, mut broker) = (SimDisk::new(), intact.clone());
+        let disk = SimDisk::new();
+        let mut broker = intact.clone();
         broker.segments[0].1[position] ^= 4;
         // The second backup reuses the file.
         for number in [1, 2] {
@@ -106,7 +108,8 @@ fn corrupt_batch_on_the_broker_is_backed_up_with_the_rest_and_reported() {
 
 #[test]
 fn batch_that_was_corrupted_in_transit_is_copied_again() {
-    let (disk, mut broker) = (SimDisk::new(), Broker::with("a", &[(FIRST, &["one"])]));
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &["one"])]);
     for corrupt_count in [1, 0] {
         broker.segments[0].1[64] ^= 4;
         broker.back_up(&disk, OPTIONS).unwrap();
@@ -117,7 +120,8 @@ fn batch_that_was_corrupted_in_transit_is_copied_again() {
 #[test]
 fn large_directory_is_read_only_when_it_is_due_and_not_again_by_a_retry() {
     const WEEK_MS: i64 = 7 * 24 * 3_600_000;
-    let (disk, value) = (SimDisk::new(), "x".repeat(33 << 20));
+    let disk = SimDisk::new();
+    let value = "x".repeat(33 << 20);
     let mut broker = Broker::with("a", &[(FIRST, &[&value])]);
     broker.back_up(&disk, OPTIONS).unwrap();
     // Each backup fails after the scrub.

@@ -62,7 +62,10 @@ impl BackupDir {
     pub(crate) fn open(path: &Path) -> Result<Self, BackupError> {
         let marker = path.join(MARKER);
         let lock = match File::open(&marker) {
-            Ok(file) => check_lock(&file.try_lock_shared(), path).map(|()| Some(FileLock::new(file)))?,
+            Ok(file) => {
+                check_lock(&file.try_lock_shared(), path)?;
+                Some(FileLock::new(file))
+            }
             Err(error) if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
                 return Err(BackupError::io("open", &marker)(error));
             }
@@ -88,13 +91,18 @@ impl BackupDir {
 
     /// The numbers of the complete backups, oldest first.
     pub(crate) fn numbers(&self) -> Result<Vec<u64>, BackupError> {
-        Ok(manifest_numbers(self.list(MANIFESTS_DIR)?.into_iter()).into_iter().collect())
+        let paths = self.list(MANIFESTS_DIR)?;
+        Ok(Vec::from_iter(manifest_numbers(paths.into_iter())))
     }
 
     /// The numbers of the backups whose manifests have been removed, but whose other files are still there.
     pub(super) fn discarded_numbers(&self) -> Result<BTreeSet<u64>, BackupError> {
-        let copied = manifest_numbers(self.list(COPIES_DIR)?.iter().filter_map(|copy| twin_path(copy)));
-        Ok(&copied - &self.numbers()?.into_iter().collect())
+        let copies = self.list(COPIES_DIR)?;
+        let mut discarded = manifest_numbers(copies.iter().filter_map(|copy| twin_path(copy)));
+        for number in self.numbers()? {
+            discarded.remove(&number);
+        }
+        Ok(discarded)
     }
 
     /// Warns about the discarded backups, because a manifest may also have been lost.
@@ -112,18 +120,18 @@ impl BackupDir {
     /// Reads a manifest, or its copy if it is corrupt.
     pub(crate) fn manifest(&self, number: u64) -> Result<Manifest, BackupError> {
         let name = manifest_path(number);
-        let read_copy = || self.read_manifest(&twin_path(&name)?).ok();
         let mut manifest = match self.read_manifest(&name) {
             Ok(manifest) => manifest,
-            Err(error) => read_copy().ok_or_else(|| match error {
-                BackupError::Rejected(reason) => BackupError::Rejected(format!(
-                    "{reason}; backup {number} cannot be restored, and deleting this file discards it"
-                )),
-                error => error,
-            })?,
+            Err(error) => self.read_manifest_copy(number).ok_or_else(|| with_advice_to_discard(error, number))?,
         };
         manifest.number = number;
         Ok(manifest)
+    }
+
+    /// Returns `None` if the copy of the backup's manifest is missing or unreadable.
+    pub(super) fn read_manifest_copy(&self, number: u64) -> Option<Manifest> {
+        let copy = twin_path(&manifest_path(number))?;
+        self.read_manifest(&copy).ok()
     }
 
     /// Reads the manifest at the relative path `name`.
@@ -136,16 +144,19 @@ impl BackupDir {
     /// The manifest of the backup with this number, by default the newest, if this version can restore it.
     pub(crate) fn select(&self, number: Option<u64>, progress: &mut dyn Progress) -> Result<Manifest, BackupError> {
         self.warn_of_discarded(progress)?;
-        let (numbers, shown) = (self.numbers()?, self.path.display());
+        let numbers = self.numbers()?;
+        let shown = self.path.display();
         let Some(newest) = numbers.last() else {
             return Err(BackupError::Rejected(format!("{shown} has no complete backup")));
         };
+
         let number = number.unwrap_or(*newest);
         if !numbers.contains(&number) {
             return Err(BackupError::Rejected(format!(
                 "{shown} has no backup {number}; run `streamkeeper backup --list {shown}`"
             )));
         }
+
         let manifest = self.manifest(number)?;
         manifest.origin.check_restorable()?;
         Ok(manifest)
@@ -170,21 +181,29 @@ impl BackupDir {
     /// [`BackupDir::sync_parents`].
     pub(super) fn write(&self, name: &str) -> Result<FileWriter, BackupError> {
         let path = self.path.join(name);
-        let open = || match self.disk.open(&path, OpenMode::ReadWrite) {
+        let file = self.open_or_create(&path).map_err(BackupError::io("write", &path))?;
+        Ok(FileWriter { file, path })
+    }
+
+    fn open_or_create(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
+        match self.disk.open(path, OpenMode::ReadWrite) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                path.parent().map_or(Ok(()), |dir| self.disk.create_dir_all(dir))?;
-                self.disk.open(&path, OpenMode::CreateNew)
+                if let Some(dir) = path.parent() {
+                    self.disk.create_dir_all(dir)?;
+                }
+                self.disk.open(path, OpenMode::CreateNew)
             }
             opened => opened,
-        };
-        Ok(FileWriter { file: open().map_err(BackupError::io("write", &path))?, path })
+        }
     }
 
     /// Makes the file `to` a copy of the file `from`.
     pub(super) fn copy_file(&self, from: &str, to: &str) -> Result<(), BackupError> {
         let source = self.path.join(from);
-        let (mut input, output) = (self.read(from).map_err(BackupError::io("open", &source))?, self.write(to)?);
-        let (mut buffer, mut position) = (Vec::new(), 0);
+        let mut input = self.read(from).map_err(BackupError::io("open", &source))?;
+        let output = self.write(to)?;
+        let mut buffer = Vec::new();
+        let mut position = 0;
         loop {
             buffer.clear();
             input.by_ref().take(WRITEBACK_BYTES).read_to_end(&mut buffer).map_err(BackupError::io("read", &source))?;
@@ -199,21 +218,31 @@ impl BackupDir {
 
     /// Writes the manifest atomically and durably, which completes the backup.
     pub(super) fn commit(&self, manifest: &Manifest) -> Result<(), BackupError> {
-        let (name, unfinished) = (manifest_path(manifest.number), format!("{MANIFESTS_DIR}/{UNFINISHED_MANIFEST}"));
+        let name = manifest_path(manifest.number);
+        let unfinished = format!("{MANIFESTS_DIR}/{UNFINISHED_MANIFEST}");
         let file = self.write(&unfinished)?;
         file.truncate(0)?;
         file.write_at(&manifest.encode(), 0)?;
         file.sync()?;
         drop(file);
-        let copies = [(&unfinished, &name), (&manifest.state().path, &manifest.state().path)]
-            .map(|(from, original)| (from, twin_path(original).expect("a manifest and a KV store have a copy")));
-        copies.iter().try_for_each(|(from, to)| self.copy_file(from, to))?;
-        self.sync_parents(copies.iter().map(|(_, to)| to.as_str()))?;
-        let (from, to) = (self.path.join(&unfinished), self.path.join(&name));
+        let state = &manifest.state().path;
+        let manifest_copy = twin_path(&name).expect("a manifest has a copy");
+        let state_copy = twin_path(state).expect("a KV store has a copy");
+        self.copy_file(&unfinished, &manifest_copy)?;
+        self.copy_file(state, &state_copy)?;
+        self.sync_parents([manifest_copy.as_str(), state_copy.as_str()])?;
+
+        let from = self.path.join(&unfinished);
+        let to = self.path.join(&name);
         self.disk.rename(&from, &to).map_err(BackupError::io("write", &to))?;
         self.sync_parents([name.as_str()])?;
+
         // The directory's own entry may be new. The user need not have permission to read its parent.
-        let _ = std::path::absolute(&self.path).map(|path| path.parent().map(|parent| self.disk.sync_dir(parent)));
+        if let Ok(path) = std::path::absolute(&self.path)
+            && let Some(parent) = path.parent()
+        {
+            let _ = self.disk.sync_dir(parent);
+        }
         Ok(())
     }
 
@@ -270,6 +299,12 @@ impl FileWriter {
     pub(super) fn sync(&self) -> Result<(), BackupError> {
         self.file.sync_data().map_err(BackupError::io("sync", &self.path))
     }
+}
+
+/// Extends the error of a corrupt manifest that has no intact copy.
+fn with_advice_to_discard(error: BackupError, number: u64) -> BackupError {
+    let BackupError::Rejected(reason) = error else { return error };
+    BackupError::Rejected(format!("{reason}; backup {number} cannot be restored, and deleting this file discards it"))
 }
 
 fn manifest_numbers(paths: impl Iterator<Item = String>) -> BTreeSet<u64> {

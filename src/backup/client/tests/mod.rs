@@ -4,12 +4,14 @@ mod corruption;
 mod rotation;
 
 use std::io::Cursor;
+use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::manifest::{FileKind, Origin};
+use super::manifest::FileKind;
 use super::*;
+use crate::backup::listing::{Listing, Origin};
 use crate::protocol::batch::{BatchBuilder, NewRecord, set_base_offset, set_leader_epoch};
 use crate::storage::disk::sim::SimDisk;
 use crate::storage::disk::{Disk, OpenMode};
@@ -73,15 +75,14 @@ impl Broker {
     }
 
     fn listing(&self) -> Listing {
-        let (cluster_id, run, writer) = (ClusterId::from(self.cluster_id), self.run.to_owned(), "1".to_owned());
         Listing {
             session: String::new(),
             origin: Origin {
-                cluster_id,
+                cluster_id: ClusterId::from(self.cluster_id),
                 lsn: Lsn(self.segments.len() as u64),
                 time_ms: TimestampMs(self.time_ms),
-                run,
-                writer,
+                run: self.run.to_owned(),
+                writer: "1".to_owned(),
                 oldest_reader: 2,
             },
             state_bytes: STATE.len() as u64,
@@ -92,7 +93,8 @@ impl Broker {
 
     /// Returns the number of segment bytes copied.
     fn back_up(&mut self, disk: &SimDisk, options: Options) -> Result<usize, BackupError> {
-        let (dir, mut messages) = (open(disk), Messages::default());
+        let dir = open(disk);
+        let mut messages = Messages::default();
         let scrubbed = dir.scrub(TimestampMs(self.time_ms), options, &mut messages);
         let added = scrubbed.and_then(|scrub| dir.add(&self.listing(), self, options, &scrub, &mut messages));
         let result = added.and_then(|summary| dir.remove_oldest(&mut messages).map(|()| summary));
@@ -158,8 +160,8 @@ fn only_new_batches_are_copied() {
 fn segment_with_other_contents_gets_its_own_file() {
     for values in [&["one", "ten"][..], &["one"], &["ten", "two", "six"]] {
         let disk = SimDisk::new();
-        let (mut original, mut restored) =
-            (Broker::with("a", &[(FIRST, &["one", "two"])]), Broker::with("b", &[(FIRST, values)]));
+        let mut original = Broker::with("a", &[(FIRST, &["one", "two"])]);
+        let mut restored = Broker::with("b", &[(FIRST, values)]);
         original.back_up(&disk, OPTIONS).unwrap();
         assert_eq!(restored.back_up(&disk, OPTIONS).unwrap(), segment(values).len());
         assert_eq!(stored(&disk), [original.contents(), restored.contents()]);
@@ -181,13 +183,16 @@ fn interrupted_backup_is_not_listed_and_harms_no_other() {
     ];
     let all = brokers.clone().map(|broker| broker.contents());
     for change in 1.. {
-        let (disk, [mut first, mut second, mut third]) = (SimDisk::of(crate::platform::Os::Windows), brokers.clone());
-        first.back_up(&disk, OPTIONS).and_then(|_| second.back_up(&disk, OPTIONS)).unwrap();
+        let disk = SimDisk::of(crate::platform::Os::Windows);
+        let [mut first, mut second, mut third] = brokers.clone();
+        first.back_up(&disk, OPTIONS).unwrap();
+        second.back_up(&disk, OPTIONS).unwrap();
         disk.die_at_change(change);
         let is_complete = third.back_up(&disk, OPTIONS).is_ok();
         for disk in (0..8).map(|seed| disk.power_loss(seed, seed * 14)).chain([disk.process_kill()]) {
             let found = stored(&disk);
-            assert!(found == all[1..] || !is_complete && (found == all[..2] || found == all), "change {change}");
+            let is_before_rotation = found == all[..2] || found == all;
+            assert!(found == all[1..] || (!is_complete && is_before_rotation), "change {change}");
             third.back_up(&disk, OPTIONS).unwrap();
             assert_eq!(stored(&disk).last(), all.last());
         }
@@ -200,7 +205,8 @@ fn interrupted_backup_is_not_listed_and_harms_no_other() {
 
 #[test]
 fn batches_are_checked_in_pieces_of_any_size() {
-    let (file, bytes) = (crate::storage::log::SegmentFile::parse(FIRST).unwrap(), segment(&["one", "", "two"]));
+    let file = crate::storage::log::SegmentFile::parse(FIRST).unwrap();
+    let bytes = segment(&["one", "", "two"]);
     for size in 1..bytes.len() {
         let mut checker = batches::BatchChecker::new(file, 0);
         bytes.chunks(size).for_each(|piece| checker.push(piece));

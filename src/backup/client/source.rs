@@ -1,51 +1,14 @@
-//! The broker as the source of a backup: the list of its files, and verified reads from them.
+//! The broker as the source of a backup: verified reads from the files that it has listed.
 
 use std::ops::Range;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use super::batches::BatchChecker;
-use super::manifest::{FileKind, Manifest, Origin, StoredFile};
-use super::{BackupError, Progress, pieces};
-use crate::runtime::BackupView;
+use super::manifest::{FileKind, Manifest, StoredFile};
+use super::{BackupError, Progress};
+use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, pieces};
 use crate::storage::log::SegmentFile;
-use crate::types::TimestampMs;
-
-/// The path prefix of the broker's backup routes.
-pub(crate) const ROUTE: &str = "/backup/v1/sessions";
-/// Maximum size of one read.
-pub(crate) const READ_BYTES_MAX: u64 = 1 << 20;
-/// Maximum size of the range of one checksum.
-pub(crate) const CHECKSUM_BYTES_MAX: u64 = 4 << 20;
-
-/// The broker's description of a view.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Listing {
-    pub(crate) session: String,
-    pub(super) origin: Origin,
-    /// The size of file 0, the exported KV store.
-    pub(super) state_bytes: u64,
-    /// The paths and sizes of the files from 1 on.
-    pub(super) segments: Vec<(String, u64)>,
-    /// When the broker's last complete backup began, or the one that it was restored from. It is 0 if there is none,
-    /// and `None` if the broker is of an older version.
-    #[serde(default)]
-    pub(super) last_backup_ms: Option<TimestampMs>,
-}
-
-impl Listing {
-    pub(crate) fn of(session: u64, view: &BackupView) -> Self {
-        Self {
-            session: session.to_string(),
-            origin: Origin::of(view),
-            state_bytes: view.state.bytes,
-            segments: view.segments.iter().map(|(file, bytes)| (file.relative_path(), *bytes)).collect(),
-            last_backup_ms: Some(view.previous_backup().unwrap_or_default()),
-        }
-    }
-}
 
 /// Reads the files of a [`Listing`], by their numbers.
 pub(crate) trait Source {
@@ -86,7 +49,7 @@ pub(super) fn manifest_of(
 ) -> Manifest {
     let mut manifest = Manifest::new(number, listing.origin.clone(), Vec::new());
     for Transferred { file, is_corrupt } in files {
-        if let Some(FileKind::Segment(segment)) = FileKind::of(&file.path).filter(|_| is_corrupt) {
+        if is_corrupt && let Some(FileKind::Segment(segment)) = FileKind::of(&file.path) {
             progress.warn(&format!(
                 "the broker's file logs/{} has a corrupt batch, so restoring this backup needs --give-up; stop the \
                  broker and run `streamkeeper verify` on its data directory",
@@ -125,7 +88,8 @@ impl Transfer {
             stored.append(&piece);
             progress.advance(range.end - range.start);
         }
-        Ok(Transferred { file: stored, is_corrupt: is_corrupt || checker.is_some_and(|checker| !checker.is_intact()) })
+        let has_copied_corrupt_batch = checker.is_some_and(|checker| !checker.is_intact());
+        Ok(Transferred { file: stored, is_corrupt: is_corrupt || has_copied_corrupt_batch })
     }
 
     /// Whether the broker's file starts with the bytes that the destination has.
@@ -137,7 +101,7 @@ impl Transfer {
         let mut crc = 0;
         for range in pieces(0..self.stored.bytes, CHECKSUM_BYTES_MAX) {
             let bytes = range.end - range.start;
-            let len = usize::try_from(bytes).unwrap_or(usize::MAX);
+            let len = usize::try_from(bytes).expect("a piece has at most `CHECKSUM_BYTES_MAX`");
             crc = crc32c::crc32c_combine(crc, source.checksum(self.number, range)?, len);
             progress.advance(bytes);
         }

@@ -2,17 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
+use std::ops::Range;
 use std::path::Path;
 
 use tar::{Archive, EntryType, Header};
 
 use super::manifest::{FileKind, MARKER, MARKER_TEXT, Manifest, StoredFile, manifest_path};
-use super::restore::{Receiver, read_file};
-use super::source::{Listing, Source, manifest_of};
+use super::receiver::{Receiver, read_file};
+use super::source::{Source, manifest_of};
 use super::{BackupError, Progress, Summary, plan};
+use crate::backup::Listing;
 use crate::types::TimestampMs;
 
-const BLOCK_BYTES: usize = 512;
+pub(super) const BLOCK_BYTES: usize = 512;
+/// The position of the text `ustar` in a tar header.
+const MAGIC_POSITION: Range<usize> = 257..262;
 /// Maximum number of entries, which is more than a manifest can list.
 const ENTRIES_MAX: usize = 1 << 22;
 
@@ -38,6 +42,7 @@ pub(crate) fn write_archive(
         archive.write_padding(transferred.file.bytes)?;
         files.push(transferred);
     }
+
     let manifest = manifest_of(1, listing, files, progress);
     archive.write_entry(&manifest_path(1), &manifest.encode())?;
     archive.write(&[0; 2 * BLOCK_BYTES])?;
@@ -72,7 +77,9 @@ impl ArchiveWriter<'_> {
 
     fn write_padding(&mut self, entry_bytes: u64) -> Result<(), BackupError> {
         let padding = entry_bytes.wrapping_neg() % BLOCK_BYTES as u64;
-        io::copy(&mut io::repeat(0).take(padding), self.out).map(drop).map_err(write_error)
+        let mut zeros = io::repeat(0).take(padding);
+        io::copy(&mut zeros, self.out).map_err(write_error)?;
+        Ok(())
     }
 
     fn write(&mut self, bytes: &[u8]) -> Result<(), BackupError> {
@@ -86,9 +93,9 @@ fn write_error(error: io::Error) -> BackupError {
 
 /// Whether a file that starts with these bytes is an archive, possibly compressed.
 pub(super) fn is_archive(start: &[u8]) -> bool {
-    start.strip_prefix(MARKER.as_bytes()).is_some_and(|rest| rest.starts_with(&[0]))
-        || start.get(257..262) == Some(b"ustar")
-        || decompressor(start).is_some()
+    let starts_with_marker = start.strip_prefix(MARKER.as_bytes()).is_some_and(|rest| rest.starts_with(&[0]));
+    let is_tar = start.get(MAGIC_POSITION) == Some(b"ustar");
+    starts_with_marker || is_tar || decompressor(start).is_some()
 }
 
 /// The command that decompresses a file that starts with these bytes.
@@ -113,6 +120,7 @@ pub(super) fn read_archive(
     if let Some(command) = decompressor(&start) {
         return Err(rejected(&format!("is compressed; pipe it through {command}, and specify - instead of the file")));
     }
+
     let foreign = || {
         rejected("was not written by `streamkeeper backup -`; if it contains a backup directory, extract that first")
     };
@@ -122,13 +130,22 @@ pub(super) fn read_archive(
     if !start.is_empty() && !start.starts_with(MARKER.as_bytes()) {
         return Err(foreign());
     }
+
     let mut archive = Archive::new(start.as_slice().chain(input));
-    let (mut found, mut manifest) = (BTreeMap::<String, StoredFile>::new(), None);
+    let mut found = BTreeMap::<String, StoredFile>::new();
+    let mut manifest = None;
     // Raw entries, because the extension headers of other archives would be read into memory.
-    for entry in archive.entries().map_err(unreadable)?.raw(true).skip(1).take(ENTRIES_MAX) {
+    let entries = archive.entries().map_err(unreadable)?.raw(true);
+
+    // The first entry is the marker.
+    for entry in entries.skip(1).take(ENTRIES_MAX) {
         let mut entry = entry.map_err(unreadable)?;
         let path = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-        match FileKind::of(&path).filter(|_| manifest.is_none() && !found.contains_key(&path)) {
+        // Our archives end with the manifest, and have each file once.
+        if manifest.is_some() || found.contains_key(&path) {
+            return Err(foreign());
+        }
+        match FileKind::of(&path) {
             None => return Err(foreign()),
             Some(FileKind::Manifest(_)) => {
                 let decoded = Manifest::decode(&mut entry);
@@ -141,12 +158,21 @@ pub(super) fn read_archive(
             }
         }
     }
+
     // Read the rest, so that the process that writes to the pipe does not fail.
     let _ = io::copy(&mut archive.into_inner().take(1 << 20), &mut io::sink());
     let manifest = manifest.ok_or_else(|| rejected("is incomplete: it has no manifest; use another backup"))?;
-    let mismatches = manifest.files.iter().filter(|file| found.remove(&file.path).as_ref() != Some(*file));
-    let mismatches: BTreeSet<_> = mismatches.map(|file| file.path.clone()).collect();
-    match mismatches.get(&manifest.state().path).or(found.keys().next()) {
+    let mut mismatches = BTreeSet::new();
+    for file in &manifest.files {
+        let actual = found.remove(&file.path);
+        if actual.as_ref() != Some(file) {
+            mismatches.insert(file.path.clone());
+        }
+    }
+
+    let corrupt_state = mismatches.get(&manifest.state().path);
+    let unlisted_file = found.keys().next();
+    match corrupt_state.or(unlisted_file) {
         Some(path) => Err(rejected(&format!("is corrupt: {path} does not match the manifest; use another backup"))),
         None => Ok((manifest, mismatches)),
     }

@@ -7,10 +7,10 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::BackupError;
-use crate::runtime::BackupView;
+use crate::backup::listing::Origin;
 use crate::storage::log::{SegmentFile, partition_dir};
-use crate::storage::store::migrate::{OLDEST_RECORD_READER, is_readable};
-use crate::types::{ClusterId, Lsn, TimestampMs, TopicId, TopicPartition};
+use crate::storage::store::migrate::is_readable;
+use crate::types::{TopicId, TopicPartition};
 
 /// The file that identifies a backup directory. It is the first entry of an archive.
 pub(super) const MARKER: &str = "BACKUP";
@@ -46,22 +46,6 @@ pub(crate) struct Manifest {
     pub(super) corrupt: BTreeSet<String>,
 }
 
-/// The broker and the moment that a backup is from.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub(crate) struct Origin {
-    pub(crate) cluster_id: ClusterId,
-    pub(crate) lsn: Lsn,
-    /// The backup contains everything that was acknowledged before this time.
-    pub(crate) time_ms: TimestampMs,
-    /// See [`BackupView::run`].
-    pub(super) run: String,
-    /// The broker's version.
-    pub(super) writer: String,
-    /// The lowest data format that a build must support to read the keys and values.
-    pub(super) oldest_reader: u32,
-}
-
 /// The first `bytes` of a file in a backup. A later backup may have appended to the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct StoredFile {
@@ -82,17 +66,26 @@ pub(super) enum FileKind {
 impl FileKind {
     /// Returns `None` for any path that a backup does not write, so a valid path cannot leave its directory.
     pub(super) fn of(path: &str) -> Option<Self> {
-        let number = |text: &str| text.parse::<u64>().ok().filter(|number| number.to_string() == text);
         match path.split_once('/')? {
-            (MANIFESTS_DIR, name) => number(name.strip_suffix(".json")?).map(Self::Manifest),
-            (STATES_DIR, name) => number(name.strip_suffix(".lz4")?).map(|_| Self::State),
+            (MANIFESTS_DIR, name) => parse_number(name.strip_suffix(".json")?).map(Self::Manifest),
+            (STATES_DIR, name) => parse_number(name.strip_suffix(".lz4")?).map(|_| Self::State),
             (LOGS_DIR, name) => {
-                let numbered = name.rsplit_once('.').filter(|(_, suffix)| number(suffix).is_some());
-                SegmentFile::parse(numbered.map_or(name, |(segment, _)| segment)).map(Self::Segment)
+                // The name may end with the number of the backup that created the file.
+                let segment_name = match name.rsplit_once('.') {
+                    Some((stem, suffix)) if parse_number(suffix).is_some() => stem,
+                    _ => name,
+                };
+                SegmentFile::parse(segment_name).map(Self::Segment)
             }
             _ => None,
         }
     }
+}
+
+/// Accepts only the canonical spelling of a number, so "+1" and "01" are rejected.
+fn parse_number(text: &str) -> Option<u64> {
+    let number: u64 = text.parse().ok()?;
+    (number.to_string() == text).then_some(number)
 }
 
 pub(super) fn manifest_path(number: u64) -> String {
@@ -102,7 +95,8 @@ pub(super) fn manifest_path(number: u64) -> String {
 /// For a manifest or a KV store, the path of its copy, and the reverse.
 pub(super) fn twin_path(path: &str) -> Option<String> {
     let (dir, name) = path.split_once('/')?;
-    let twin_dir = match (dir, name.rsplit_once('.')?.1) {
+    let (_, extension) = name.rsplit_once('.')?;
+    let twin_dir = match (dir, extension) {
         (MANIFESTS_DIR | STATES_DIR, _) => COPIES_DIR,
         (COPIES_DIR, "json") => MANIFESTS_DIR,
         (COPIES_DIR, "lz4") => STATES_DIR,
@@ -137,17 +131,6 @@ impl StoredFile {
 }
 
 impl Origin {
-    pub(super) fn of(view: &BackupView) -> Self {
-        Self {
-            cluster_id: view.cluster_id.clone(),
-            lsn: view.state.lsn,
-            time_ms: view.time,
-            run: format!("{:016x}", view.run()),
-            writer: env!("CARGO_PKG_VERSION").to_owned(),
-            oldest_reader: OLDEST_RECORD_READER,
-        }
-    }
-
     /// Fails if this version cannot restore the backup.
     pub(super) fn check_restorable(&self) -> Result<(), BackupError> {
         if self.cluster_id.as_str().contains(char::is_control) {
@@ -203,7 +186,7 @@ impl Manifest {
 
     /// Encodes the manifest as one line of JSON, followed by a line with its checksum.
     pub(super) fn encode(&self) -> Vec<u8> {
-        let line = serde_json::to_string(self).unwrap_or_default();
+        let line = serde_json::to_string(self).expect("a manifest has only strings, numbers and lists");
         format!("{line}\n{}", checksum_line(line.as_bytes())).into_bytes()
     }
 
@@ -213,21 +196,29 @@ impl Manifest {
         struct Version {
             backup: u32,
         }
+
         let mut bytes = Vec::new();
         input.take(MANIFEST_BYTES_MAX).read_to_end(&mut bytes).map_err(|error| format!("cannot be read: {error}"))?;
         let text = String::from_utf8_lossy(&bytes);
-        let lines = text.split_once('\n').filter(|(line, checksum)| *checksum == checksum_line(line.as_bytes()));
-        let (line, _) = lines.ok_or("is corrupt: its checksum does not match")?;
+        let line = match text.split_once('\n') {
+            Some((line, checksum)) if checksum == checksum_line(line.as_bytes()) => line,
+            _ => return Err("is corrupt: its checksum does not match".to_owned()),
+        };
+
         let invalid = |error: serde_json::Error| format!("is invalid: {error}");
         let version = serde_json::from_str::<Version>(line).map_err(invalid)?.backup;
         if version != VERSION {
             return Err(format!("has backup format {version}, which needs a later version of Streamkeeper"));
         }
+
         let manifest: Self = serde_json::from_str(line).map_err(invalid)?;
         let mut kinds = manifest.files.iter().map(|file| FileKind::of(&file.path));
-        let is_valid =
-            kinds.next() == Some(Some(FileKind::State)) && kinds.all(|kind| matches!(kind, Some(FileKind::Segment(_))));
-        if is_valid { Ok(manifest) } else { Err("is invalid: it lists a file that is not part of a backup".to_owned()) }
+        let starts_with_state = kinds.next() == Some(Some(FileKind::State));
+        let continues_with_segments = kinds.all(|kind| matches!(kind, Some(FileKind::Segment(_))));
+        if !starts_with_state || !continues_with_segments {
+            return Err("is invalid: it lists a file that is not part of a backup".to_owned());
+        }
+        Ok(manifest)
     }
 }
 

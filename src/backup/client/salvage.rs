@@ -34,7 +34,8 @@ pub(super) fn salvage(
         FileKind::Segment(segment) => Some(segment.partition()),
         FileKind::Manifest(_) | FileKind::State => None,
     });
-    let (disk, mut losses): (Arc<dyn Disk>, _) = (Arc::new(RealDisk::new()), Vec::new());
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
+    let mut losses = Vec::new();
     for partition in partitions.collect::<BTreeSet<_>>() {
         let Some((topic, summary)) = contents.salvage(&disk, logs_dir, partition)? else { continue };
         // The backup still has the corrupt files.
@@ -63,7 +64,8 @@ impl LenientReader {
 impl Read for LenientReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Range { start, end } = self.remaining;
-        let len = (end - start).min(SECTOR_BYTES - start % SECTOR_BYTES).min(buffer.len() as u64);
+        let rest_of_sector = SECTOR_BYTES - start % SECTOR_BYTES;
+        let len = (end - start).min(rest_of_sector).min(buffer.len() as u64);
         let (sector, _) = buffer.split_at_mut(usize::try_from(len).map_err(io::Error::other)?);
         if self.file.read_exact_at(sector, start).is_err() {
             sector.fill(0);

@@ -29,7 +29,10 @@ impl BatchChecker {
 
     pub(super) fn push(&mut self, mut bytes: &[u8]) {
         while !bytes.is_empty() && !self.has_failed {
-            let wanted = self.body.as_ref().map_or(BatchHeader::LEN - self.header_bytes.len(), |body| body.remaining);
+            let wanted = match &self.body {
+                Some(body) => body.remaining,
+                None => BatchHeader::LEN - self.header_bytes.len(),
+            };
             let (part, rest) = bytes.split_at(wanted.min(bytes.len()));
             bytes = rest;
             if let Some(body) = &mut self.body {
@@ -58,10 +61,12 @@ impl BatchChecker {
     fn parse_header(&self) -> Option<Body> {
         let header = BatchHeader::parse(&self.header_bytes).ok()?;
         // The checksum covers neither the base offset nor the leader epoch, which is 0 in every stored batch.
-        let is_valid =
-            header.leader_epoch == 0 && self.expected_offset.is_none_or(|offset| offset == header.base_offset.0);
+        let has_expected_offset = self.expected_offset.is_none_or(|offset| offset == header.base_offset.0);
+        if header.leader_epoch != 0 || !has_expected_offset {
+            return None;
+        }
         let crc = crc32c::crc32c(self.header_bytes.get(BatchHeader::CRC_FROM..)?);
         let remaining = header.total_len().checked_sub(BatchHeader::LEN)?;
-        is_valid.then_some(Body { header, remaining, crc })
+        Some(Body { header, remaining, crc })
     }
 }

@@ -1,34 +1,24 @@
 //! Adds a backup to a backup directory.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
 
 use super::directory::BackupDir;
 use super::history::History;
 use super::manifest::{MANIFESTS_DIR, Manifest, StoredFile};
 use super::scrub::Scrub;
-use super::source::{Listing, Source, Transfer, Transferred, manifest_of};
+use super::source::{Source, Transfer, Transferred, manifest_of};
 use super::verify::check_files;
-use super::{BackupError, Progress, Summary, plan};
+use super::{BackupError, Options, Progress, Summary, plan};
+use crate::backup::Listing;
+use crate::storage::disk::is_out_of_space;
 
 /// A backup leaves this much space free, or an eighth of a smaller volume. That is more than a broker's default
 /// minimum.
 const FREE_BYTES_MIN: u64 = 512 << 20;
 
-/// How to take a backup.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Options {
-    /// The number of backups to keep, including the new one. By default, the number that the directory remembers.
-    pub(crate) keep: Option<usize>,
-    /// Whether to copy everything instead of reusing the files of the previous backup.
-    pub(crate) is_full: bool,
-    /// Whether to read all files back before the backup counts as complete.
-    pub(crate) verifies: bool,
-}
-
 impl BackupDir {
-    /// Adds a backup, after [`BackupDir::scrub`] and before [`BackupDir::remove_oldest`]. The backups that are kept stay intact if this fails
-    /// or is interrupted.
+    /// Adds a backup, after [`BackupDir::scrub`] and before [`BackupDir::remove_oldest`]. The backups that are kept
+    /// stay intact if this fails or is interrupted.
     pub(crate) fn add(
         &self,
         listing: &Listing,
@@ -39,16 +29,21 @@ impl BackupDir {
     ) -> Result<Summary, BackupError> {
         let mut history = History::load(self)?;
         history.check_origin(listing, progress)?;
-        let (number, keep) = (history.next_number(), options.keep.or_else(|| history.remembered_keep()));
+        let number = history.next_number();
+        let keep = options.keep.or_else(|| history.remembered_keep());
         if let Err(error) = history.remove_discarded(progress) {
             progress.warn(&error.to_string());
         }
+
         let mut transfers = plan::full(listing, number, &history.file_usage())?;
-        history.corrupt_files = scrub.repair(self, &history, (&transfers, source), progress);
-        if let Some(previous) = history.newest().filter(|_| !options.is_full) {
+        history.corrupt_files = scrub.repair(self, &history, &transfers, source, progress);
+        if !options.is_full
+            && let Some(previous) = history.newest()
+        {
             let is_usable = |file: &StoredFile| !history.corrupt_files.contains(&file.path) && self.is_present(file);
-            plan::reuse(&mut transfers, (listing, previous), &is_usable, source, progress)?;
+            plan::reuse(&mut transfers, listing, previous, &is_usable, source, progress)?;
         }
+
         let copied_bytes = plan::missing_bytes(&transfers);
         // The KV store is written twice.
         self.make_room(copied_bytes.saturating_add(listing.state_bytes), &mut history, keep, progress)?;
@@ -59,12 +54,18 @@ impl BackupDir {
             if options.verifies {
                 self.read_back(&manifest, &changed, progress)?;
             }
-            self.commit(&manifest).map(|()| manifest)
+            self.commit(&manifest)?;
+            Ok(manifest)
         });
-        // Free the space of a failed backup now. If this fails too, the next backup does it.
-        let manifest = written.inspect_err(|error| drop(clean_up_after(error, &mut history, keep, progress)))?;
+        if let Err(error) = &written {
+            // Free the space of a failed backup now. If this fails too, the next backup does it.
+            let _ = clean_up_after(error, &mut history, keep, progress);
+        }
+        let manifest = written?;
+
         scrub.record(self);
-        Ok(Summary { corrupt_files: scrub.corrupt_file_count() + manifest.corrupt.len(), manifest, copied_bytes })
+        let corrupt_files = scrub.corrupt_file_count() + manifest.corrupt.len();
+        Ok(Summary { manifest, copied_bytes, corrupt_files })
     }
 
     /// Deletes the backups beyond the number that the directory keeps.
@@ -90,7 +91,9 @@ impl BackupDir {
             let Some(remaining) = self.shortage(bytes) else { return Ok(()) };
             shortage = remaining;
         }
-        let (path, shortage) = (self.path().display(), shortage.div_ceil(1 << 20));
+
+        let path = self.path().display();
+        let shortage = shortage.div_ceil(1 << 20);
         Err(BackupError::Rejected(format!(
             "the backup needs {shortage} MiB more free space in {path}, including a reserve; free up space, lower --keep, \
              or delete files in {path}/{MANIFESTS_DIR} to discard those backups"
@@ -99,10 +102,14 @@ impl BackupDir {
 
     /// How much space is missing to write `bytes` and leave the reserve free.
     fn shortage(&self, bytes: u64) -> Option<u64> {
+        let volume = self.disk.volume(self.path()).ok()?;
         // Some network file systems report no size.
-        let volume = self.disk.volume(self.path()).ok().filter(|volume| volume.total_bytes > 0)?;
-        let needed = bytes.saturating_add(FREE_BYTES_MIN.min(volume.total_bytes / 8));
-        needed.checked_sub(volume.usable_bytes).filter(|missing| *missing > 0)
+        if volume.total_bytes == 0 {
+            return None;
+        }
+        let reserve = FREE_BYTES_MIN.min(volume.total_bytes / 8);
+        let missing = bytes.saturating_add(reserve).saturating_sub(volume.usable_bytes);
+        (missing > 0).then_some(missing)
     }
 
     /// Runs the transfers and makes their files durable. Also returns the paths of the files that were written to.
@@ -112,7 +119,9 @@ impl BackupDir {
         source: &mut dyn Source,
         progress: &mut dyn Progress,
     ) -> Result<(Vec<Transferred>, BTreeSet<String>), BackupError> {
-        let (mut files, mut changed, mut created) = (Vec::new(), BTreeSet::new(), Vec::new());
+        let mut files = Vec::new();
+        let mut changed = BTreeSet::new();
+        let mut created = Vec::new();
         for transfer in transfers {
             let path = transfer.stored.path.clone();
             if transfer.stored.bytes == 0 {
@@ -139,7 +148,8 @@ impl BackupDir {
         changed: &BTreeSet<String>,
         progress: &mut dyn Progress,
     ) -> Result<(), BackupError> {
-        match check_files(self, &[manifest], &|path| changed.contains(path), progress).first() {
+        let problems = check_files(self, &[manifest], &|path| changed.contains(path), progress);
+        match problems.first() {
             Some(problem) => Err(BackupError::Rejected(format!("{problem} after it was written; check the disk"))),
             None => Ok(()),
         }
@@ -155,8 +165,7 @@ fn clean_up_after(
     // The manifest may exist although the commit has failed.
     history.reload()?;
     // A quota or a mount that reports no size is noticed only now. Make room for the next attempt.
-    let is_full = matches!(error, BackupError::Io { source, .. }
-        if matches!(source.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded));
+    let is_full = matches!(error, BackupError::Io { source, .. } if is_out_of_space(source));
     match keep {
         Some(keep) if is_full => history.remove_beyond(keep, "to make room for the next backup", progress),
         _ => history.remove_unused_files(),

@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 
 use super::manifest::{LOGS_DIR, Manifest, STATES_DIR, StoredFile};
-use super::source::{Listing, Source, Transfer};
+use super::source::{Source, Transfer};
 use super::{BackupError, Progress};
+use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
 
 /// The transfers of a full backup with this number. `is_taken` tells whether another backup uses a path.
@@ -34,20 +35,27 @@ pub(super) fn full(
 /// is still there and not known to be corrupt.
 pub(super) fn reuse(
     transfers: &mut [Transfer],
-    (listing, previous): (&Listing, &Manifest),
+    listing: &Listing,
+    previous: &Manifest,
     is_usable: &dyn Fn(&StoredFile) -> bool,
     source: &mut dyn Source,
     progress: &mut dyn Progress,
 ) -> Result<(), BackupError> {
     let stored: BTreeMap<_, _> = previous.segments().collect();
-    let candidates = transfers.iter_mut().filter_map(|transfer| {
-        let file = stored.get(&transfer.segment?).filter(|file| file.bytes <= transfer.bytes && is_usable(file))?;
-        let is_corrupt = previous.corrupt.contains(&file.path);
-        Some((Transfer { stored: (*file).clone(), is_corrupt, ..*transfer }, transfer))
-    });
-    let candidates: Vec<_> = candidates.collect();
+    let mut candidates = Vec::new();
+    for transfer in transfers {
+        let Some(segment) = transfer.segment else { continue };
+        let Some(&file) = stored.get(&segment) else { continue };
+        if file.bytes <= transfer.bytes && is_usable(file) {
+            let is_corrupt = previous.corrupt.contains(&file.path);
+            let continued = Transfer { stored: file.clone(), is_corrupt, ..*transfer };
+            candidates.push((continued, transfer));
+        }
+    }
+
+    let has_restarted = listing.origin.run != previous.origin.run;
     // A batch may also have been corrupted on its way from the broker.
-    let is_in_doubt = |continued: &Transfer| listing.origin.run != previous.origin.run || continued.is_corrupt;
+    let is_in_doubt = |continued: &Transfer| has_restarted || continued.is_corrupt;
     let compared = candidates.iter().map(|(continued, _)| continued).filter(|continued| is_in_doubt(continued));
     progress.begin("comparing", Some(compared.map(|continued| continued.stored.bytes).sum()));
     for (continued, transfer) in candidates {

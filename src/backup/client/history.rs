@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::directory::BackupDir;
 use super::manifest::{COPIES_DIR, FileKind, LOGS_DIR, Manifest, STATES_DIR, creator_of, manifest_path, twin_path};
-use super::source::Listing;
 use super::{BackupError, Progress};
+use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
 use crate::types::TimestampMs;
 
@@ -24,7 +24,8 @@ pub(super) struct History<'a> {
 impl<'a> History<'a> {
     pub(super) fn load(dir: &'a BackupDir) -> Result<Self, BackupError> {
         let mut history = Self { dir, backups: BTreeMap::new(), corrupt_files: BTreeSet::new() };
-        history.reload().map(|()| history)
+        history.reload()?;
+        Ok(history)
     }
 
     pub(super) fn reload(&mut self) -> Result<(), BackupError> {
@@ -67,6 +68,7 @@ impl<'a> History<'a> {
                  if the broker has lost its data"
             )));
         }
+
         if self.backups.is_empty() && listing.last_backup_ms > Some(TimestampMs(0)) {
             progress.warn(&format!(
                 "{path} has no backups, although the broker has been backed up before; unless this is a new destination, \
@@ -79,36 +81,47 @@ impl<'a> History<'a> {
     /// Returns the reason why the broker is not the one that the backups are from, if there is one. An empty broker must
     /// not displace the backups of the one that it replaces, even if both are configured with the same cluster id.
     fn conflict(&self, listing: &Listing) -> Option<String> {
-        let (ours, theirs) = (&listing.origin, &self.manifests().next_back()?.origin);
+        let ours = &listing.origin;
+        let theirs = &self.manifests().next_back()?.origin;
         if ours.cluster_id != theirs.cluster_id {
             return Some(format!("their cluster id is {}, and the broker's is {}", theirs.cluster_id, ours.cluster_id));
         }
+
         let stored = self.manifests().flat_map(Manifest::segments);
         let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
         let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
-        let is_related = topics.is_empty()
-            || segments.any(|segment| topics.contains(&segment.partition().topic_id))
-            || self.manifests().any(|manifest| Some(manifest.origin.time_ms) == listing.last_backup_ms);
-        if is_related {
+        let has_their_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
+        let knows_their_backup =
+            self.manifests().any(|manifest| Some(manifest.origin.time_ms) == listing.last_backup_ms);
+        if topics.is_empty() || has_their_topic || knows_their_backup {
             None
         } else if listing.last_backup_ms == Some(TimestampMs(0)) {
             Some("the broker has never been backed up and has none of their records".to_owned())
+        } else if ours.lsn < theirs.lsn {
+            Some("the broker has a shorter history and none of their records".to_owned())
         } else {
-            (ours.lsn < theirs.lsn).then(|| "the broker has a shorter history and none of their records".to_owned())
+            None
         }
     }
 
     /// The number of backups that the directory keeps. It is unknown if an older version has kept more than the default,
     /// or if it may be in an unreadable manifest.
     pub(super) fn remembered_keep(&self) -> Option<usize> {
-        let default = (self.backups.len() <= KEEP_DEFAULT && self.errors().next().is_none()).then_some(KEEP_DEFAULT);
-        self.manifests().rev().find_map(|manifest| manifest.keep).or(default)
+        if let Some(keep) = self.manifests().rev().find_map(|manifest| manifest.keep) {
+            return Some(keep);
+        }
+        let is_default = self.backups.len() <= KEEP_DEFAULT && !self.has_unreadable();
+        is_default.then_some(KEEP_DEFAULT)
+    }
+
+    fn has_unreadable(&self) -> bool {
+        self.errors().next().is_some()
     }
 
     /// Deletes the rest of the backups whose manifests have been removed, and what an interrupted backup has left.
     pub(super) fn remove_discarded(&self, progress: &mut dyn Progress) -> Result<(), BackupError> {
         for number in self.dir.discarded_numbers()? {
-            let manifest = twin_path(&manifest_path(number)).and_then(|copy| self.dir.read_manifest(&copy).ok());
+            let manifest = self.dir.read_manifest_copy(number);
             progress.deleted(number, manifest.as_ref(), "because it has no manifest");
         }
         self.remove_unused_files()
@@ -121,17 +134,21 @@ impl<'a> History<'a> {
             return Ok(());
         };
         self.remove_beyond(keep, &format!("to keep {keep}"), progress)?;
-        if let Some(number) = self.newest_intact().filter(|_| self.backups.len() > keep) {
+        if self.backups.len() > keep
+            && let Some(number) = self.newest_intact()
+        {
             progress.warn(&format!("backup {number} is kept too, because it is the last one without corrupt batches"));
         }
         Ok(())
     }
 
     fn newest_intact(&self) -> Option<u64> {
-        let has_corrupt_file =
-            |manifest: &Manifest| manifest.files.iter().any(|file| self.corrupt_files.contains(&file.path));
-        let intact = self.manifests().rev().find(|manifest| manifest.corrupt.is_empty() && !has_corrupt_file(manifest));
-        intact.map(|manifest| manifest.number)
+        self.manifests().rev().find(|manifest| self.is_intact(manifest)).map(|manifest| manifest.number)
+    }
+
+    fn is_intact(&self, manifest: &Manifest) -> bool {
+        let has_corrupt_file = manifest.files.iter().any(|file| self.corrupt_files.contains(&file.path));
+        manifest.corrupt.is_empty() && !has_corrupt_file
     }
 
     /// The numbers of the backups that are older than the newest `keep`, except for the newest intact one.
@@ -144,9 +161,12 @@ impl<'a> History<'a> {
     /// The space that [`History::remove_beyond`] would free.
     pub(super) fn bytes_beyond(&self, keep: usize) -> u64 {
         let surplus = self.beyond(keep);
-        if self.backups.iter().any(|(number, manifest)| manifest.is_err() && !surplus.contains(number)) {
+        let keeps_unreadable =
+            self.backups.iter().any(|(number, manifest)| manifest.is_err() && !surplus.contains(number));
+        if keeps_unreadable {
             return 0;
         }
+
         let mut freed = BTreeMap::new();
         let (removed, kept): (Vec<_>, Vec<_>) =
             self.manifests().partition(|manifest| surplus.contains(&manifest.number));
@@ -154,6 +174,7 @@ impl<'a> History<'a> {
             let has_copy = twin_path(&file.path).is_some_and(|copy| self.dir.has(&copy));
             freed.insert(&file.path, file.bytes.saturating_mul(1 + u64::from(has_copy)));
         }
+
         for file in kept.iter().flat_map(|manifest| &manifest.files) {
             freed.remove(&file.path);
         }
@@ -169,7 +190,8 @@ impl<'a> History<'a> {
     ) -> Result<(), BackupError> {
         for number in self.beyond(keep) {
             self.dir.remove(&manifest_path(number))?;
-            progress.deleted(number, self.backups.remove(&number).and_then(Result::ok).as_ref(), reason);
+            let manifest = self.backups.remove(&number).and_then(Result::ok);
+            progress.deleted(number, manifest.as_ref(), reason);
         }
         self.remove_unused_files()
     }
@@ -179,11 +201,14 @@ impl<'a> History<'a> {
     pub(super) fn file_usage(&self) -> impl Fn(&str) -> bool {
         let listed: BTreeSet<&str> =
             self.manifests().flat_map(|manifest| &manifest.files).map(|file| &*file.path).collect();
-        let (has_unreadable, next_number) = (self.errors().next().is_some(), self.next_number());
+        let has_unreadable = self.has_unreadable();
+        let next_number = self.next_number();
         move |path| {
+            if listed.contains(path) {
+                return true;
+            }
             let creator = creator_of(path);
             match twin_path(path) {
-                _ if listed.contains(path) => true,
                 Some(twin) => {
                     listed.contains(&*twin) || creator.is_some_and(|number| self.backups.contains_key(&number))
                 }
@@ -198,12 +223,16 @@ impl<'a> History<'a> {
             // A removed manifest must not reappear after a power loss, once its files are gone.
             self.dir.sync_parents([manifest_path(*number).as_str()])?;
         }
+
         let is_used = self.file_usage();
-        let is_ours = |path: &str| FileKind::of(path).or_else(|| FileKind::of(&twin_path(path)?)).is_some();
-        for dir in self.dir.list(LOGS_DIR)?.into_iter().chain([STATES_DIR, COPIES_DIR].map(str::to_owned)) {
+        let mut dirs = self.dir.list(LOGS_DIR)?;
+        dirs.extend([STATES_DIR.to_owned(), COPIES_DIR.to_owned()]);
+        for dir in dirs {
             let files = self.dir.list(&dir)?;
-            let unused: Vec<_> = files.iter().filter(|file| is_ours(file) && !is_used(file)).collect();
-            unused.iter().try_for_each(|file| self.dir.remove(file))?;
+            let unused: Vec<_> = files.iter().filter(|file| is_backup_file(file) && !is_used(file)).collect();
+            for file in &unused {
+                self.dir.remove(file)?;
+            }
             if !unused.is_empty() && unused.len() == files.len() {
                 let path = self.dir.path().join(dir);
                 self.dir.disk.remove_dir_all(&path).map_err(BackupError::io("remove", &path))?;
@@ -211,4 +240,9 @@ impl<'a> History<'a> {
         }
         Ok(())
     }
+}
+
+/// Whether a backup writes a file or a copy at this path.
+fn is_backup_file(path: &str) -> bool {
+    FileKind::of(path).is_some() || twin_path(path).is_some_and(|original| FileKind::of(&original).is_some())
 }

@@ -7,7 +7,8 @@ use std::io::{self, Read};
 use super::archive::read_archive;
 use super::directory::BackupDir;
 use super::manifest::{FileKind, Manifest, StoredFile, manifest_path, twin_path};
-use super::restore::{FileWriter, Receiver, StoredBackup, read_file};
+use super::receiver::{FileSink, Receiver, read_file};
+use super::stored::StoredBackup;
 use super::{BackupError, Progress};
 
 /// The result of verifying a backup directory or an archive.
@@ -27,13 +28,16 @@ pub(crate) fn verify(backup: StoredBackup, progress: &mut dyn Progress) -> Resul
             progress.begin("verifying", None);
             let (manifest, corrupt) = read_archive(input, &name, &mut Discard, progress)?;
             let problems = corrupt.iter().map(|path| format!("{path} does not match the manifest")).collect();
-            Verified { intact: corrupt.is_empty().then_some(manifest).into_iter().collect(), problems }
+            let intact = if corrupt.is_empty() { vec![manifest] } else { Vec::new() };
+            Verified { intact, problems }
         }
     };
+
     for manifest in verified.intact.extract_if(.., |manifest| !manifest.corrupt.is_empty()) {
-        let describe =
-            |path| format!("{path} was already corrupt on the broker; affected backups: {}", manifest.number);
-        verified.problems.extend(manifest.corrupt.iter().map(describe));
+        let number = manifest.number;
+        for path in &manifest.corrupt {
+            verified.problems.push(format!("{path} was already corrupt on the broker; affected backups: {number}"));
+        }
     }
     Ok(verified)
 }
@@ -45,6 +49,7 @@ fn verify_directory(dir: &BackupDir, progress: &mut dyn Progress) -> Result<Veri
     if numbers.is_empty() {
         return Err(BackupError::Rejected(format!("{} has no complete backup", dir.path().display())));
     }
+
     for number in numbers {
         match dir.manifest(number) {
             Ok(manifest) => verified.intact.push(manifest),
@@ -52,6 +57,7 @@ fn verify_directory(dir: &BackupDir, progress: &mut dyn Progress) -> Result<Veri
             Err(error) => verified.problems.push(error.to_string()),
         }
     }
+
     let manifests: Vec<_> = verified.intact.iter().collect();
     let mut problems = check_manifests(dir, &manifests);
     problems.extend(check_files(dir, &manifests, &|_| true, progress));
@@ -92,13 +98,19 @@ pub(super) fn check_manifests(dir: &BackupDir, manifests: &[&Manifest]) -> Vec<P
     let mut problems = Vec::new();
     for manifest in manifests {
         let original = manifest_path(manifest.number);
-        for path in twin_path(&original).filter(|copy| dir.has(copy)).into_iter().chain([original]) {
+        let copy = existing_copy(dir, &original);
+        for path in copy.into_iter().chain([original]) {
             if let Err(error) = dir.read_manifest(&path) {
                 problems.push(Problem { path, text: error.to_string(), numbers: Vec::new() });
             }
         }
     }
     problems
+}
+
+/// The path of a file's copy, if the directory has one.
+fn existing_copy(dir: &BackupDir, path: &str) -> Option<String> {
+    twin_path(path).filter(|copy| dir.has(copy))
 }
 
 /// The longest part of each file that a backup uses, by path.
@@ -125,23 +137,29 @@ pub(super) fn check_files(
             uses.entry(&file.path).or_default().push((file, manifest.number));
         }
     }
+
     let mut total_bytes = 0_u64;
     for (path, prefixes) in &mut uses {
         prefixes.sort_by_key(|(file, _)| file.bytes);
         let copies = 1 + u64::from(twin_path(path).is_some());
-        total_bytes =
-            total_bytes.saturating_add(prefixes.last().map_or(0, |(file, _)| file.bytes.saturating_mul(copies)));
+        let longest_bytes = prefixes.last().map_or(0, |(file, _)| file.bytes);
+        total_bytes = total_bytes.saturating_add(longest_bytes.saturating_mul(copies));
     }
+
     progress.begin("verifying", Some(total_bytes));
     let mut problems = Vec::new();
     for (path, prefixes) in uses {
-        let original = check_file(dir, path, &prefixes, progress);
-        let copy = twin_path(path).filter(|copy| dir.has(copy)).map(|copy| check_file(dir, &copy, &prefixes, progress));
-        match (original, copy) {
-            (Some(problem), Some(None)) | (None, Some(Some(problem))) => {
-                problems.push(Problem { numbers: Vec::new(), ..problem });
-            }
-            (original, copy) => problems.extend(original.into_iter().chain(copy.flatten())),
+        let in_original = check_file(dir, path, &prefixes, progress);
+        let Some(copy) = existing_copy(dir, path) else {
+            problems.extend(in_original);
+            continue;
+        };
+        let in_copy = check_file(dir, &copy, &prefixes, progress);
+        match (in_original, in_copy) {
+            (None, None) => {}
+            // One file is intact, so no backup is affected.
+            (Some(problem), None) | (None, Some(problem)) => problems.push(Problem { numbers: Vec::new(), ..problem }),
+            (Some(in_original), Some(in_copy)) => problems.extend([in_original, in_copy]),
         }
     }
     problems
@@ -159,11 +177,13 @@ pub(super) fn check_file(
         text: format!("{}/{path} {reason}", dir.path().display()),
         numbers: prefixes.iter().skip(first_affected).map(|(_, number)| *number).collect(),
     };
+
     let read_error = |error: io::Error| BackupError::Rejected(format!("cannot be read: {error}"));
     let mut input = match dir.read(path) {
         Ok(input) => input,
         Err(error) => return Some(problem(read_error(error).to_string(), 0)),
     };
+
     let mut actual = StoredFile::empty(path.to_owned());
     for (index, (expected, _)) in prefixes.iter().enumerate() {
         let mut rest = input.by_ref().take(expected.bytes - actual.bytes);
@@ -181,7 +201,7 @@ pub(super) fn check_file(
 struct Discard;
 
 impl Receiver for Discard {
-    fn begin_file(&mut self, _: FileKind) -> Result<FileWriter<'_>, BackupError> {
+    fn begin_file(&mut self, _: FileKind) -> Result<FileSink<'_>, BackupError> {
         Ok(Box::new(|_| Ok(())))
     }
 }

@@ -28,12 +28,13 @@ impl BackupDir {
         let path = match check(&state.path) {
             None => state.path.clone(),
             Some(problem) => {
-                let copy = twin_path(&state.path).filter(|copy| check(copy).is_none()).ok_or_else(|| {
-                    BackupError::Rejected(format!(
+                let intact_copy = twin_path(&state.path).filter(|copy| check(copy).is_none());
+                let Some(copy) = intact_copy else {
+                    return Err(BackupError::Rejected(format!(
                         "{problem}; run `streamkeeper verify {}` to find an intact backup, and select it with --number",
                         self.path().display()
-                    ))
-                })?;
+                    )));
+                };
                 progress.warn(&format!("{problem}; its other copy is used"));
                 copy
             }
@@ -49,7 +50,8 @@ impl BackupDir {
         filter: &dyn Fn(&str, &str) -> bool,
         progress: &mut dyn Progress,
     ) -> Result<BackupContents, BackupError> {
-        let (mut contents, path) = (BackupContents::default(), self.path().join(&manifest.state().path));
+        let mut contents = BackupContents::default();
+        let path = self.path().join(&manifest.state().path);
         for entry in exported_entries(BufReader::new(self.read_state(manifest, progress)?)) {
             let (key, value) = entry.map_err(BackupError::io("read", &path))?;
             contents.load(&key, &value, filter)?;
@@ -75,8 +77,8 @@ pub(crate) struct CommittedRecords<'a> {
 
 impl<'a> CommittedRecords<'a> {
     pub(crate) fn new(dir: &'a BackupDir, manifest: &'a Manifest, topic: &'a StoredTopic, index: i32) -> Self {
-        let (partition, stored) =
-            (TopicPartition { topic_id: topic.id, partition: index }, topic.partitions.get(&index));
+        let partition = TopicPartition { topic_id: topic.id, partition: index };
+        let stored = topic.partitions.get(&index);
         let files = manifest.partition_segments(partition);
         let mut segments: Vec<_> = files.map(|(segment, file)| (segment.base_offset(), file)).collect();
         segments.sort_by_key(|(base_offset, _)| *base_offset);
@@ -117,7 +119,9 @@ impl<'a> CommittedRecords<'a> {
     fn read_batch(&mut self) -> Result<Option<IntactBatch>, BackupError> {
         loop {
             // After a read error, the rest of the segment counts as lost.
-            if let Some(Ok(Some(batch))) = self.batches.as_mut().map(IntactBatches::next) {
+            if let Some(batches) = &mut self.batches
+                && let Ok(Some(batch)) = batches.next()
+            {
                 return Ok(Some(batch));
             }
             self.batches = None;
@@ -138,10 +142,12 @@ impl<'a> CommittedRecords<'a> {
         if header.attributes.is_control() || !is_committed {
             return Ok(decoded);
         }
+
         let codec = header.attributes.compression()?;
         if codec != Compression::None {
             self.codec = codec;
         }
+
         for record in RecordIter::new(&header, &records(&header, batch, BATCH_BYTES_MAX)?) {
             let record = record?;
             let offset = Offset(header.base_offset.0 + i64::from(record.offset_delta));

@@ -42,20 +42,30 @@ impl BackupDir {
         for error in history.errors() {
             progress.warn(&format!("{error}; while it exists, no segment files are removed"));
         }
+
         let manifests: Vec<&Manifest> = history.manifests().collect();
         let total_bytes = longest_prefixes(&manifests).values().fold(0, |sum, file| file.bytes.saturating_add(sum));
-        let time = (total_bytes > SMALL_BYTES).then_some(now);
-        let previous = read_time(self).or(manifests.last().map(|manifest| manifest.origin.time_ms)).unwrap_or(now);
-        let reused = history.newest().filter(|_| !options.is_full).into_iter().flat_map(|newest| &newest.files);
-        let reused: BTreeSet<&str> = reused.map(|file| &*file.path).collect();
+        let is_small = total_bytes <= SMALL_BYTES;
+        let last_backup = manifests.last().map(|manifest| manifest.origin.time_ms);
+        let previous = read_time(self).or(last_backup).unwrap_or(now);
+
+        let mut reused = BTreeSet::new();
+        if !options.is_full
+            && let Some(newest) = history.newest()
+        {
+            reused.extend(newest.files.iter().map(|file| file.path.as_str()));
+        }
+
         let is_selected = |path: &str| {
-            let is_requested =
-                options.verifies && (reused.contains(path) || FileKind::of(path) == Some(FileKind::State));
-            time.is_none() || is_requested || is_due(path, previous, now)
+            let is_covered_by_verify = reused.contains(path) || FileKind::of(path) == Some(FileKind::State);
+            is_small || (options.verifies && is_covered_by_verify) || is_due(path, previous, now)
         };
+
         let mut problems = check_manifests(self, &manifests);
         problems.extend(check_files(self, &manifests, &is_selected, progress));
+        let time = if is_small { None } else { Some(now) };
         let scrub = Scrub { time, problems, unreadable_count: history.errors().count() };
+
         // If the backup fails, its retry has to find the same problems, but need not read intact files again.
         if scrub.problems.is_empty() {
             scrub.record(self);
@@ -71,9 +81,9 @@ impl Scrub {
 
     /// Stores the time of this scrub. If the write fails or is lost, some files are only read again.
     pub(super) fn record(&self, dir: &BackupDir) {
-        if let Some(TimestampMs(time)) = self.time {
-            let _ = dir.write(TIME_FILE).and_then(|file| file.write_at(format!("{time:020}\n").as_bytes(), 0));
-        }
+        let Some(TimestampMs(time)) = self.time else { return };
+        let Ok(file) = dir.write(TIME_FILE) else { return };
+        let _ = file.write_at(format!("{time:020}\n").as_bytes(), 0);
     }
 
     /// Repairs the corrupt files from their copies, or from the broker's files in `transfers`. Returns the paths of those
@@ -82,35 +92,43 @@ impl Scrub {
         &self,
         dir: &BackupDir,
         history: &History<'_>,
-        (transfers, source): (&[Transfer], &mut dyn Source),
+        transfers: &[Transfer],
+        source: &mut dyn Source,
         progress: &mut dyn Progress,
     ) -> BTreeSet<String> {
         let files = longest_prefixes(&history.manifests().collect::<Vec<_>>());
         let corrupt: BTreeSet<&str> = self.problems.iter().map(|problem| &*problem.path).collect();
-        let on_broker: BTreeMap<_, _> = transfers.iter().filter_map(|it| Some((it.segment?, it))).collect();
+        let on_broker: BTreeMap<_, _> =
+            transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect();
+
         let mut unrepaired = BTreeSet::new();
-        for problem @ Problem { path, .. } in &self.problems {
+        for problem in &self.problems {
+            let path = &problem.path;
             let intact_twin = twin_path(path).filter(|twin| dir.has(twin) && !corrupt.contains(&**twin));
             let on_broker = match FileKind::of(path) {
                 Some(FileKind::Segment(segment)) => on_broker.get(&segment).zip(files.get(&**path)),
                 _ => None,
             };
+
             let repaired = match (intact_twin, on_broker) {
                 (Some(twin), _) => dir.copy_file(&twin, path).map(|()| true),
                 (None, Some((transfer, file))) => copy_again(dir, file, transfer, source, progress),
                 (None, None) => Ok(false),
             };
+
             let cause = match repaired {
-                Ok(true) => dir.sync_parents([&**path]).err().map(|error| format!(" ({error})")),
-                Ok(false) => Some(String::new()),
-                Err(error) => Some(format!(" ({error})")),
+                Ok(true) => match dir.sync_parents([&**path]) {
+                    Ok(()) => {
+                        progress.warn(&format!("{problem}; it has been repaired, but check the disk"));
+                        continue;
+                    }
+                    Err(error) => format!(" ({error})"),
+                },
+                Ok(false) => String::new(),
+                Err(error) => format!(" ({error})"),
             };
-            if let Some(cause) = cause {
-                progress.warn(&format!("{problem}, and cannot be repaired{cause}; {}", problem.consequence()));
-                unrepaired.insert(path.clone());
-            } else {
-                progress.warn(&format!("{problem}; it has been repaired, but check the disk"));
-            }
+            progress.warn(&format!("{problem}, and cannot be repaired{cause}; {}", problem.consequence()));
+            unrepaired.insert(path.clone());
         }
         unrepaired
     }

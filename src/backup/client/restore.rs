@@ -5,13 +5,15 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, BufReader, IsTerminal, Read, Seek, Write};
+use std::io::{self, BufReader, Read, Seek, Write};
 use std::path::{Path, PathBuf};
 
-use super::archive::{is_archive, read_archive};
+use super::archive::read_archive;
 use super::directory::BackupDir;
 use super::manifest::{FileKind, Manifest, StoredFile};
+use super::receiver::{FileSink, Receiver, read_file};
 use super::salvage::{LenientReader, Loss, salvage};
+use super::stored::StoredBackup;
 use super::{BackupError, Progress};
 use crate::runtime::{BackupContents, finish_restore};
 use crate::storage::disk::{Disk, OpenMode, RealDisk, private};
@@ -19,69 +21,7 @@ use crate::storage::log::partition_dir;
 use crate::storage::store::{DataDir, Key, SledStore, StoreBuilder, exported_entries, last_backup, retention_hold};
 use crate::types::ClusterId;
 
-const BUFFER_BYTES: usize = 256 * 1024;
 const GIVE_UP_ADVICE: &str = "pass --give-up to restore everything except the unreadable records";
-
-/// A backup directory or an archive.
-pub(crate) enum StoredBackup {
-    Directory(BackupDir),
-    Archive { input: Box<dyn Read>, name: String },
-}
-
-impl StoredBackup {
-    /// Opens `path`, where `-` is stdin. Returns `None` if it is something else, such as a dump or a data directory.
-    pub(crate) fn open(path: &Path) -> Result<Option<Self>, BackupError> {
-        if path == Path::new("-") {
-            if io::stdin().is_terminal() {
-                return Err(BackupError::Rejected(
-                    "stdin is a terminal; pipe the archive in, or specify its path".to_owned(),
-                ));
-            }
-            return Ok(Some(Self::Archive { input: Box::new(io::stdin()), name: "the archive on stdin".to_owned() }));
-        }
-        if BackupDir::exists(path) {
-            return BackupDir::open(path).map(|dir| Some(Self::Directory(dir)));
-        }
-        let Some(metadata) = fs::metadata(path).ok().filter(|metadata| !metadata.is_dir()) else { return Ok(None) };
-        let (mut file, mut start) = (File::open(path).map_err(BackupError::io("open", path))?, Vec::new());
-        Read::by_ref(&mut file).take(512).read_to_end(&mut start).map_err(BackupError::io("read", path))?;
-        // A dump must be a regular file, because it is read twice.
-        let is_backup = is_archive(&start)
-            || !metadata.is_file()
-            || start.iter().all(|byte| *byte == 0) && path.extension() == Some("tar".as_ref());
-        let input = Box::new(io::Cursor::new(start).chain(file));
-        Ok(is_backup.then(|| Self::Archive { input, name: path.display().to_string() }))
-    }
-}
-
-/// Receives the files of a backup. They have not been verified yet.
-pub(super) trait Receiver {
-    /// Starts a file, and returns a function that is called with its contents and then with an empty slice.
-    fn begin_file(&mut self, kind: FileKind) -> Result<FileWriter<'_>, BackupError>;
-}
-
-pub(super) type FileWriter<'a> = Box<dyn FnMut(&[u8]) -> Result<(), BackupError> + 'a>;
-
-/// Passes the rest of `input` to `write`, and adds it to the size and checksum of `file`.
-pub(super) fn read_file(
-    input: &mut dyn Read,
-    file: &mut StoredFile,
-    mut write: FileWriter<'_>,
-    progress: &mut dyn Progress,
-    read_error: &dyn Fn(io::Error) -> BackupError,
-) -> Result<(), BackupError> {
-    let mut buffer = Vec::with_capacity(BUFFER_BYTES);
-    loop {
-        buffer.clear();
-        input.take(BUFFER_BYTES as u64).read_to_end(&mut buffer).map_err(read_error)?;
-        write(&buffer)?;
-        if buffer.is_empty() {
-            return Ok(());
-        }
-        file.append(&buffer);
-        progress.advance(buffer.len() as u64);
-    }
-}
 
 /// A backup that has been restored.
 pub(crate) struct Restored {
@@ -113,9 +53,10 @@ pub(crate) fn restore(
             "{path} is a data directory; stop its broker and move it aside, or use another directory"
         )));
     }
+
     let existed = path.exists();
     let mut dir = DataDir::begin(path, ClusterId::from(""))?;
-    let result = fill(&mut dir, backup, options, progress).and_then(|restored| Ok(dir.finish().map(|()| restored)?));
+    let result = fill(&mut dir, backup, options, progress);
     if result.is_err() {
         dir.discard();
         if !existed {
@@ -125,6 +66,7 @@ pub(crate) fn restore(
     result
 }
 
+/// Writes the files of the new data directory, `FORMAT` last.
 fn fill(
     dir: &mut DataDir,
     backup: StoredBackup,
@@ -144,7 +86,9 @@ fn fill(
             progress.begin("restoring", None);
             let (manifest, mut corrupt) = read_archive(input, &name, &mut files, progress)?;
             corrupt.extend(manifest.corrupt.iter().cloned());
-            if let Some(path) = corrupt.first().filter(|_| !options.gives_up) {
+            if !options.gives_up
+                && let Some(path) = corrupt.first()
+            {
                 return Err(BackupError::Rejected(format!(
                     "{path} in {name} is corrupt; {GIVE_UP_ADVICE}, or use another backup"
                 )));
@@ -152,16 +96,23 @@ fn fill(
             (manifest, corrupt)
         }
     };
+
     manifest.origin.check_restorable()?;
     dir.set_cluster_id(manifest.origin.cluster_id.clone());
     progress.begin("checking", None);
-    let mut contents = (!corrupt.is_empty()).then(BackupContents::default);
+    // Only a salvage needs the topics.
+    let mut contents = if corrupt.is_empty() { None } else { Some(BackupContents::default()) };
     let store = files.finish(dir, &manifest, contents.as_mut())?;
-    let losses = contents.map_or(Ok(Vec::new()), |contents| salvage(&dir.logs_dir(), &contents, &corrupt))?;
+    let losses = match contents {
+        Some(contents) => salvage(&dir.logs_dir(), &contents, &corrupt)?,
+        None => Vec::new(),
+    };
+
     let aborted_transactions = finish_restore(dir, store)?;
     retention_hold::create(&RealDisk::new(), dir.path()).map_err(BackupError::io("write to", dir.path()))?;
     // The alert then fires if the restored broker is not backed up again.
     let _ = last_backup::write(&RealDisk::new(), dir.path(), manifest.origin.time_ms);
+    dir.finish()?;
     Ok(Restored { manifest, aborted_transactions, losses })
 }
 
@@ -172,17 +123,21 @@ fn read_directory(
     receiver: &mut dyn Receiver,
     progress: &mut dyn Progress,
 ) -> Result<(Manifest, BTreeSet<String>), BackupError> {
-    let (manifest, shown) = (backups.select(number, progress)?, backups.path().display());
+    let manifest = backups.select(number, progress)?;
+    let shown = backups.path().display();
     let unusable = |path: &str, reason: &str| {
         BackupError::Rejected(format!(
             "{shown}/{path} {reason}; {GIVE_UP_ADVICE}, or run `streamkeeper verify {shown}` to find an intact backup \
              and select it with --number"
         ))
     };
+
     let mut corrupt = manifest.corrupt.clone();
-    if let Some(path) = corrupt.first().filter(|_| !gives_up) {
+    if !gives_up && let Some(path) = corrupt.first() {
         return Err(unusable(path, "was already corrupt on the broker"));
     }
+
+    // The KV store is the first file.
     let mut state = Some(backups.read_state(&manifest, progress)?);
     progress.begin("restoring", Some(manifest.bytes()));
     for file in &manifest.files {
@@ -191,10 +146,7 @@ fn read_directory(
         let input: Box<dyn Read> = match state.take() {
             Some(state) => Box::new(state),
             None if !gives_up => Box::new(backups.read(&file.path).map_err(read_error)?),
-            None => match backups.disk.open(&backups.path().join(&file.path), OpenMode::Read) {
-                Err(error) if error.kind() == io::ErrorKind::NotFound => Box::new(io::empty()),
-                opened => Box::new(opened.and_then(LenientReader::new).map_err(read_error)?),
-            },
+            None => open_leniently(backups, file).map_err(read_error)?,
         };
         let mut actual = StoredFile::empty(file.path.clone());
         read_file(&mut input.take(file.bytes), &mut actual, receiver.begin_file(kind)?, progress, &read_error)?;
@@ -208,6 +160,15 @@ fn read_directory(
     Ok((manifest, corrupt))
 }
 
+/// Opens a file that may be missing or have unreadable sectors.
+fn open_leniently(backups: &BackupDir, file: &StoredFile) -> io::Result<Box<dyn Read>> {
+    match backups.disk.open(&backups.path().join(&file.path), OpenMode::Read) {
+        Ok(opened) => Ok(Box::new(LenientReader::new(opened)?)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Box::new(io::empty())),
+        Err(error) => Err(error),
+    }
+}
+
 /// Writes the segments into the new data directory, and keeps the exported KV store until it has been verified.
 struct RestoredFiles {
     logs_dir: PathBuf,
@@ -217,17 +178,17 @@ struct RestoredFiles {
 }
 
 impl Receiver for RestoredFiles {
-    fn begin_file(&mut self, kind: FileKind) -> Result<FileWriter<'_>, BackupError> {
+    fn begin_file(&mut self, kind: FileKind) -> Result<FileSink<'_>, BackupError> {
         let FileKind::Segment(segment) = kind else {
             let data_dir = self.logs_dir.parent().unwrap_or(&self.logs_dir);
             return Ok(Box::new(|bytes| (&self.state).write_all(bytes).map_err(BackupError::io("write to", data_dir))));
         };
         let path = self.logs_dir.join(segment.relative_path());
-        path.parent().map_or(Ok(()), |dir| self.create_dir(dir.to_owned()))?;
+        self.create_dir(partition_dir(&self.logs_dir, segment.partition()))?;
         let mut file = private::create_file(&path).map_err(BackupError::io("create", &path))?;
         Ok(Box::new(move |bytes| {
-            if bytes.is_empty() { file.sync_data() } else { file.write_all(bytes) }
-                .map_err(BackupError::io("write", &path))
+            let written = if bytes.is_empty() { file.sync_data() } else { file.write_all(bytes) };
+            written.map_err(BackupError::io("write", &path))
         }))
     }
 }
@@ -261,6 +222,7 @@ impl RestoredFiles {
             }
             store.put(key, value)?;
         }
+
         for dir in &self.dirs {
             RealDisk::new().sync_dir(dir).map_err(BackupError::io("sync", dir))?;
         }

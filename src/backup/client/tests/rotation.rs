@@ -24,7 +24,8 @@ fn back_up_fully(disk: &SimDisk, count: usize, keep: usize) -> (Broker, Result<(
 
 #[test]
 fn directory_remembers_how_many_backups_it_keeps_and_reports_each_deletion() {
-    let (disk, mut broker) = (SimDisk::new(), Broker::with("a", &[(FIRST, &["one"])]));
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &["one"])]);
     broker.back_up(&disk, keep(9)).unwrap();
     for _ in 0..9 {
         broker.back_up(&disk, REMEMBERED).unwrap();
@@ -36,7 +37,8 @@ fn directory_remembers_how_many_backups_it_keeps_and_reports_each_deletion() {
 
 #[test]
 fn long_history_of_an_older_version_is_kept_until_the_number_is_known() {
-    let (disk, mut broker) = (SimDisk::new(), Broker::with("a", &[(FIRST, &["one"])]));
+    let disk = SimDisk::new();
+    let mut broker = Broker::with("a", &[(FIRST, &["one"])]);
     for number in 1..=8 {
         broker.back_up(&disk, keep(30)).unwrap();
         let mut manifest = open(&disk).manifest(number).unwrap();
@@ -59,7 +61,8 @@ fn full_disk_gives_up_only_backups_that_are_due_for_deletion() {
         back_up_fully(&disk, 4, 9).1.unwrap();
         let (broker, result) = back_up_fully(&disk, 1, keep);
         assert_eq!((result.is_ok(), &*numbers(&disk)), (is_complete, kept), "--keep {keep}: {result:?}");
-        let deleted: Vec<_> = (1..kept[0]).map(|it| format!("deleted {it} to make room for the new backup")).collect();
+        let deleted: Vec<_> =
+            (1..kept[0]).map(|number| format!("deleted {number} to make room for the new backup")).collect();
         assert_eq!(broker.messages, deleted);
     }
 }
@@ -101,7 +104,8 @@ fn broker_that_was_restored_from_an_older_backup_is_accepted() {
         let disk = SimDisk::new();
         Broker { time_ms: 10, ..older.clone() }.back_up(&disk, OPTIONS).unwrap();
         let mut newer = Broker::with("a", &[(OTHER_TOPIC, &["one"]), (OTHER_PARTITION, &["two"])]);
-        (newer.time_ms, newer.last_backup_ms) = (20, Some(10));
+        newer.time_ms = 20;
+        newer.last_backup_ms = Some(10);
         newer.back_up(&disk, OPTIONS).unwrap();
         Broker { run: "b", time_ms: 30, last_backup_ms: Some(10), ..older }.back_up(&disk, OPTIONS).unwrap();
     }
@@ -112,7 +116,8 @@ fn empty_destination_is_reported_if_the_broker_has_been_backed_up() {
     for (last_backup_ms, warning_count) in [(None, 0), (Some(0), 0), (Some(5), 1)] {
         let mut broker = Broker { last_backup_ms, ..Broker::default() };
         broker.back_up(&SimDisk::new(), OPTIONS).unwrap();
-        assert_eq!(broker.messages.iter().filter(|it| it.ends_with("its disk is mounted")).count(), warning_count);
+        let warnings = broker.messages.iter().filter(|message| message.ends_with("its disk is mounted"));
+        assert_eq!(warnings.count(), warning_count);
     }
 }
 

@@ -1,0 +1,80 @@
+//! What the broker's backup routes and their client share: the route, the size limits and the list of files.
+
+use std::ops::Range;
+
+use serde::{Deserialize, Serialize};
+
+use crate::runtime::BackupView;
+use crate::storage::store::migrate::OLDEST_RECORD_READER;
+use crate::types::{ClusterId, Lsn, TimestampMs};
+
+/// The path prefix of the broker's backup routes.
+pub(crate) const ROUTE: &str = "/backup/v1/sessions";
+/// Maximum size of one read.
+pub(crate) const READ_BYTES_MAX: u64 = 1 << 20;
+/// Maximum size of the range of one checksum.
+pub(crate) const CHECKSUM_BYTES_MAX: u64 = 4 << 20;
+
+/// The broker's description of a view.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Listing {
+    pub(crate) session: String,
+    pub(super) origin: Origin,
+    /// The size of file 0, the exported KV store.
+    pub(super) state_bytes: u64,
+    /// The paths and sizes of the files from 1 on.
+    pub(super) segments: Vec<(String, u64)>,
+    /// When the broker's last complete backup began, or the one that it was restored from. It is 0 if there is none,
+    /// and `None` if the broker is of an older version.
+    #[serde(default)]
+    pub(super) last_backup_ms: Option<TimestampMs>,
+}
+
+impl Listing {
+    pub(crate) fn of(session: u64, view: &BackupView) -> Self {
+        Self {
+            session: session.to_string(),
+            origin: Origin::of(view),
+            state_bytes: view.state.bytes,
+            segments: view.segments.iter().map(|(file, bytes)| (file.relative_path(), *bytes)).collect(),
+            last_backup_ms: Some(view.previous_backup().unwrap_or_default()),
+        }
+    }
+}
+
+/// The broker and the moment that a backup is from.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Origin {
+    pub(crate) cluster_id: ClusterId,
+    pub(crate) lsn: Lsn,
+    /// The backup contains everything that was acknowledged before this time.
+    pub(crate) time_ms: TimestampMs,
+    /// See [`BackupView::run`].
+    pub(super) run: String,
+    /// The broker's version.
+    pub(super) writer: String,
+    /// The lowest data format that a build must support to read the keys and values.
+    pub(super) oldest_reader: u32,
+}
+
+impl Origin {
+    fn of(view: &BackupView) -> Self {
+        Self {
+            cluster_id: view.cluster_id.clone(),
+            lsn: view.state.lsn,
+            time_ms: view.time,
+            run: format!("{:016x}", view.run()),
+            writer: env!("CARGO_PKG_VERSION").to_owned(),
+            oldest_reader: OLDEST_RECORD_READER,
+        }
+    }
+}
+
+/// Splits `range` into consecutive ranges of at most `bytes_max`.
+pub(crate) fn pieces(range: Range<u64>, bytes_max: u64) -> impl Iterator<Item = Range<u64>> {
+    let step = usize::try_from(bytes_max).unwrap_or(usize::MAX);
+    let end = range.end;
+    range.step_by(step).map(move |start| start..end.min(start.saturating_add(bytes_max)))
+}
