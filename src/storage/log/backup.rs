@@ -5,13 +5,15 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::checkpoint::PendingDelete;
 use super::error::LogError;
 use super::names::{DELETE_SUFFIX, FileKind, SegmentName, dir_name, parse_dir_name};
 use super::writer::LogWriter;
-use super::{Logs, Shared, lock};
+use super::{Logs, Shared};
 use crate::storage::disk::{Disk, DiskFile, OpenMode};
 use crate::types::{Offset, TopicPartition};
 
@@ -27,7 +29,10 @@ impl SegmentFile {
     pub(crate) fn parse(path: &str) -> Option<Self> {
         let (dir, file) = path.split_once('/')?;
         let (name, kind) = SegmentName::parse(file)?;
-        (kind == FileKind::Log).then_some(Self { partition: parse_dir_name(dir)?, name })
+        if kind != FileKind::Log {
+            return None;
+        }
+        Some(Self { partition: parse_dir_name(dir)?, name })
     }
 
     /// The path below the root directory of the logs.
@@ -78,15 +83,16 @@ impl DeferredDeletes {
     /// Performs a deletion, unless it has to wait and a startup would repeat it.
     pub(super) fn run_or_defer(&self, delete: &PendingDelete, disk: &dyn Disk) -> Result<(), LogError> {
         let can_wait = delete.is_repeated_by_recovery();
-        let mut deferred = lock(&self.0);
+        let mut deferred = self.0.lock();
         if can_wait && deferred.holds > 0 {
             deferred.deletes.push(delete.clone());
             return Ok(());
         }
         drop(deferred);
+
         match delete.run(disk) {
             Err(LogError::Io { source, .. }) if can_wait && source.kind() == io::ErrorKind::ResourceBusy => {
-                lock(&self.0).busy.push(delete.clone());
+                self.0.lock().busy.push(delete.clone());
                 Ok(())
             }
             result => result,
@@ -96,9 +102,11 @@ impl DeferredDeletes {
     /// Repeats the deletions that failed because a file was in use. The next startup deletes what is left after an
     /// error.
     pub(super) fn retry_busy(&self, disk: &dyn Disk) {
-        let busy = std::mem::take(&mut lock(&self.0).busy);
-        for error in busy.iter().filter_map(|delete| self.run_or_defer(delete, disk).err()) {
-            tracing::warn!(%error, "a file that was in use could not be removed");
+        let busy = std::mem::take(&mut self.0.lock().busy);
+        for delete in &busy {
+            if let Err(error) = self.run_or_defer(delete, disk) {
+                tracing::warn!(%error, "a file that was in use could not be removed");
+            }
         }
     }
 }
@@ -108,22 +116,25 @@ pub(crate) struct DeletionHold(Arc<Shared>);
 
 impl Drop for DeletionHold {
     fn drop(&mut self) {
-        lock(&self.0.deferred_deletes.0).holds -= 1;
+        self.0.deferred_deletes.0.lock().holds -= 1;
     }
 }
 
 impl Logs {
     /// Defers deletions. Call [`Logs::run_deferred_deletes`] after dropping the hold.
     pub(crate) fn hold_deletions(&self) -> DeletionHold {
-        lock(&self.shared.deferred_deletes.0).holds += 1;
+        self.shared.deferred_deletes.0.lock().holds += 1;
         DeletionHold(Arc::clone(&self.shared))
     }
 
     /// Performs the deferred deletions, unless there is another hold. Blocks. The next startup deletes what is left
     /// after an error.
     pub(crate) fn run_deferred_deletes(&self) -> Result<(), LogError> {
-        let mut deferred = lock(&self.shared.deferred_deletes.0);
-        let deletes = if deferred.holds == 0 { std::mem::take(&mut deferred.deletes) } else { Vec::new() };
+        let mut deferred = self.shared.deferred_deletes.0.lock();
+        if deferred.holds > 0 {
+            return Ok(());
+        }
+        let deletes = std::mem::take(&mut deferred.deletes);
         drop(deferred);
         deletes.iter().try_for_each(|delete| self.shared.deferred_deletes.run_or_defer(delete, &*self.shared.disk))
     }
@@ -131,7 +142,8 @@ impl Logs {
     /// Opens a segment file, even if its topic has been deleted since the file was listed.
     pub(crate) fn open_segment_file(&self, file: SegmentFile) -> io::Result<Arc<dyn DiskFile>> {
         let open = |dir: String| {
-            self.shared.disk.open(&file.name.path(&self.shared.dir.join(dir), FileKind::Log), OpenMode::Read)
+            let path = file.name.path(&self.shared.dir.join(dir), FileKind::Log);
+            self.shared.disk.open(&path, OpenMode::Read)
         };
         match open(dir_name(file.partition)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => open(dir_name(file.partition) + DELETE_SUFFIX),

@@ -41,14 +41,16 @@ impl BatchSpan {
             _ => "the batch length is invalid",
         })?;
         let offset_count = i64::from(header.last_offset_delta) + 1;
-        let next_offset = header.base_offset.0.checked_add(offset_count);
-        let (Some(next_offset), 0.., 1..) = (next_offset, header.base_offset.0, offset_count) else {
-            return Err("the batch's offsets are invalid");
+        let next_offset = match header.base_offset.0.checked_add(offset_count) {
+            Some(next_offset) if header.base_offset.0 >= 0 && offset_count > 0 => next_offset,
+            _ => return Err("the batch's offsets are invalid"),
         };
+
         // The checksum does not cover the leader epoch, but every stored batch has the same value.
         if header.leader_epoch != LEADER_EPOCH {
             return Err("the batch's leader epoch is invalid");
         }
+
         Ok(Self {
             base_offset: header.base_offset,
             next_offset: Offset(next_offset),
@@ -56,6 +58,15 @@ impl BatchSpan {
             max_timestamp: header.max_timestamp,
         })
     }
+}
+
+/// Where a batch starts.
+#[derive(Clone, Copy)]
+pub(super) struct BatchPosition {
+    /// The position in the segment file.
+    pub(super) position: u64,
+    /// The batch's base offset.
+    pub(super) offset: Offset,
 }
 
 /// Whether `batch` is a complete batch with a valid checksum.
@@ -67,10 +78,12 @@ pub(super) fn crc_is_valid(batch: &[u8]) -> bool {
 pub(super) fn crc_in_file_is_valid(file: &dyn DiskFile, position: u64, len: usize) -> io::Result<bool> {
     let mut chunk = vec![0; len.min(CRC_CHUNK_BYTES)];
     file.read_exact_at(&mut chunk, position)?;
-    let Some(header) = BatchHeader::parse(&chunk).ok().filter(|header| header.total_len() == len) else {
+    let Ok(header) = BatchHeader::parse(&chunk) else { return Ok(false) };
+    if header.total_len() != len {
         return Ok(false);
-    };
-    let mut crc = crc32c::crc32c(chunk.get(BatchHeader::CRC_FROM..).unwrap_or_default());
+    }
+
+    let mut crc = crc32c::crc32c(chunk.get(BatchHeader::CRC_FROM..).expect("the chunk has a header"));
     for start in (0..len).step_by(CRC_CHUNK_BYTES).skip(1) {
         chunk.truncate(len - start);
         file.read_exact_at(&mut chunk, position + start as u64)?;
@@ -146,12 +159,14 @@ impl HeaderWalk {
         if position >= self.end {
             return Ok(None);
         }
+
         let offset = self.offset;
         let corrupt = |reason| WalkError::Corrupt { position, offset, reason };
         let remaining = self.end - position;
         if remaining < HEADER_BYTES as u64 {
             return Err(corrupt("the file ends within a batch header"));
         }
+
         let span = BatchSpan::parse(self.header_at(position, remaining)?).map_err(corrupt)?;
         // Offsets are assigned consecutively, without gaps. So this check detects a corrupt base offset, which the
         // batch's checksum does not cover.
@@ -161,6 +176,7 @@ impl HeaderWalk {
         if u64::from(span.bytes) > remaining {
             return Err(corrupt("the file ends within a batch"));
         }
+
         self.position = position + u64::from(span.bytes);
         self.offset = span.next_offset;
         Ok(Some((position, span)))
@@ -169,8 +185,7 @@ impl HeaderWalk {
     /// Verifies the checksum of a batch returned by [`HeaderWalk::next`].
     pub(super) fn has_valid_crc(&self, position: u64, span: &BatchSpan) -> Result<bool, WalkError> {
         let bytes = span.bytes as usize;
-        let window_index = position.checked_sub(self.window_start).and_then(|at| usize::try_from(at).ok());
-        if let Some(batch) = window_index.and_then(|start| self.window.get(start..start.checked_add(bytes)?)) {
+        if let Some(batch) = self.buffered_from(position).get(..bytes) {
             return Ok(crc_is_valid(batch));
         }
         crc_in_file_is_valid(&*self.file, position, bytes).map_err(WalkError::Io)
@@ -178,17 +193,19 @@ impl HeaderWalk {
 
     /// Returns the buffered bytes starting at `position`, refilling the buffer if it does not hold a complete header.
     fn header_at(&mut self, position: u64, remaining: u64) -> Result<&[u8], WalkError> {
-        let in_window = position.checked_sub(self.window_start).and_then(|at| usize::try_from(at).ok());
-        let at = in_window.filter(|at| at.saturating_add(HEADER_BYTES) <= self.window.len());
-        let at = if let Some(at) = at {
-            at
-        } else {
+        if self.buffered_from(position).len() < HEADER_BYTES {
             let len = usize::try_from(remaining).unwrap_or(usize::MAX).min(self.window_bytes.max(HEADER_BYTES));
             self.window.resize(len, 0);
             self.file.read_exact_at(&mut self.window, position).map_err(WalkError::Io)?;
             self.window_start = position;
-            0
-        };
-        Ok(self.window.get(at..).unwrap_or_default())
+        }
+        Ok(self.buffered_from(position))
+    }
+
+    /// The part of the buffer from file position `position` on. It is empty if the buffer lies elsewhere.
+    fn buffered_from(&self, position: u64) -> &[u8] {
+        let Some(distance) = position.checked_sub(self.window_start) else { return &[] };
+        let Ok(start) = usize::try_from(distance) else { return &[] };
+        self.window.get(start..).unwrap_or_default()
     }
 }

@@ -66,7 +66,9 @@ impl BatchReader {
     /// Moves to the batch at `position`, whose base offset must be `offset`.
     pub(super) fn seek(&mut self, position: u64, offset: Offset) {
         self.chunk.clear();
-        (self.chunk_start, self.cursor, self.offset) = (position, 0, offset);
+        self.chunk_start = position;
+        self.cursor = 0;
+        self.offset = offset;
     }
 
     /// The file's modification time, if available.
@@ -84,27 +86,33 @@ impl BatchReader {
             return Ok(None);
         }
         self.fill(HEADER_BYTES, before_read)?;
-        let header = self.chunk.get(self.cursor..).and_then(|bytes| BatchHeader::parse(bytes).ok());
-        let span = self.chunk.get(self.cursor..).and_then(|bytes| BatchSpan::parse(bytes).ok());
-        let (Some(header), Some(span)) = (header, span.filter(|span| span.base_offset == self.offset)) else {
-            return Err(self.corruption_error().into());
-        };
+        let Some((header, span)) = self.parse_header() else { return Err(self.corruption_error().into()) };
         self.fill(header.total_len(), before_read)?;
-        let (position, start) = (self.position(), self.cursor);
+        let position = self.position();
+        let start = self.cursor;
         if !self.chunk.get(start..start + header.total_len()).is_some_and(crc_is_valid) {
             return Err(self.corruption_error().into());
         }
+
         self.cursor += header.total_len();
         self.offset = span.next_offset;
-        Ok(self.chunk.get(start..self.cursor).map(|bytes| Batch { position, header, bytes }))
+        let bytes = self.chunk.get(start..self.cursor).expect("the batch has just been verified");
+        Ok(Some(Batch { position, header, bytes }))
+    }
+
+    /// Returns `None` if the next header is invalid or has an unexpected base offset.
+    fn parse_header(&self) -> Option<(BatchHeader, BatchSpan)> {
+        let bytes = self.chunk.get(self.cursor..)?;
+        let header = BatchHeader::parse(bytes).ok()?;
+        let span = BatchSpan::parse(bytes).ok()?;
+        (span.base_offset == self.offset).then_some((header, span))
     }
 
     fn corruption_error(&self) -> LogError {
-        let (path, offset, position) = (self.path.clone(), self.offset, self.position());
         LogError::Corrupt {
-            path,
-            offset,
-            position,
+            path: self.path.clone(),
+            offset: self.offset,
+            position: self.position(),
             reason: "the batch is incomplete or has a wrong offset or checksum",
         }
     }
@@ -123,22 +131,28 @@ impl BatchReader {
         if remaining < bytes {
             return Err(self.corruption_error().into());
         }
+
         let len = remaining.min(bytes.max(CHUNK_BYTES));
         before_read(len)?;
         if bytes > TRUSTED_BYTES_MAX.min(self.batch_bytes_max) {
-            if !crc_in_file_is_valid(&*self.file, position, bytes).map_err(LogError::io("read", &self.path))? {
+            let is_valid =
+                crc_in_file_is_valid(&*self.file, position, bytes).map_err(LogError::io("read", &self.path))?;
+            if !is_valid {
                 return Err(self.corruption_error().into());
             }
             if bytes > self.batch_bytes_max {
                 return Err(LogError::too_large(bytes, &self.path).into());
             }
         }
-        (self.chunk_start, self.cursor) = (position, 0);
+
+        self.chunk_start = position;
+        self.cursor = 0;
         if len > self.chunk.capacity() {
             // Frees the old chunk before the new one is allocated.
             self.chunk = Vec::new();
             self.chunk = try_alloc_buffer(len, &self.path)?;
         }
+
         self.chunk.resize(len, 0);
         self.file.read_exact_at(&mut self.chunk, position).map_err(LogError::io("read", &self.path))?;
         Ok(())

@@ -59,9 +59,11 @@ impl PendingDelete {
         let renamed = with_delete_suffix(dir);
         match disk.rename(dir, &renamed) {
             Err(error) if error.kind() == io::ErrorKind::ResourceBusy => {
-                disk.create_dir_all(&renamed).map(|()| Self::MarkedDir(dir.to_owned()))
+                disk.create_dir_all(&renamed)?;
+                Ok(Self::MarkedDir(dir.to_owned()))
             }
-            result => result.map(|()| Self::Dir(renamed)),
+            Err(error) => Err(error),
+            Ok(()) => Ok(Self::Dir(renamed)),
         }
     }
 
@@ -99,6 +101,7 @@ impl Checkpoint {
         for pending in &self.pending_deletes {
             self.shared.deferred_deletes.run_or_defer(pending, disk)?;
         }
+
         for file in &self.files {
             file.sync(disk)?;
         }
@@ -109,12 +112,14 @@ impl Checkpoint {
                 result => result.map_err(LogError::io("sync", log.dir()))?,
             }
         }
+
         let root = &self.shared.dir;
         let path = self.manifest.slot.path(root);
         let is_new = manifest::store(disk, &path, &self.manifest.bytes).map_err(LogError::io("write", &path))?;
         if self.is_root_dirty || is_new {
             disk.sync_dir(root).map_err(LogError::io("sync", root))?;
         }
+
         if self.is_root_new {
             let parent = parent_of(root);
             disk.sync_dir(parent).map_err(LogError::io("sync", parent))?;

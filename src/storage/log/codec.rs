@@ -1,8 +1,7 @@
 //! Encoding helpers for index and manifest files. All numbers are big-endian and fixed-width, and all input is
 //! validated.
 
-use super::SegmentInfo;
-use super::segment_info::LargestTimestamp;
+use super::segment_info::{LargestTimestamp, SegmentInfo};
 use crate::types::{Offset, TimestampMs};
 
 /// The encoded size of a [`SegmentInfo`].
@@ -45,11 +44,12 @@ impl Cursor<'_> {
         let batch_offset = Offset(self.i64()?);
         let first_timestamp = TimestampMs(self.i64()?);
         let largest = (timestamp.0 >= 0).then_some(LargestTimestamp { timestamp, batch_offset });
-        let in_segment = |offset| base_offset <= offset && offset < next_offset;
-        let is_valid = base_offset.0 >= 0
-            && base_offset <= next_offset
-            && largest.is_none_or(|largest| in_segment(largest.batch_offset));
-        is_valid.then_some(SegmentInfo { base_offset, next_offset, bytes, largest, first_timestamp, compactions })
+        let has_valid_offsets = base_offset.0 >= 0 && base_offset <= next_offset;
+        let is_largest_in_segment = largest.is_none() || (base_offset..next_offset).contains(&batch_offset);
+        if !has_valid_offsets || !is_largest_in_segment {
+            return None;
+        }
+        Some(SegmentInfo { base_offset, next_offset, bytes, largest, first_timestamp, compactions })
     }
 }
 
@@ -60,8 +60,8 @@ pub(super) fn put_segment_info(out: &mut Vec<u8>, info: &SegmentInfo) {
     out.extend(info.base_offset.0.to_be_bytes());
     out.extend(info.next_offset.0.to_be_bytes());
     out.extend(info.compactions.to_be_bytes());
-    // The writer rolls a segment before its size exceeds 32 bits.
-    out.extend(u32::try_from(info.bytes).unwrap_or(u32::MAX).to_be_bytes());
+    // Recovery truncates the segment to this length, so a clamped value would lose batches.
+    out.extend(u32::try_from(info.bytes).expect("a segment rolls before it reaches 2 GiB").to_be_bytes());
     out.extend(largest.timestamp.0.to_be_bytes());
     out.extend(largest.batch_offset.0.to_be_bytes());
     out.extend(info.first_timestamp.0.to_be_bytes());

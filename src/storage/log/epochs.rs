@@ -24,7 +24,13 @@ impl LeaderEpochs {
     /// The epoch of the record at this offset.
     pub(super) fn at(&self, offset: Offset) -> i32 {
         let after = self.0.partition_point(|(_, start)| *start <= offset);
-        self.0.get(after.wrapping_sub(1)).map_or(0, |(epoch, _)| *epoch)
+        self.epoch_before(after)
+    }
+
+    /// The epoch of the entry before the one at `index`.
+    fn epoch_before(&self, index: usize) -> i32 {
+        let Some(previous) = index.checked_sub(1) else { return 0 };
+        self.0.get(previous).map_or(0, |(epoch, _)| *epoch)
     }
 
     /// Returns the latest epoch at or below `epoch` that has records, and its end offset. `current` is the current
@@ -37,8 +43,8 @@ impl LeaderEpochs {
             return Some((epoch, log_end));
         }
         let after = self.0.partition_point(|(entry_epoch, _)| *entry_epoch <= epoch);
-        let floor_epoch = self.0.get(after.wrapping_sub(1)).map_or(0, |(entry_epoch, _)| *entry_epoch);
-        Some((floor_epoch, self.0.get(after).map_or(log_end, |(_, start)| *start)))
+        let end = self.0.get(after).map_or(log_end, |(_, start)| *start);
+        Some((self.epoch_before(after), end))
     }
 
     /// Removes the epochs that end at or below `log_start`.
@@ -51,7 +57,8 @@ impl LeaderEpochs {
     pub(super) fn stamp(&self, batches: Bytes, next_offset: Offset) -> Bytes {
         // Stored batches have epoch 0, so any other epoch was set while they were read.
         let is_stamped = BatchHeader::parse(&batches).is_ok_and(|header| header.leader_epoch > 0);
-        if is_stamped || self.0.first().is_none_or(|(_, start)| *start >= next_offset) {
+        let are_all_of_epoch_0 = self.0.first().is_none_or(|(_, start)| *start >= next_offset);
+        if is_stamped || are_all_of_epoch_0 {
             return batches;
         }
         // The buffer is copied only if it is shared, as a single batch from the tail cache is.
@@ -72,7 +79,7 @@ impl LeaderEpochs {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::batch::{BatchBuilder, NewRecord};
+    use crate::protocol::batch::{BatchBuilder, NewRecord, split};
 
     fn epochs() -> LeaderEpochs {
         let mut epochs = LeaderEpochs::default();
@@ -112,13 +119,11 @@ mod tests {
         let joined = Bytes::from(batches.concat());
         let shared = joined.clone();
         let stamped = epochs().stamp(joined, Offset(31));
-        let mut rest = &stamped[..];
         let mut offsets_and_epochs = Vec::new();
-        while !rest.is_empty() {
-            let header = BatchHeader::parse(rest).unwrap();
-            assert!(header.check_crc(rest).is_ok());
+        for item in split(&stamped) {
+            let (header, batch) = item.unwrap();
+            assert!(header.check_crc(batch).is_ok());
             offsets_and_epochs.push((header.base_offset.0, header.leader_epoch));
-            rest = &rest[header.total_len()..];
         }
         assert_eq!(offsets_and_epochs, [(9, 0), (10, 5), (30, 9)]);
         assert_eq!(shared, batches.concat(), "the shared buffer is unchanged");

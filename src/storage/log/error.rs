@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use super::Bounds;
+use super::bounds::Bounds;
 use crate::protocol::batch::BatchError;
 use crate::storage::disk::hint;
 use crate::types::{ErrorCode, Offset, TopicPartition};

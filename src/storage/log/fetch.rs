@@ -7,7 +7,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::error::ReadError;
 use super::partition::PartitionLog;
-use super::read::{ReadBatches, ReadLimit};
+use super::read_limit::{ReadBatches, ReadLimit};
 use crate::protocol::batch::BatchHeader;
 use crate::types::Offset;
 
@@ -15,7 +15,7 @@ impl PartitionLog {
     /// Like [`PartitionLog::read`], but omits empty batches and fills in leader epochs. If only empty batches remain
     /// before the end, they are returned so that the client's position can reach the end.
     pub(crate) fn fetch(&self, offset: Offset, limit: ReadLimit, upper: Offset) -> Result<ReadBatches, ReadError> {
-        let mut skipped = ReadBatches { bytes: Bytes::new(), next_offset: offset };
+        let mut skipped = ReadBatches::empty(offset);
         loop {
             let batches =
                 self.read_with(skipped.next_offset, limit, upper, &|batches| self.set_leader_epochs(batches))?;
@@ -27,8 +27,7 @@ impl PartitionLog {
             }
             if batches.next_offset == skipped.next_offset {
                 let is_at_end = batches.next_offset >= upper.min(self.bounds().high_watermark);
-                let empty = ReadBatches { bytes: Bytes::new(), next_offset: offset };
-                return Ok(if is_at_end { self.with_leader_epochs(skipped) } else { empty });
+                return Ok(if is_at_end { self.with_leader_epochs(skipped) } else { ReadBatches::empty(offset) });
             }
             skipped = batches;
         }
@@ -49,7 +48,9 @@ impl PartitionLog {
 /// Returns the non-empty batches and any trailing partial batch, or no bytes if there is no complete non-empty batch.
 fn without_empty_batches(batches: &Bytes) -> Bytes {
     let mut kept_ranges = Vec::new();
-    let (mut range_start, mut position, mut has_records) = (0, 0, false);
+    let mut range_start = 0;
+    let mut position = 0;
+    let mut has_records = false;
     while let Some(rest) = batches.get(position..)
         && let Ok(header) = BatchHeader::parse(rest)
     {
@@ -62,14 +63,18 @@ fn without_empty_batches(batches: &Bytes) -> Bytes {
         }
         position = next;
     }
+
     if !has_records {
         return Bytes::new();
     }
     if kept_ranges.is_empty() {
         return batches.clone();
     }
+
     kept_ranges.push(range_start.min(batches.len())..batches.len());
     let mut joined = BytesMut::new();
-    kept_ranges.into_iter().filter_map(|range| batches.get(range)).for_each(|part| joined.extend_from_slice(part));
+    for part in kept_ranges.into_iter().filter_map(|range| batches.get(range)) {
+        joined.extend_from_slice(part);
+    }
     joined.freeze()
 }

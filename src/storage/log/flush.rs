@@ -5,16 +5,9 @@ use std::sync::mpsc::{Receiver, sync_channel};
 use super::error::LogError;
 use super::segment::Segment;
 use super::write_buffer::BackgroundWrite;
-use super::writer::LogWriter;
+use super::writer::{Flush, LogWriter};
 use crate::storage::disk::OpenMode;
 use crate::types::TopicPartition;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Flush {
-    Now,
-    /// On the background thread, unless there is none or its queue is full.
-    Soon,
-}
 
 impl LogWriter {
     /// Returns a queue of writes that a background thread must run. Each queued write keeps a file open.
@@ -58,7 +51,9 @@ impl LogWriter {
         for partition in self.buffered.clone() {
             let buffer = self.active_segment(partition).map(|segment| &segment.buffer);
             match buffer.filter(|buffer| buffer.unwritten().is_some()) {
-                None => _ = self.buffered.remove(&partition),
+                None => {
+                    self.buffered.remove(&partition);
+                }
                 Some(buffer) if buffer.is_queued() => self.flush(partition, Flush::Now)?,
                 Some(_) => self.flush(partition, Flush::Soon)?,
             }
@@ -70,22 +65,28 @@ impl LogWriter {
     /// Writes a partition's buffered batches, and marks their file dirty.
     pub(super) fn flush(&mut self, partition: TopicPartition, when: Flush) -> Result<(), LogError> {
         let Some(entry) = self.partitions.get(&partition) else { return Ok(()) };
-        let Some(segment) = entry.active.as_ref().map(|active| &active.segment) else { return Ok(()) };
+        let Some(active) = &entry.active else { return Ok(()) };
+        let segment = &active.segment;
         let Some(batches) = segment.buffer.unwritten() else { return Ok(()) };
         let file = match self.files.get(segment.id) {
             Some(file) => file,
             None => self.files.open(&entry.log, segment, OpenMode::ReadWrite)?,
         };
-        if let Some(background) = self.background.as_ref().filter(|_| when == Flush::Soon)
-            && background.try_send(BackgroundWrite { batches: batches.clone(), file: file.clone() }).is_ok()
+
+        if when == Flush::Soon
+            && let Some(background) = &self.background
         {
-            batches.mark_queued();
-            return Ok(());
+            let queued = background.try_send(BackgroundWrite { batches: batches.clone(), file: file.clone() });
+            if queued.is_ok() {
+                batches.mark_queued();
+                return Ok(());
+            }
         }
         batches.write(&*file).map_err(|error| LogError::io("write", &segment.log_path(entry.log.dir()))(error))
     }
 
-    fn active_segment(&self, partition: TopicPartition) -> Option<&Segment> {
-        Some(&self.partitions.get(&partition)?.active.as_ref()?.segment)
+    pub(super) fn active_segment(&self, partition: TopicPartition) -> Option<&Segment> {
+        let active = self.partitions.get(&partition)?.active.as_ref()?;
+        Some(&active.segment)
     }
 }

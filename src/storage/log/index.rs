@@ -5,12 +5,13 @@
 //! segment is closed. An index can always be rebuilt from its segment, so an invalid index file is never treated as
 //! corruption.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use super::batch::{BatchSpan, HeaderWalk, WALK_WINDOW_BYTES, WalkError};
 use super::codec::{Cursor, SEGMENT_INFO_BYTES, put_crc, put_segment_info, verify_crc};
 use super::segment_info::SegmentInfo;
-use crate::storage::disk::DiskFile;
+use crate::storage::disk::{Disk, DiskFile, OpenMode};
 use crate::types::{Offset, TimestampMs};
 
 const MAGIC: [u8; 8] = *b"SKINDEX\x01";
@@ -52,11 +53,9 @@ pub(super) fn entry_after(info: &SegmentInfo) -> Option<IndexEntry> {
 /// Adds an entry for `batch`, which is about to be appended, if it is the first or is at least `interval_bytes` past
 /// the last entry.
 pub(super) fn note_batch(entries: &mut Vec<IndexEntry>, info: &SegmentInfo, batch: &BatchSpan, interval_bytes: u32) {
-    let entry = entry_after(&SegmentInfo { next_offset: batch.base_offset, ..*info });
-    let is_due = |entry: &IndexEntry| {
-        entries.last().is_none_or(|last| entry.position.saturating_sub(last.position) >= interval_bytes)
-    };
-    if let Some(entry) = entry.filter(is_due) {
+    let Some(entry) = entry_after(&SegmentInfo { next_offset: batch.base_offset, ..*info }) else { return };
+    let is_due = entries.last().is_none_or(|last| entry.position.saturating_sub(last.position) >= interval_bytes);
+    if is_due {
         entries.push(entry);
     }
 }
@@ -94,6 +93,7 @@ pub(super) fn scan(
         note_batch(&mut entries, &info, &batch, DEFAULT_INTERVAL_BYTES);
         info.add(&batch);
     }
+
     if info.next_offset == end.offset {
         return Ok((info, entries));
     }
@@ -141,6 +141,15 @@ pub(super) fn decode_header(bytes: &[u8]) -> Option<(SegmentInfo, usize)> {
     Some((cursor.segment_info()?, cursor.u32()? as usize))
 }
 
+/// Reads an index file. Returns `None` if it is missing, unreadable or invalid.
+pub(super) fn load(disk: &dyn Disk, path: &Path) -> Option<(SegmentInfo, Vec<IndexEntry>)> {
+    let file = disk.open(path, OpenMode::Read).ok()?;
+    let len = usize::try_from(file.len().ok()?).ok()?;
+    let mut bytes = vec![0; len];
+    file.read_exact_at(&mut bytes, 0).ok()?;
+    decode(&bytes)
+}
+
 /// Decodes a complete index file. Returns `None` if it is invalid.
 pub(super) fn decode(bytes: &[u8]) -> Option<(SegmentInfo, Vec<IndexEntry>)> {
     let (info, count) = decode_header(bytes)?;
@@ -148,6 +157,7 @@ pub(super) fn decode(bytes: &[u8]) -> Option<(SegmentInfo, Vec<IndexEntry>)> {
     if count.checked_mul(ENTRY_BYTES)? != cursor.0.len() {
         return None;
     }
+
     let mut entries: Vec<IndexEntry> = Vec::with_capacity(count);
     for _ in 0..count {
         let entry = IndexEntry {

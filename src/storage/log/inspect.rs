@@ -34,7 +34,8 @@ pub(crate) fn read_logs<E: From<LogError>>(
 ) -> Result<(), E> {
     let by_partition = recovered.map(|offsets| (offsets.partition, offsets)).collect();
     let (manifest, _) = recovery::load_manifest(disk, dir, checkpoint);
-    for (partition, segments) in RecoveryPlan::build(disk, dir, by_partition, dir_status, &manifest)?.into_segments() {
+    let plan = RecoveryPlan::build(disk, dir, by_partition, dir_status, &manifest)?;
+    for (partition, segments) in plan.into_segments() {
         for info in segments {
             let path = info.name().path(&dir.join(dir_name(partition)), FileKind::Log);
             let mut batches = BatchReader::open(disk, &path, info)?;
@@ -72,31 +73,39 @@ pub(crate) fn check_logs(
         if Slot::is_name(&entry.name) && Manifest::load(&**disk, &path).is_none() {
             checker.report_harmless(&path, "the segment manifest is unreadable and will be rebuilt from the segments");
         }
+
         if entry.name.ends_with(DELETE_SUFFIX) {
             checker.report_harmless(&path, "the topic was deleted, and the next startup removes this directory");
         }
-        let Some(partition) = parse_dir_name(&entry.name).filter(|_| entry.is_dir) else { continue };
+        if !entry.is_dir {
+            continue;
+        }
+
+        let Some(partition) = parse_dir_name(&entry.name) else { continue };
         let Some(expected) = &mut unchecked else {
             checker.check_partition(&path, None)?;
             continue;
         };
+
         match ((expected.dir_status)(partition), expected.recovered.remove(&partition)) {
             (DirStatus::Live, Some(offsets)) => checker.check_partition(&path, Some(offsets))?,
-            (DirStatus::Unknown, _) if !disk.exists(&dir.join(entry.name + DELETE_SUFFIX)).unwrap_or(false) => {
-                checker.report_harmless(
-                    &path,
-                    "the topic is unknown, and the next startup moves its directory to `quarantine`",
-                );
+            (DirStatus::Unknown, _) => {
+                let is_marked_as_deleted = disk.exists(&dir.join(entry.name + DELETE_SUFFIX)).unwrap_or(false);
+                if !is_marked_as_deleted {
+                    let message = "the topic is unknown, and the next startup moves its directory to `quarantine`";
+                    checker.report_harmless(&path, message);
+                }
             }
-            (DirStatus::Live | DirStatus::Deleted | DirStatus::Unknown, _) => {}
+            (DirStatus::Live | DirStatus::Deleted, _) => {}
         }
     }
+
     let Some(ExpectedLogs { recovered, dir_status }) = unchecked else { return Ok(()) };
-    for offsets in recovered
-        .into_values()
-        .filter(|candidate| candidate.durable_end.0 > 0 && dir_status(candidate.partition) == DirStatus::Live)
-    {
-        checker.report_corruption(&dir.join(dir_name(offsets.partition)), None, "the partition directory is missing");
+    for offsets in recovered.into_values() {
+        if offsets.durable_end.0 > 0 && dir_status(offsets.partition) == DirStatus::Live {
+            let path = dir.join(dir_name(offsets.partition));
+            checker.report_corruption(&path, None, "the partition directory is missing");
+        }
     }
     Ok(())
 }
@@ -118,13 +127,19 @@ impl LogChecker<'_> {
     fn check_partition(&mut self, dir: &Path, offsets: Option<RecoveredOffsets>) -> Result<(), LogError> {
         let files = SegmentFiles::list(&**self.disk, dir)?;
         let adjusted = offsets.map(|offsets| files.skip_compacted(offsets));
-        let needed = match adjusted.map_or_else(|| Ok(files.live()), |offsets| files.required(dir, &offsets)) {
+        let needed = match &adjusted {
+            Some(offsets) => files.required(dir, offsets),
+            None => Ok(files.live()),
+        };
+
+        let needed = match needed {
             Err(LogError::Corrupt { path, reason, .. }) => {
                 self.report_corruption(&path, None, reason);
                 return Ok(());
             }
             needed => needed?,
         };
+
         for (index, (name, bytes)) in needed.iter().enumerate() {
             let next = needed.get(index + 1).map(|(next, _)| next.base_offset);
             let end = next.or(adjusted.map(|offsets| offsets.durable_end));
@@ -148,10 +163,12 @@ impl LogChecker<'_> {
         let file = self.disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let mut walk = HeaderWalk::new(file, 0, name.base_offset, bytes, WALK_WINDOW_BYTES);
         while end.is_none_or(|end| walk.offset() < end) {
-            let (offset, position) = (walk.offset(), walk.position());
+            let offset = walk.offset();
+            let position = walk.position();
             let message = match walk.next() {
                 Ok(Some((position, span))) => {
-                    if !walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))? {
+                    let is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
+                    if !is_valid {
                         let last = span.next_offset.0 - 1;
                         let details = format!("the checksum of the batch with offsets {offset} to {last} is wrong");
                         self.report_corruption(&path, Some(position), details + "; the batch is not served");
@@ -168,6 +185,7 @@ impl LogChecker<'_> {
             }
             return Ok(());
         }
+
         if walk.position() < bytes {
             let message = "the next startup truncates the bytes after the segment's last batch";
             (self.report)(Finding::harmless(&path, Some(walk.position()), message));
@@ -177,14 +195,11 @@ impl LogChecker<'_> {
 
     fn check_index(&mut self, dir: &Path, name: SegmentName, end: Option<Offset>) {
         let path = name.path(dir, FileKind::Index);
-        let read = || {
-            let file = self.disk.open(&path, OpenMode::Read).ok()?;
-            let mut bytes = vec![0; usize::try_from(file.len().ok()?).ok()?];
-            file.read_exact_at(&mut bytes, 0).ok()?;
-            index::decode(&bytes)
+        let is_usable = match index::load(&**self.disk, &path) {
+            Some((info, _)) => info.name() == name && end.is_none_or(|end| end == info.next_offset),
+            None => false,
         };
-        let has_expected_end = |next_offset| end.is_none_or(|end| end == next_offset);
-        if read().is_none_or(|(info, _)| info.name() != name || !has_expected_end(info.next_offset)) {
+        if !is_usable {
             self.report_harmless(&path, "the index cannot be used and will be rebuilt when it is needed");
         }
     }

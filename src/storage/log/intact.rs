@@ -10,7 +10,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::batch::{
-    BatchSpan, HEADER_BYTES, HeaderWalk, WALK_WINDOW_BYTES, WalkError, crc_in_file_is_valid, crc_is_valid,
+    BatchPosition, BatchSpan, HEADER_BYTES, HeaderWalk, WALK_WINDOW_BYTES, WalkError, crc_in_file_is_valid,
+    crc_is_valid,
 };
 use super::error::{LogError, try_alloc_buffer};
 use super::index;
@@ -20,9 +21,6 @@ use crate::types::Offset;
 
 /// Twice the default limit on the size of a batch. A run of batches of this size is not taken for a record's contents.
 const LARGE_BYTES: u64 = 2 << 20;
-
-/// The file position and base offset of a batch.
-type BatchPosition = (u64, Offset);
 
 /// A batch with the offsets that it covers.
 pub(crate) type IntactBatch = (Range<Offset>, Vec<u8>);
@@ -43,29 +41,26 @@ impl IntactBatches {
     pub(crate) fn open(disk: &dyn Disk, path: PathBuf, bytes: u64, offsets: Range<Offset>) -> Result<Self, LogError> {
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let bytes = file.len().map_err(LogError::io("read", &path))?.min(bytes);
-        Ok(Self { path, file, bytes, next: (0, offsets.start), offsets, indexed: Vec::new() })
+        let next = BatchPosition { position: 0, offset: offsets.start };
+        Ok(Self { path, file, bytes, next, offsets, indexed: Vec::new() })
     }
 
     /// Uses the first of these index files that is intact.
-    pub(super) fn with_index(self, disk: &dyn Disk, paths: &[PathBuf]) -> Self {
-        let entries = paths.iter().find_map(|path| {
-            let file = disk.open(path, OpenMode::Read).ok()?;
-            let mut bytes = vec![0; usize::try_from(file.len().ok()?).ok()?];
-            file.read_exact_at(&mut bytes, 0).ok()?;
-            index::decode(&bytes)
-        });
-        let entries = entries.map(|(_, entries)| entries).unwrap_or_default();
-        let absolute = |relative: u32| Offset(self.offsets.start.0.saturating_add(i64::from(relative)));
-        let indexed = entries.iter().map(|entry| (u64::from(entry.position), absolute(entry.relative_offset)));
-        Self { indexed: indexed.collect(), ..self }
+    pub(super) fn with_index(mut self, disk: &dyn Disk, paths: &[PathBuf]) -> Self {
+        let Some((_, entries)) = paths.iter().find_map(|path| index::load(disk, path)) else { return self };
+        for entry in entries {
+            let offset = Offset(self.offsets.start.0.saturating_add(i64::from(entry.relative_offset)));
+            self.indexed.push(BatchPosition { position: u64::from(entry.position), offset });
+        }
+        self
     }
 
     /// Returns the next readable batch. The offsets between two batches are lost.
     pub(crate) fn next(&mut self) -> Result<Option<IntactBatch>, LogError> {
         let mut start = self.next;
-        while start.1 < self.offsets.end {
+        while start.offset < self.offsets.end {
             if let Some((position, (offsets, batch))) = self.follow(start)? {
-                self.next = (position + batch.len() as u64, offsets.end);
+                self.next = BatchPosition { position: position + batch.len() as u64, offset: offsets.end };
                 return Ok(Some((offsets, batch)));
             }
             let Some(found) = self.search(start).map_err(LogError::io("read", &self.path))? else { break };
@@ -78,19 +73,19 @@ impl IntactBatches {
     fn follow(&self, start: BatchPosition) -> Result<Option<(u64, IntactBatch)>, LogError> {
         let mut candidate = Some(start);
         while let Some(current) = candidate {
-            let header = self.read(current.0, HEADER_BYTES as u64)?;
+            let header = self.read(current.position, HEADER_BYTES as u64)?;
             let following = header.and_then(|header| position_after(current, &header));
             if let Some(following) = following
                 && let Some(batch) = self.read_batch(current, following)?
             {
-                return Ok(Some((current.0, batch)));
+                return Ok(Some((current.position, batch)));
             }
-            let indexed =
-                self.indexed.get(self.indexed.partition_point(|(position, _)| *position <= current.0)).copied();
+            let next_entry = self.indexed.partition_point(|entry| entry.position <= current.position);
+            let indexed = self.indexed.get(next_entry).copied();
             // Skip the unreadable batch. Its header may be corrupt, whereas the index has a checksum, so follow the
             // header only if it leads to a position before the next index entry.
             candidate = match (indexed, following) {
-                (Some(indexed), Some(following)) if following.0 < indexed.0 => Some(following),
+                (Some(indexed), Some(following)) if following.position < indexed.position => Some(following),
                 (indexed, following) => indexed.or(following),
             };
         }
@@ -99,33 +94,41 @@ impl IntactBatches {
 
     /// Returns the batch between two positions, if it is intact.
     fn read_batch(&self, from: BatchPosition, to: BatchPosition) -> Result<Option<IntactBatch>, LogError> {
-        if to.0 > self.bytes || to.1 > self.offsets.end {
+        if to.position > self.bytes || to.offset > self.offsets.end {
             return Ok(None);
         }
-        let bytes = to.0 - from.0;
+        let bytes = to.position - from.position;
+
         // A corrupt length must not cause a large allocation.
         if bytes > LARGE_BYTES {
-            let is_valid = crc_in_file_is_valid(&*self.file, from.0, usize::try_from(bytes).unwrap_or(usize::MAX));
-            if !is_valid.map_err(LogError::io("read", &self.path))? {
+            let len = usize::try_from(bytes).unwrap_or(usize::MAX);
+            let is_valid =
+                crc_in_file_is_valid(&*self.file, from.position, len).map_err(LogError::io("read", &self.path))?;
+            if !is_valid {
                 return Ok(None);
             }
         }
-        let Some(batch) = self.read(from.0, bytes)? else { return Ok(None) };
-        let has_offsets =
-            BatchSpan::parse(&batch).is_ok_and(|span| (span.base_offset, span.next_offset) == (from.1, to.1));
-        Ok((has_offsets && crc_is_valid(&batch)).then_some((from.1..to.1, batch)))
+
+        let Some(batch) = self.read(from.position, bytes)? else { return Ok(None) };
+        let Ok(span) = BatchSpan::parse(&batch) else { return Ok(None) };
+        let offsets = span.base_offset..span.next_offset;
+        if offsets != (from.offset..to.offset) || !crc_is_valid(&batch) {
+            return Ok(None);
+        }
+        Ok(Some((offsets, batch)))
     }
 
     /// Finds the first batch after `corrupt` whose headers continue to the end of the segment, or for [`LARGE_BYTES`].
     fn search(&self, corrupt: BatchPosition) -> io::Result<Option<BatchPosition>> {
-        let mut position = corrupt.0 + 1;
-        while let Some(candidate) = self.find_header(position, corrupt.1)? {
-            let mut walk = HeaderWalk::new(Arc::clone(&self.file), candidate.0, candidate.1, self.bytes, HEADER_BYTES);
+        let mut position = corrupt.position + 1;
+        while let Some(candidate) = self.find_header(position, corrupt.offset)? {
+            let file = Arc::clone(&self.file);
+            let mut walk = HeaderWalk::new(file, candidate.position, candidate.offset, self.bytes, HEADER_BYTES);
             // The position of the last batch of the run. The batch after it is not valid, so its length is in doubt.
-            let mut last = candidate.0;
+            let mut last = candidate.position;
             loop {
                 match walk.next() {
-                    Ok(Some((at, _))) if at - candidate.0 >= LARGE_BYTES => return Ok(Some(candidate)),
+                    Ok(Some((at, _))) if at - candidate.position >= LARGE_BYTES => return Ok(Some(candidate)),
                     Ok(Some((at, _))) => last = at,
                     Ok(None) if walk.offset() >= self.offsets.end => return Ok(Some(candidate)),
                     Ok(None) | Err(WalkError::Corrupt { .. }) => break,
@@ -145,8 +148,10 @@ impl IntactBatches {
             let mut window = vec![0; len];
             self.file.read_exact_at(&mut window, position)?;
             for header in window.windows(HEADER_BYTES) {
-                if let Some(span) = BatchSpan::parse(header).ok().filter(is_in_range) {
-                    return Ok(Some((position, span.base_offset)));
+                if let Ok(span) = BatchSpan::parse(header)
+                    && is_in_range(&span)
+                {
+                    return Ok(Some(BatchPosition { position, offset: span.base_offset }));
                 }
                 position += 1;
             }
@@ -166,9 +171,14 @@ impl IntactBatches {
 }
 
 /// Computes the position of the next batch, assuming that `header` is correct.
-fn position_after((position, offset): BatchPosition, header: &[u8]) -> Option<BatchPosition> {
+fn position_after(current: BatchPosition, header: &[u8]) -> Option<BatchPosition> {
     let header = BatchHeader::parse(header).ok()?;
-    let count = i64::from(header.last_offset_delta) + 1;
-    let next_offset = offset.0.checked_add(count).filter(|_| count > 0)?;
-    Some((position.checked_add(header.total_len() as u64)?, Offset(next_offset)))
+    let offset_count = i64::from(header.last_offset_delta) + 1;
+    if offset_count <= 0 {
+        return None;
+    }
+    Some(BatchPosition {
+        position: current.position.checked_add(header.total_len() as u64)?,
+        offset: Offset(current.offset.0.checked_add(offset_count)?),
+    })
 }

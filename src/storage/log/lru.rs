@@ -1,9 +1,9 @@
 //! A bounded least-recently-used cache for open files and loaded indexes.
 
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 
-use super::lock;
+use parking_lot::Mutex;
+
 use crate::memory::{Pool, Reservation};
 
 /// Maps segment ids to values. The total weight stays within a limit, except that the newest entry is always kept.
@@ -37,12 +37,12 @@ impl<V: Clone> Lru<V> {
     /// A cache whose weights are bytes, charged to `pool`.
     pub(super) fn of_bytes(max_bytes: usize, pool: &Pool) -> Self {
         let cache = Self::new(max_bytes);
-        lock(&cache.inner).memory = Some(pool.charge(0));
+        cache.inner.lock().memory = Some(pool.charge(0));
         cache
     }
 
     pub(super) fn get(&self, key: u64) -> Option<V> {
-        let mut guard = lock(&self.inner);
+        let mut guard = self.inner.lock();
         let inner = &mut *guard;
         let slot = inner.slots.get_mut(&key)?;
         inner.clock += 1;
@@ -53,7 +53,7 @@ impl<V: Clone> Lru<V> {
     }
 
     pub(super) fn insert(&self, key: u64, value: V, weight: usize) {
-        let mut guard = lock(&self.inner);
+        let mut guard = self.inner.lock();
         guard.remove(key);
         guard.clock += 1;
         let last_used = guard.clock;
@@ -62,19 +62,18 @@ impl<V: Clone> Lru<V> {
         let total = guard.weight + weight;
         guard.set_weight(total);
         while guard.weight > self.max_weight && guard.slots.len() > 1 {
-            let Some((_, oldest)) = guard.by_use.first_key_value() else { break };
-            let oldest = *oldest;
+            let Some((_, &oldest)) = guard.by_use.first_key_value() else { break };
             guard.remove(oldest);
         }
     }
 
     pub(super) fn remove(&self, key: u64) {
-        lock(&self.inner).remove(key);
+        self.inner.lock().remove(key);
     }
 
     #[cfg(test)]
     pub(super) fn len(&self) -> usize {
-        lock(&self.inner).slots.len()
+        self.inner.lock().slots.len()
     }
 }
 

@@ -87,6 +87,7 @@ impl Manifest {
         if cursor.array()? != MAGIC {
             return None;
         }
+
         let lsn = Lsn(cursor.u64()?);
         let generation = cursor.u64()?;
         let mut partitions = BTreeMap::new();

@@ -19,6 +19,7 @@ mod aborted;
 mod backup;
 mod batch;
 mod batch_reader;
+mod bounds;
 mod checkpoint;
 mod codec;
 mod compact;
@@ -35,6 +36,7 @@ mod names;
 mod partition;
 mod read;
 mod read_buffers;
+mod read_limit;
 mod recovery;
 mod retention;
 mod roll;
@@ -43,21 +45,26 @@ mod segment_info;
 mod share;
 mod sync;
 mod tail;
+mod tail_budget;
 mod timestamps;
 mod trim;
 mod unsynced;
 mod watch;
+mod watcher;
 mod write_buffer;
 mod writer;
 mod writer_files;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+
+use parking_lot::{Mutex, RwLock};
 
 pub(crate) use aborted::AbortedTxn;
 pub(crate) use backup::{SegmentFile, partition_dir};
+pub(crate) use bounds::Bounds;
 pub(crate) use checkpoint::Checkpoint;
 pub(crate) use compact::{
     CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, Progress, SalvageSummary, salvage,
@@ -66,8 +73,8 @@ pub(crate) use error::{LogError, ReadError};
 pub(crate) use inspect::{ExpectedLogs, check_logs, read_logs};
 pub(crate) use intact::{IntactBatch, IntactBatches};
 pub(crate) use names::partition_of;
-pub(crate) use partition::{Bounds, PartitionLog};
-pub(crate) use read::{ReadBatches, ReadLimit};
+pub(crate) use partition::PartitionLog;
+pub(crate) use read_limit::{ReadBatches, ReadLimit};
 pub(crate) use recovery::{DirStatus, RecoveredOffsets};
 pub(crate) use retention::Retention;
 pub(crate) use segment_info::SegmentInfo;
@@ -75,7 +82,8 @@ pub(crate) use share::{ShareBatch, ShareRead};
 pub(crate) use sync::LogSync;
 pub(crate) use trim::{TrimError, TrimStep};
 pub(crate) use unsynced::UnsyncedBatches;
-pub(crate) use watch::{Watch, Watcher};
+pub(crate) use watch::Watch;
+pub(crate) use watcher::Watcher;
 pub(crate) use write_buffer::BackgroundWrite;
 pub(crate) use writer::{BatchLocation, LogWriter, SegmentSettings};
 
@@ -167,7 +175,7 @@ impl Shared {
     /// Records a read failure. Returns `true` if it is the first at this file and position, and should therefore be
     /// logged.
     fn is_first_failure(&self, error: &LogError) -> bool {
-        let mut failures = lock(&self.failures);
+        let mut failures = self.failures.lock();
         if failures.len() >= FAILURES_MAX {
             failures.clear();
         }
@@ -189,7 +197,7 @@ impl Logs {
 
     /// Returns a partition's log, or `None` if the partition has never been written to or passed to `get_or_empty`.
     pub(crate) fn get(&self, partition: TopicPartition) -> Option<Arc<PartitionLog>> {
-        read(&self.partitions).get(&partition).cloned()
+        self.partitions.read().get(&partition).cloned()
     }
 
     /// Returns the log of a partition that exists in the cluster metadata. If it has none yet, creates an empty one for
@@ -198,9 +206,9 @@ impl Logs {
         if let Some(log) = self.get(partition) {
             return log;
         }
-        let mut partitions = write(&self.partitions);
-        let log = partitions.entry(partition);
-        Arc::clone(log.or_insert_with(|| Arc::new(PartitionLog::empty(partition, Arc::clone(&self.shared)))))
+        let mut partitions = self.partitions.write();
+        let new_log = || Arc::new(PartitionLog::empty(partition, Arc::clone(&self.shared)));
+        Arc::clone(partitions.entry(partition).or_insert_with(new_log))
     }
 
     /// Frees the read buffers that no read has used since the previous call.
@@ -256,21 +264,6 @@ impl Logs {
             log.raise_log_start(offset);
         }
     }
-}
-
-// Lock poisoning is ignored. Each critical section makes a single change, so a thread that panics while holding one of
-// these locks cannot leave a partial update behind.
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn read<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
-    lock.read().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn write<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
-    lock.write().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

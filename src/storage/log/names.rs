@@ -72,6 +72,7 @@ impl SegmentName {
             "index" => FileKind::Index,
             _ => return None,
         };
+
         let mut parts = stem.split('.');
         let base_offset = offset_from(parts.next()?)?;
         let compacted = match parts.next() {
@@ -81,6 +82,7 @@ impl SegmentName {
                 Some(CompactedName { next_offset: offset_from(next)?, compactions })
             }
         };
+
         let segment = Self { base_offset, compacted };
         // Accept only the canonical spelling, so "+1" and "01" are rejected.
         (segment.file_name(kind) == name).then_some((segment, kind))
@@ -117,7 +119,8 @@ pub(super) fn parse_dir_name(name: &str) -> Option<TopicPartition> {
     let index = name.get(TOPIC_ID_CHARS..)?.strip_prefix('-')?;
     let partition = TopicPartition { topic_id, partition: index.parse().ok()? };
     // Accept only the canonical spelling, so "+1" and "01" are rejected.
-    (partition.partition >= 0 && dir_name(partition) == name).then_some(partition)
+    let is_canonical = partition.partition >= 0 && dir_name(partition) == name;
+    is_canonical.then_some(partition)
 }
 
 /// The partition that a file or directory belongs to.

@@ -2,42 +2,25 @@
 
 use std::io;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, RwLock};
 
+use parking_lot::{Mutex, MutexGuard, RwLock};
 use tokio::sync::watch;
 
+use super::Shared;
 use super::aborted::{AbortedTxn, AbortedTxns};
+use super::bounds::Bounds;
 use super::epochs::LeaderEpochs;
 use super::error::{LogError, ReadError};
 use super::names::dir_name;
-use super::read::ReadBatches;
+use super::read_limit::ReadBatches;
 use super::segment::{Segment, SegmentLocation};
 use super::segment_info::SegmentInfo;
 use super::tail::Tail;
-use super::watch::Watches;
-use super::{Shared, lock, read, write};
+use super::watcher::Watches;
 use crate::memory::Budget;
 use crate::types::{ErrorCode, Offset, TopicPartition};
-
-/// The offsets that bound the readable part of a log.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Bounds {
-    /// The log start offset.
-    pub(crate) log_start: Offset,
-    /// The offset after the last readable record.
-    pub(crate) high_watermark: Offset,
-    /// The first offset of the oldest open transaction, or the high watermark if there is none.
-    pub(crate) last_stable_offset: Offset,
-}
-
-impl Bounds {
-    /// The offset up to which a client may read: the last stable offset for `read_committed`, otherwise the high
-    /// watermark.
-    pub(crate) const fn readable_end(self, is_read_committed: bool) -> Offset {
-        if is_read_committed { self.last_stable_offset } else { self.high_watermark }
-    }
-}
 
 /// A partition's log. The writer appends to it, compaction rewrites its closed segments, and any thread may read it.
 pub(crate) struct PartitionLog {
@@ -80,8 +63,9 @@ impl Replacement<'_> {
     pub(super) fn commit(self, new: Vec<Arc<Segment>>) -> Option<Vec<Arc<Segment>>> {
         let are_adjacent = new.is_sorted_by(|segment, next| segment.info().next_offset == next.base_offset());
         assert!(are_adjacent, "the new segments leave no gap");
-        let (start, end) = (new.first()?.base_offset(), new.last()?.info().next_offset);
-        let mut segments = write(&self.log.segments);
+        let start = new.first()?.base_offset();
+        let end = new.last()?.info().next_offset;
+        let mut segments = self.log.segments.write();
         let first = segments.binary_search_by_key(&start, |segment| segment.base_offset()).ok()?;
         let last = first + segments.iter().skip(first).position(|segment| segment.info().next_offset == end)?;
         let replaced: Vec<_> = segments.splice(first..=last, new).collect();
@@ -138,19 +122,19 @@ impl PartitionLog {
     /// Returns the aborted transactions that overlap `from..to`, sorted by first offset. `to` must not exceed a last
     /// stable offset that the caller has already observed.
     pub(crate) fn aborted_txns(&self, from: Offset, to: Offset) -> Vec<AbortedTxn> {
-        read(&self.aborted).overlapping(from, to)
+        self.aborted.read().overlapping(from, to)
     }
 
     /// Returns the leader epoch of the record at `offset`, or the `current` epoch if `offset` is at or above the high
     /// watermark.
     pub(crate) fn leader_epoch_at(&self, offset: Offset, current: i32) -> i32 {
-        if offset >= self.bounds().high_watermark { current } else { read(&self.epochs).at(offset) }
+        if offset >= self.bounds().high_watermark { current } else { self.epochs.read().at(offset) }
     }
 
     /// Returns the latest epoch at or below `epoch` that has records, and its end offset. Returns `None` if `epoch` is
     /// negative or above the `current` epoch.
     pub(crate) fn end_of_leader_epoch(&self, epoch: i32, current: i32) -> Option<(i32, Offset)> {
-        read(&self.epochs).end_of(epoch, current, self.bounds().high_watermark)
+        self.epochs.read().end_of(epoch, current, self.bounds().high_watermark)
     }
 
     /// Logs a read failure, once per file and position no matter how often clients retry.
@@ -176,12 +160,12 @@ impl PartitionLog {
 
     /// The info of all segments, oldest first. Used by retention and `DescribeLogDirs`.
     pub(crate) fn segment_infos(&self) -> Vec<SegmentInfo> {
-        read(&self.segments).iter().map(|segment| segment.info()).collect()
+        self.segments.read().iter().map(|segment| segment.info()).collect()
     }
 
     /// The size of all segments' batches in bytes.
     pub(crate) fn size_bytes(&self) -> u64 {
-        read(&self.segments).iter().map(|segment| segment.info().bytes).sum()
+        self.segments.read().iter().map(|segment| segment.info().bytes).sum()
     }
 
     /// The size of all batches appended since the log was opened. Unlike the log's size, this never decreases.
@@ -208,7 +192,7 @@ impl PartitionLog {
 
     /// Returns the segment that contains `offset` and all later segments.
     pub(super) fn segments_from(&self, offset: Offset) -> Vec<Arc<Segment>> {
-        let segments = read(&self.segments);
+        let segments = self.segments.read();
         let after = segments.partition_point(|segment| segment.base_offset() <= offset);
         segments.get(after.saturating_sub(1)..).unwrap_or_default().to_vec()
     }
@@ -216,13 +200,13 @@ impl PartitionLog {
     /// Returns the last segment that begins at or before `offset`. That segment contains `offset` unless `offset` is at
     /// or beyond the log end offset.
     pub(super) fn segment_of(&self, offset: Offset) -> Option<Arc<Segment>> {
-        let segments = read(&self.segments);
+        let segments = self.segments.read();
         let after = segments.partition_point(|segment| segment.base_offset() <= offset);
         segments.get(after.checked_sub(1)?).cloned()
     }
 
     pub(super) fn with_tail<T>(&self, action: impl FnOnce(&mut Tail) -> T) -> T {
-        action(&mut lock(&self.tail))
+        action(&mut self.tail.lock())
     }
 
     /// Returns the bounds, or an error if `offset` is out of range or the topic was deleted.
@@ -240,12 +224,12 @@ impl PartitionLog {
     /// Waits for any replacement in progress and returns the replacement count. If the count changed during a failed
     /// read, a retry may succeed.
     pub(super) fn replacements(&self) -> u64 {
-        let _guard = lock(&self.replacing);
+        let _guard = self.replacing.lock();
         self.replacements.load(Ordering::Acquire)
     }
 
     pub(super) fn segments(&self) -> Vec<Arc<Segment>> {
-        read(&self.segments).clone()
+        self.segments.read().clone()
     }
 
     /// The log end offset stored in the KV store.
@@ -268,8 +252,11 @@ impl PartitionLog {
 
     /// Replaces the first segment with `trimmed`. Returns `false` if the first segment is no longer `original`.
     pub(super) fn replace_first_segment(&self, original: &Segment, trimmed: Arc<Segment>) -> bool {
-        let mut segments = write(&self.segments);
-        let Some(first) = segments.first_mut().filter(|first| first.id == original.id) else { return false };
+        let mut segments = self.segments.write();
+        let Some(first) = segments.first_mut() else { return false };
+        if first.id != original.id {
+            return false;
+        }
         *first = trimmed;
         self.replacements.fetch_add(1, Ordering::AcqRel);
         original.retire(&self.shared);
@@ -279,7 +266,7 @@ impl PartitionLog {
     /// Starts replacing segments with compacted ones. Their files may be renamed until the replacement ends. A reader
     /// that fails to find a file waits in [`PartitionLog::replacements`] and then retries.
     pub(super) fn begin_replacement(&self) -> Replacement<'_> {
-        Replacement { log: self, _replacing: lock(&self.replacing) }
+        Replacement { log: self, _replacing: self.replacing.lock() }
     }
 
     pub(crate) fn is_deleted(&self) -> bool {
@@ -293,16 +280,20 @@ impl PartitionLog {
     /// The committer and the checkpointer may both sync a file, and the operating system reports a failed write to only
     /// one of them. The other must not conclude that the data is durable.
     pub(super) fn sync_with(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
-        let mut has_failed = lock(&self.has_failed_sync);
+        let mut has_failed = self.has_failed_sync.lock();
         if *has_failed {
             return Err(io::Error::other("an earlier sync in this partition failed"));
         }
-        // A directory is not found if its topic has been deleted.
-        sync().inspect_err(|error| *has_failed = error.kind() != io::ErrorKind::NotFound)
+        let result = sync();
+        if let Err(error) = &result {
+            // A directory is not found if its topic has been deleted.
+            *has_failed = error.kind() != io::ErrorKind::NotFound;
+        }
+        result
     }
 
     pub(super) fn add_segment(&self, segment: Arc<Segment>) {
-        let mut segments = write(&self.segments);
+        let mut segments = self.segments.write();
         let is_after_last = segments.last().is_none_or(|last| last.info().next_offset <= segment.base_offset());
         assert!(is_after_last, "segments do not overlap");
         segments.push(segment);
@@ -310,35 +301,35 @@ impl PartitionLog {
 
     /// Removes and returns the segments that lie entirely below `log_start`, which may include the active segment.
     pub(super) fn take_segments_below(&self, log_start: Offset) -> Vec<Arc<Segment>> {
-        let mut segments = write(&self.segments);
+        let mut segments = self.segments.write();
         let count = segments.iter().take_while(|segment| segment.info().is_below(log_start)).count();
         segments.drain(..count).collect()
     }
 
     pub(super) fn note_leader_epoch(&self, epoch: i32, start: Offset) {
-        write(&self.epochs).add(epoch, start);
+        self.epochs.write().add(epoch, start);
     }
 
     /// Fills in the leader epochs of batches that were read.
     pub(super) fn with_leader_epochs(&self, batches: ReadBatches) -> ReadBatches {
         let ReadBatches { bytes, next_offset } = batches;
-        ReadBatches { bytes: read(&self.epochs).stamp(bytes, next_offset), next_offset }
+        ReadBatches { bytes: self.epochs.read().stamp(bytes, next_offset), next_offset }
     }
 
     pub(super) fn set_leader_epochs(&self, batches: &mut [u8]) {
-        read(&self.epochs).stamp_in_place(batches);
+        self.epochs.read().stamp_in_place(batches);
     }
 
     pub(super) fn note_aborted(&self, aborted: AbortedTxn) {
-        write(&self.aborted).add(aborted);
+        self.aborted.write().add(aborted);
     }
 
     pub(super) fn forget_aborted(&self, marker: Offset) {
-        write(&self.aborted).forget(marker);
+        self.aborted.write().forget(marker);
     }
 
     pub(super) fn publish(&self, high_watermark: Offset, last_stable_offset: Offset) {
-        let last_segment_end = read(&self.segments).last().map(|segment| segment.info().next_offset);
+        let last_segment_end = self.segments.read().last().map(|segment| segment.info().next_offset);
         let written = last_segment_end.unwrap_or_else(|| self.bounds().high_watermark);
         let is_written = high_watermark <= written || self.is_deleted();
         assert!(is_written, "published {high_watermark}, but the log ends at {written}");
@@ -346,7 +337,9 @@ impl PartitionLog {
             let high_watermark = high_watermark.max(bounds.high_watermark);
             let last_stable_offset = last_stable_offset.max(bounds.last_stable_offset).min(high_watermark);
             let new_bounds = Bounds { high_watermark, last_stable_offset, ..*bounds };
-            std::mem::replace(bounds, new_bounds) != new_bounds
+            let has_changed = *bounds != new_bounds;
+            *bounds = new_bounds;
+            has_changed
         });
         if has_changed {
             self.watches.report_change();
@@ -363,8 +356,8 @@ impl PartitionLog {
             }
             has_moved
         });
-        write(&self.aborted).forget_below(offset);
-        write(&self.epochs).forget_below(offset);
+        self.aborted.write().forget_below(offset);
+        self.epochs.write().forget_below(offset);
         if has_changed {
             self.watches.report_change();
         }
@@ -374,10 +367,10 @@ impl PartitionLog {
     /// Makes all further reads fail with `Deleted` and wakes waiting readers.
     pub(super) fn mark_deleted(&self) {
         self.is_deleted.store(true, Ordering::Release);
-        lock(&self.tail).clear();
+        self.tail.lock().clear();
         self.bounds.send_modify(|_| ());
         self.watches.report_change();
-        for segment in write(&self.segments).drain(..) {
+        for segment in self.segments.write().drain(..) {
             segment.retire(&self.shared);
         }
     }

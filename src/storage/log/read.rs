@@ -11,57 +11,13 @@ use bytes::Bytes;
 use super::batch::{BatchSpan, HEADER_BYTES, HeaderWalk, crc_is_valid};
 use super::error::{LogError, ReadError, try_alloc_buffer};
 use super::partition::PartitionLog;
+use super::read_limit::{READ_BYTES_MAX, ReadBatches, ReadLimit};
 use super::segment::Segment;
 use crate::storage::disk::DiskFile;
 use crate::types::Offset;
 
-/// The maximum size of a read, whatever the requested limit, unless a single batch is larger.
-pub(super) const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The typical distance from an index entry to the target batch.
 const SKIP_WINDOW_BYTES: usize = 4096 + HEADER_BYTES;
-
-/// The size limit of a read.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ReadLimit {
-    /// The maximum total size of the batches.
-    pub(crate) max_bytes: usize,
-    /// Return the first batch even if it exceeds the limit, so that a consumer can always make progress (Kafka's
-    /// `minOneMessage`).
-    pub(crate) at_least_one: bool,
-    /// After at least one complete batch, fill the rest of the limit with the start of the next batch, as Kafka does.
-    /// The partial batch is not verified, because clients ignore it.
-    pub(crate) allow_partial: bool,
-}
-
-impl ReadLimit {
-    /// Whether a batch of size `bytes` may be added to a result that already has `total` bytes.
-    pub(super) fn admits(self, total: usize, bytes: usize) -> bool {
-        let is_forced = total == 0 && self.at_least_one;
-        is_forced || total.saturating_add(bytes) <= self.max_bytes.min(READ_BYTES_MAX)
-    }
-
-    /// The number of bytes to return from a batch of size `bytes` that does not fit after `total` bytes.
-    pub(super) fn partial_bytes(self, total: usize, bytes: usize) -> usize {
-        let is_allowed = self.allow_partial && total > 0;
-        if is_allowed { self.max_bytes.min(READ_BYTES_MAX).saturating_sub(total).min(bytes) } else { 0 }
-    }
-}
-
-/// The result of a read.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ReadBatches {
-    /// The batches as stored. The last one may be partial if [`ReadLimit::allow_partial`] is set.
-    pub(crate) bytes: Bytes,
-    /// The offset after the last complete batch, where the next read starts. Equals the requested offset if there is no
-    /// complete batch.
-    pub(crate) next_offset: Offset,
-}
-
-impl ReadBatches {
-    fn empty(offset: Offset) -> Self {
-        Self { bytes: Bytes::new(), next_offset: offset }
-    }
-}
 
 impl PartitionLog {
     /// Reads batches, starting with the one that contains `offset`. Only batches that lie entirely below both `upper`
@@ -90,7 +46,8 @@ impl PartitionLog {
             let Some(segment) = self.segment_of(offset) else {
                 // The segment was removed after the bounds were checked, so the log start offset has advanced or the
                 // topic was deleted.
-                return Err(self.bounds_for(offset).err().unwrap_or(ReadError::Deleted));
+                self.bounds_for(offset)?;
+                return Err(ReadError::Deleted);
             };
             match self.read_segment(&segment, offset, limit, end, edit) {
                 Ok(batches) => return Ok(batches),
@@ -137,10 +94,12 @@ impl PartitionLog {
             self.read_batch(segment, &file, position, &first)?;
             return Ok(ReadBatches::empty(offset));
         }
+
         let first_bytes = first.bytes as usize;
         if !limit.admits(0, first_bytes) {
             return Ok(ReadBatches::empty(offset));
         }
+
         let remaining = usize::try_from(segment_bytes.saturating_sub(position)).unwrap_or(usize::MAX);
         let chunk_bytes = limit.max_bytes.min(READ_BYTES_MAX).max(first_bytes).min(remaining);
         let path = segment.log_path(self.dir());
@@ -154,19 +113,24 @@ impl PartitionLog {
             position: batch_position,
             reason,
         };
-        let (mut complete_bytes, mut partial_bytes) = (0usize, 0usize);
+
+        let mut complete_bytes = 0usize;
+        let mut partial_bytes = 0usize;
         let mut next_offset = first.base_offset;
-        while let Some(rest) = chunk.get(complete_bytes..).filter(|rest| rest.len() >= HEADER_BYTES) {
+        while let Some(rest) = chunk.get(complete_bytes..)
+            && rest.len() >= HEADER_BYTES
+        {
             let batch_position = position + complete_bytes as u64;
             let span = BatchSpan::parse(rest).map_err(|reason| corrupt(batch_position, next_offset, reason))?;
             let bytes = span.bytes as usize;
             if span.next_offset > end {
                 break;
             }
-            let Some(batch) = rest.get(..bytes).filter(|_| limit.admits(complete_bytes, bytes)) else {
+            if bytes > rest.len() || !limit.admits(complete_bytes, bytes) {
                 partial_bytes = limit.partial_bytes(complete_bytes, rest.len());
                 break;
-            };
+            }
+            let (batch, _) = rest.split_at(bytes);
             if span.base_offset != next_offset {
                 return Err(corrupt(batch_position, next_offset, "the batch has an unexpected base offset"));
             }
@@ -176,11 +140,12 @@ impl PartitionLog {
             complete_bytes += bytes;
             next_offset = span.next_offset;
         }
+
         if complete_bytes == 0 {
             return Err(corrupt(position, offset, "the batch changed while it was being read"));
         }
         let used = complete_bytes + partial_bytes;
-        edit(chunk.get_mut(..used).unwrap_or_default());
+        edit(chunk.get_mut(..used).expect("the batches are part of the chunk"));
         Ok(ReadBatches { bytes: buffers.freeze(chunk, used), next_offset })
     }
 
@@ -192,9 +157,9 @@ impl PartitionLog {
         offset: Offset,
     ) -> Result<(u64, BatchSpan), LogError> {
         let entry = segment.floor_of_offset(self.location(), offset)?;
-        let start = Offset(segment.base_offset().0 + i64::from(entry.relative_offset));
+        let start = segment.position_of(entry);
         let end = segment.info().bytes;
-        let mut walk = HeaderWalk::new(Arc::clone(file), u64::from(entry.position), start, end, SKIP_WINDOW_BYTES);
+        let mut walk = HeaderWalk::new(Arc::clone(file), start.position, start.offset, end, SKIP_WINDOW_BYTES);
         loop {
             let next = walk.next().map_err(|error| error.in_file(&segment.log_path(self.dir())))?;
             match next {
@@ -203,7 +168,8 @@ impl PartitionLog {
                 None => {
                     // Offsets have no gaps, so the walk can only end before `offset` if a corrupt header understates
                     // its batch's offset range.
-                    let (path, position) = (segment.log_path(self.dir()), walk.position());
+                    let path = segment.log_path(self.dir());
+                    let position = walk.position();
                     let reason = "the last batch ends too early";
                     return Err(LogError::Corrupt { path, offset: walk.offset(), position, reason });
                 }

@@ -3,12 +3,12 @@
 
 use std::collections::VecDeque;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use super::error::{LogError, try_alloc_buffer};
-use super::lock;
 use crate::memory::Pool;
 
 /// Smaller buffers are cheap to allocate.
@@ -52,10 +52,10 @@ impl ReadBuffers {
         if len < POOLED_BYTES_MIN {
             return try_alloc_buffer(len, path);
         }
-        let reused = lock(&self.idle).remove_fitting(len);
+        let reused = self.idle.lock().remove_fitting(len);
         let Some(mut buffer) = reused else {
             let limit = self.idle_bytes_max();
-            lock(&self.idle).shrink_to(limit);
+            self.idle.lock().shrink_to(limit);
             return try_alloc_buffer(len, path);
         };
         buffer.resize(len, 0);
@@ -75,7 +75,7 @@ impl ReadBuffers {
 
     /// Frees the buffers that no read has used since the previous call.
     pub(super) fn free_unused(&self) {
-        let mut idle = lock(&self.idle);
+        let mut idle = self.idle.lock();
         while idle.buffers.front().is_some_and(|oldest| oldest.is_stale) {
             idle.remove(0);
         }
@@ -87,7 +87,7 @@ impl ReadBuffers {
     /// Keeps a buffer for later reads, unless it exceeds the limit on its own and would evict all others.
     fn release(&self, buffer: Vec<u8>) {
         let limit = self.idle_bytes_max();
-        let mut idle = lock(&self.idle);
+        let mut idle = self.idle.lock();
         if buffer.capacity() <= limit {
             idle.push(buffer);
         }

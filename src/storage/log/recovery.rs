@@ -9,21 +9,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use tracing::{info, warn};
 
+use super::bounds::Bounds;
 use super::checkpoint::PendingDelete;
 use super::error::LogError;
 use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd};
 use super::manifest::{Manifest, Slot};
 use super::names::{self, DELETE_SUFFIX, FileKind, QUARANTINE, SegmentName, dir_name};
-use super::partition::{Bounds, PartitionLog};
+use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::SegmentInfo;
-use super::sync::SyncState;
-use super::tail::TailBudget;
-use super::writer::{ActiveSegment, LogWriter, ManifestState, WriterPartition};
+use super::tail_budget::TailBudget;
+use super::writer::{ActiveSegment, LogWriter, ManifestState, SyncState, WriterPartition};
 use super::writer_files::WriterFiles;
 use super::{LogOptions, Logs, Shared};
 use crate::storage::disk::{DirEntry, Disk, OpenMode};
@@ -98,30 +99,45 @@ pub(super) struct SegmentFiles {
     unfinished: Vec<String>,
 }
 
-pub(super) fn open(
-    options: &LogOptions,
-    checkpoint: Lsn,
-    recovered: impl Iterator<Item = RecoveredOffsets>,
-    dir_status: &dyn Fn(TopicPartition) -> DirStatus,
-) -> Result<(LogWriter, Arc<Logs>), LogError> {
-    let disk = &*options.disk;
-    let by_partition: BTreeMap<_, _> = recovered.map(|offsets| (offsets.partition, offsets)).collect();
-    let (manifest, manifest_state) = load_manifest(disk, &options.dir, checkpoint);
-    let plan = RecoveryPlan::build(disk, &options.dir, by_partition, dir_status, &manifest)?;
-    plan.apply(options, manifest_state)
+impl LogWriter {
+    /// Opens all logs and truncates each to its durable log end offset. If corruption is found, nothing on disk is
+    /// changed.
+    ///
+    /// `checkpoint` is the LSN of the KV store's checkpoint. The log start offsets in `recovered` are
+    /// as of the end of the journal, because the segments below them may already be deleted. `dir_status` reports each
+    /// partition's status in the cluster metadata as of the end of the journal. Before anything is read, the caller
+    /// must replay the appends that the journal holds after the checkpoint.
+    pub(crate) fn open(
+        options: &LogOptions,
+        checkpoint: Lsn,
+        recovered: impl Iterator<Item = RecoveredOffsets>,
+        dir_status: &dyn Fn(TopicPartition) -> DirStatus,
+    ) -> Result<(Self, Arc<Logs>), LogError> {
+        let disk = &*options.disk;
+        let by_partition: BTreeMap<_, _> = recovered.map(|offsets| (offsets.partition, offsets)).collect();
+        let (manifest, manifest_state) = load_manifest(disk, &options.dir, checkpoint);
+        let plan = RecoveryPlan::build(disk, &options.dir, by_partition, dir_status, &manifest)?;
+        plan.apply(options, manifest_state)
+    }
 }
 
 /// Loads the manifest of the KV store's checkpoint, or an empty one if there is none. Also selects the other file for
 /// the next manifest, so that the loaded one is not overwritten.
 pub(super) fn load_manifest(disk: &dyn Disk, dir: &Path, checkpoint: Lsn) -> (Manifest, ManifestState) {
-    let load = |slot: Slot| Some((slot, Manifest::load(disk, &slot.path(dir))?));
-    let mut manifests: Vec<_> = Slot::BOTH.into_iter().filter_map(load).collect();
-    manifests.sort_by_key(|(_, manifest)| (manifest.lsn == checkpoint, manifest.generation));
+    let mut manifests = Vec::new();
+    for slot in Slot::BOTH {
+        if let Some(manifest) = Manifest::load(disk, &slot.path(dir)) {
+            manifests.push((slot, manifest));
+        }
+    }
     let generation = manifests.iter().map(|(_, manifest)| manifest.generation).max().unwrap_or(0);
-    let best = manifests.pop();
-    let next_slot = best.as_ref().map(|(slot, _)| slot.other()).unwrap_or_default();
-    let manifest = best.map(|(_, manifest)| manifest).filter(|manifest| manifest.lsn == checkpoint);
-    (manifest.unwrap_or_default(), ManifestState { next_slot, generation })
+
+    let best = manifests.into_iter().max_by_key(|(_, manifest)| (manifest.lsn == checkpoint, manifest.generation));
+    let Some((slot, manifest)) = best else {
+        return (Manifest::default(), ManifestState { next_slot: Slot::First, generation });
+    };
+    let manifest = if manifest.lsn == checkpoint { manifest } else { Manifest::default() };
+    (manifest, ManifestState { next_slot: slot.other(), generation })
 }
 
 impl RecoveryPlan {
@@ -148,14 +164,17 @@ impl RecoveryPlan {
             if is_dir && deleted_partition(&name).is_some() {
                 continue;
             }
-            let Some(partition) = names::parse_dir_name(&name).filter(|_| is_dir) else {
+            let partition = if is_dir { names::parse_dir_name(&name) } else { None };
+            let Some(partition) = partition else {
                 if name != QUARANTINE && !Slot::is_name(&name) {
                     warn!(%name, dir = %dir.display(), "ignoring an entry that is not a partition directory");
                 }
                 continue;
             };
+
             match dir_status(partition) {
-                DirStatus::Unknown | DirStatus::Deleted if deleted.remove(&partition) => {
+                DirStatus::Unknown | DirStatus::Deleted if deleted.contains(&partition) => {
+                    deleted.remove(&partition);
                     plan.pending_deletes.push(PendingDelete::MarkedDir(dir.join(name)));
                 }
                 DirStatus::Unknown => plan.quarantine.push(name),
@@ -167,6 +186,7 @@ impl RecoveryPlan {
                 }
             }
         }
+
         let renamed = deleted.into_iter().map(|partition| dir.join(dir_name(partition) + DELETE_SUFFIX));
         plan.pending_deletes.extend(renamed.map(PendingDelete::Dir));
         // The remaining partitions have no directory, which is only valid if their durable log end offset is 0.
@@ -182,18 +202,20 @@ impl RecoveryPlan {
                 let reason = "the partition directory is missing";
                 return Err(LogError::Corrupt { path, offset: offsets.log_start, position: 0, reason });
             }
-            plan.partitions.push(PartitionPlan::empty(offsets, false));
+            plan.partitions.push(PartitionPlan::without_dir(offsets));
         }
         Ok(plan)
     }
 
     fn apply(self, options: &LogOptions, manifests: ManifestState) -> Result<(LogWriter, Arc<Logs>), LogError> {
-        let (disk, dir) = (&options.disk, &options.dir);
+        let disk = &options.disk;
+        let dir = &options.dir;
         disk.create_dir_all(dir).map_err(LogError::io("create", dir))?;
         let mut pending_deletes = self.pending_deletes;
         for name in self.quarantine {
             quarantine(&**disk, dir, &name)?;
         }
+
         for partition in self.delete {
             let from = dir.join(dir_name(partition));
             pending_deletes.push(match PendingDelete::retire_dir(&**disk, &from) {
@@ -202,6 +224,7 @@ impl RecoveryPlan {
                 retired => retired.map_err(LogError::io("rename", &from))?,
             });
         }
+
         // Give the writer most of the file handles. Few consumers read old batches, and closing a dirty file is best
         // avoided.
         let reader_files_max = options.open_files_max / 4;
@@ -225,6 +248,7 @@ impl RecoveryPlan {
             buffered_bytes: 0,
             background: None,
         };
+
         // Log one line in total, because there may be thousands of logs.
         let truncated_logs = self.partitions.iter().filter(|partition| !partition.truncate.is_empty()).count();
         if truncated_logs > 0 {
@@ -233,11 +257,12 @@ impl RecoveryPlan {
                 "truncated logs to their durable end offsets; later batches are replayed from the journal"
             );
         }
+
         for partition in self.partitions {
             partition.apply(&mut writer)?;
         }
         let readable = writer.partitions.iter().map(|(partition, entry)| (*partition, Arc::clone(&entry.log)));
-        *super::write(&logs.partitions) = readable.collect();
+        *logs.partitions.write() = readable.collect();
         Ok((writer, logs))
     }
 }
@@ -269,43 +294,37 @@ pub(super) fn quarantine_path(disk: &dyn Disk, dir: &Path, name: &str) -> Result
     disk.create_dir_all(&quarantine_dir).map_err(LogError::io("create", &quarantine_dir))?;
     let existing = disk.list(&quarantine_dir).map_err(LogError::io("list", &quarantine_dir))?;
     let is_free = |name: &String| !existing.iter().any(|entry| entry.name == *name);
-    let candidates =
-        std::iter::once(name.to_owned()).chain((1..=existing.len()).map(|number| format!("{name}.{number}")));
-    // There are more candidates than existing names, so one is always free.
-    Ok(quarantine_dir.join(candidates.into_iter().find(is_free).unwrap_or_default()))
+    let numbered = (1..=existing.len()).map(|number| format!("{name}.{number}"));
+    let free_name = std::iter::once(name.to_owned()).chain(numbered).find(is_free);
+    Ok(quarantine_dir.join(free_name.expect("there are more candidates than existing names")))
 }
 
 impl PartitionPlan {
-    fn empty(offsets: RecoveredOffsets, has_dir: bool) -> Self {
-        let (segments, truncate, remove) = (Vec::new(), Vec::new(), Vec::new());
-        Self { offsets, has_dir, segments, entries: None, truncate, remove, needs_dir_sync: false }
+    fn without_dir(offsets: RecoveredOffsets) -> Self {
+        Self {
+            offsets,
+            has_dir: false,
+            segments: Vec::new(),
+            entries: None,
+            truncate: Vec::new(),
+            remove: Vec::new(),
+            needs_dir_sync: false,
+        }
     }
 
     fn build(disk: &dyn Disk, dir: &Path, offsets: RecoveredOffsets, manifest: &Manifest) -> Result<Self, LogError> {
         let files = SegmentFiles::list(disk, dir)?;
         let adjusted = files.skip_compacted(offsets);
-        let mut plan = Self::empty(adjusted, true);
+        let mut plan = Self { has_dir: true, ..Self::without_dir(adjusted) };
         let needed = files.required(dir, &adjusted)?;
         let manifest_segments = manifest.partitions.get(&adjusted.partition).map_or(&[][..], Vec::as_slice);
         for (index, (name, len)) in needed.iter().enumerate() {
             // A segment ends where the next one begins, and the last one ends at the durable log end offset.
             let next = needed.get(index + 1).map(|(name, _)| name.base_offset);
             let end = ScanEnd { offset: next.unwrap_or(adjusted.durable_end), bytes: *len };
-            let matches_file = |info: &SegmentInfo| {
-                info.name() == *name && info.next_offset == end.offset && info.matches_file_len(end.bytes)
-            };
-            let manifest_index =
-                manifest_segments.binary_search_by_key(&name.base_offset, |info| info.base_offset).ok();
-            let in_manifest = manifest_index.and_then(|position| manifest_segments.get(position)).copied();
-            let is_prefix = |info: &SegmentInfo| {
-                info.name() == *name && !info.is_compacted() && info.next_offset < end.offset && info.bytes < end.bytes
-            };
-            let from_manifest = in_manifest.filter(matches_file);
-            let info = match from_manifest.or_else(|| info_from_index(disk, dir, *name).filter(matches_file)) {
-                Some(stored) => stored,
-                None => plan.scan(disk, dir, *name, in_manifest.filter(is_prefix), end)?,
-            };
-            if len > &info.bytes {
+            let in_manifest = find_segment(manifest_segments, name.base_offset);
+            let info = plan.segment_info(disk, dir, *name, in_manifest, end)?;
+            if *len > info.bytes {
                 plan.truncate.push((name.path(dir, FileKind::Log), info.bytes));
                 // An interrupted compaction may have moved the end of this segment into the next one.
                 plan.needs_dir_sync |= next.is_some();
@@ -314,6 +333,31 @@ impl PartitionPlan {
         }
         plan.remove_unused(dir, files);
         Ok(plan)
+    }
+
+    /// Takes a segment's info from the first source that agrees with its file: the manifest, the index or the batches.
+    fn segment_info(
+        &mut self,
+        disk: &dyn Disk,
+        dir: &Path,
+        name: SegmentName,
+        in_manifest: Option<SegmentInfo>,
+        end: ScanEnd,
+    ) -> Result<SegmentInfo, LogError> {
+        let matches_file = |info: &SegmentInfo| {
+            info.name() == name && info.next_offset == end.offset && info.matches_file_len(end.bytes)
+        };
+        if let Some(info) = in_manifest.filter(matches_file) {
+            return Ok(info);
+        }
+        if let Some(info) = info_from_index(disk, dir, name).filter(matches_file) {
+            return Ok(info);
+        }
+
+        let is_prefix = |info: &SegmentInfo| {
+            info.name() == name && !info.is_compacted() && info.next_offset < end.offset && info.bytes < end.bytes
+        };
+        self.scan(disk, dir, name, in_manifest.filter(is_prefix), end)
     }
 
     /// Rebuilds a segment's info by reading its batches. `checkpointed` describes the batches at the start of the
@@ -331,12 +375,17 @@ impl PartitionPlan {
             let reason = "the data after the compacted segment is missing, or the KV store is older than the logs";
             return Err(LogError::Corrupt { path, offset: end.offset, position: end.bytes, reason });
         }
+
         let file = disk.open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
-        let scanned = index::scan(file, checkpointed.unwrap_or(SegmentInfo::empty(name.base_offset)), end);
+        let start = checkpointed.unwrap_or(SegmentInfo::empty(name.base_offset));
+        let scanned = index::scan(file, start, end);
         let (info, entries) = scanned.map_err(|error| error.in_file(&path))?;
+
         // Keep the index only if it is complete and belongs to the last segment, which becomes the active segment.
-        self.entries = (checkpointed.is_none() && end.offset == self.offsets.durable_end).then_some(entries);
-        Ok(SegmentInfo { compactions: name.compacted.map_or(0, |compacted| compacted.compactions), ..info })
+        let is_last = end.offset == self.offsets.durable_end;
+        self.entries = if checkpointed.is_none() && is_last { Some(entries) } else { None };
+        let compactions = name.compacted.map_or(0, |compacted| compacted.compactions);
+        Ok(SegmentInfo { compactions, ..info })
     }
 
     /// Plans the removal of segments that are past the log end offset, below the log start offset or superseded, of
@@ -364,6 +413,7 @@ impl PartitionPlan {
             let dir = writer.shared.dir.join(dir_name(partition));
             disk.sync_dir(&dir).map_err(LogError::io("sync", &dir))?;
         }
+
         for path in &self.remove {
             disk.remove_file(path).map_err(LogError::io("remove", path))?;
         }
@@ -371,6 +421,7 @@ impl PartitionPlan {
             let file = disk.open(path, OpenMode::ReadWrite).map_err(LogError::io("open", path))?;
             file.set_len(*len).map_err(LogError::io("truncate", path))?;
         }
+
         let mut entries = self.entries;
         let last = self.segments.len().saturating_sub(1);
         let mut segments = Vec::with_capacity(self.segments.len());
@@ -386,6 +437,7 @@ impl PartitionPlan {
             }
             segments.push(segment);
         }
+
         let end = self.offsets.durable_end.max(self.offsets.log_start);
         // The last stable offset comes from the partition state. Until that is published, no record counts as stable.
         let log_start = self.offsets.log_start;
@@ -399,6 +451,11 @@ impl PartitionPlan {
     }
 }
 
+fn find_segment(segments: &[SegmentInfo], base_offset: Offset) -> Option<SegmentInfo> {
+    let index = segments.binary_search_by_key(&base_offset, |info| info.base_offset).ok()?;
+    segments.get(index).copied()
+}
+
 fn info_from_index(disk: &dyn Disk, dir: &Path, name: SegmentName) -> Option<SegmentInfo> {
     let file = disk.open(&name.path(dir, FileKind::Index), OpenMode::Read).ok()?;
     let mut header = [0; INDEX_HEADER_BYTES];
@@ -410,7 +467,8 @@ impl SegmentFiles {
     pub(super) fn list(disk: &dyn Disk, dir: &Path) -> Result<Self, LogError> {
         let mut files = Self::default();
         for entry in disk.list(dir).map_err(LogError::io("list", dir))? {
-            match SegmentName::parse(&entry.name).filter(|_| !entry.is_dir) {
+            let parsed = if entry.is_dir { None } else { SegmentName::parse(&entry.name) };
+            match parsed {
                 Some((name, FileKind::Log)) => {
                     files.logs.insert(name, entry.len);
                 }
@@ -466,11 +524,14 @@ impl SegmentFiles {
     pub(super) fn live(&self) -> Vec<(SegmentName, u64)> {
         let mut live: Vec<(SegmentName, u64)> = Vec::with_capacity(self.logs.len());
         for (name, len) in &self.logs {
-            let last = live.last().map(|(last, _)| *last);
-            if last.is_some_and(|last| last.base_offset == name.base_offset) {
-                live.pop();
-            } else if last.and_then(|last| last.compacted).is_some_and(|last| name.base_offset < last.next_offset) {
-                continue;
+            if let Some(&(previous, _)) = live.last() {
+                let supersedes_previous = previous.base_offset == name.base_offset;
+                let is_superseded = previous.compacted.is_some_and(|range| name.base_offset < range.next_offset);
+                if supersedes_previous {
+                    live.pop();
+                } else if is_superseded {
+                    continue;
+                }
             }
             live.push((*name, *len));
         }

@@ -3,8 +3,6 @@
 //! Nothing is deleted here. The resulting offset becomes the log start offset once it is durable in the journal. The
 //! writer then deletes the segments below it, as it does whenever the log start offset advances.
 
-use std::sync::Arc;
-
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::SegmentInfo;
@@ -27,27 +25,31 @@ impl PartitionLog {
         let handles = self.segments();
         let mut segments: Vec<SegmentInfo> = handles.iter().map(|segment| segment.info()).collect();
         let mut surplus = retention.bytes.map_or(0, |max| total_bytes(&segments).saturating_sub(max));
+
         // A segment that extends past the high watermark is not fully durable yet and cannot expire.
         let count = segments.iter().take_while(|segment| segment.next_offset <= bounds.high_watermark).count();
         segments.truncate(count);
 
-        let over_size_limit = segments.iter().take_while(|segment| {
-            let is_surplus = (1..=surplus).contains(&segment.bytes);
-            surplus = surplus.saturating_sub(segment.bytes);
-            is_surplus
-        });
-        let over_size_count = over_size_limit.count();
-        // A segment with a timestamp in the future is retained.
-        let is_too_old = |segment: &&Arc<Segment>| {
-            retention.ms.is_some_and(|ms| now.0.saturating_sub(self.last_timestamp_of(segment).0) > ms)
-        };
-        let too_old = handles.iter().take(count).skip(over_size_count).take_while(is_too_old);
-        let last = segments.get((over_size_count + too_old.count()).checked_sub(1)?)?;
-        Some(last.next_offset).filter(|offset| *offset > bounds.log_start)
-    }
-}
+        let mut expired_count = 0;
+        for segment in &segments {
+            if segment.bytes == 0 || segment.bytes > surplus {
+                break;
+            }
+            surplus -= segment.bytes;
+            expired_count += 1;
+        }
 
-impl PartitionLog {
+        if let Some(retention_ms) = retention.ms {
+            // A segment with a timestamp in the future is retained.
+            let age_ms = |segment: &Segment| now.0.saturating_sub(self.last_timestamp_of(segment).0);
+            let within_size_limit = handles.iter().take(count).skip(expired_count);
+            expired_count += within_size_limit.take_while(|segment| age_ms(segment) > retention_ms).count();
+        }
+
+        let last_expired = segments.get(expired_count.checked_sub(1)?)?;
+        (last_expired.next_offset > bounds.log_start).then_some(last_expired.next_offset)
+    }
+
     /// The time from which a segment's age is measured: its largest timestamp, or the file's modification time if no
     /// record has one.
     pub(super) fn last_timestamp_of(&self, segment: &Segment) -> TimestampMs {

@@ -32,7 +32,8 @@ impl PartitionLog {
             None if info.first_timestamp.0 >= 0 => wall.0.saturating_sub(info.first_timestamp.0),
             None => wall.0.saturating_sub(self.last_timestamp_of(&segment).0),
         };
-        (age_ms > settings.segment_ms || info.bytes > u64::from(settings.segment_bytes)).then_some(info.base_offset)
+        let is_overdue = age_ms > settings.segment_ms || info.bytes > u64::from(settings.segment_bytes);
+        is_overdue.then_some(info.base_offset)
     }
 
     /// The active segment, if compacting it is worthwhile now that disk space is low.
@@ -42,12 +43,19 @@ impl PartitionLog {
     /// rewritten.
     pub(crate) fn segment_to_compact(&self, are_appends_rejected: bool) -> Option<Offset> {
         let active = self.active_segment()?.info();
-        let is_worthwhile = are_appends_rejected || {
-            let (segments, bytes) = (self.segment_infos(), self.size_bytes());
-            let closed_and_dirty = segments.iter().rev().skip(1).filter(|segment| !segment.is_compacted());
-            active.bytes >= bytes / 8 && closed_and_dirty.map(|segment| segment.bytes).sum::<u64>() <= bytes / 10
-        };
-        (active.bytes >= ROLL_BYTES_MIN && is_worthwhile).then_some(active.base_offset)
+        if active.bytes < ROLL_BYTES_MIN {
+            return None;
+        }
+        if are_appends_rejected {
+            return Some(active.base_offset);
+        }
+
+        let segments = self.segment_infos();
+        let log_bytes = self.size_bytes();
+        let closed_and_dirty = segments.iter().rev().skip(1).filter(|segment| !segment.is_compacted());
+        let dirty_bytes: u64 = closed_and_dirty.map(|segment| segment.bytes).sum();
+        let is_worthwhile = active.bytes >= log_bytes / 8 && dirty_bytes <= log_bytes / 10;
+        is_worthwhile.then_some(active.base_offset)
     }
 
     /// The active segment, whatever its age and size, unless it is empty.

@@ -6,18 +6,19 @@
 
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, RwLock};
 
+use parking_lot::{Mutex, RwLock};
 use tracing::{debug, warn};
 
-use super::batch::{BatchSpan, HEADER_BYTES};
+use super::Shared;
+use super::batch::{BatchPosition, BatchSpan, HEADER_BYTES};
 use super::error::LogError;
 use super::index::{self, INDEX_HEADER_BYTES, IndexEntry, ScanEnd};
 use super::names::{FileKind, SegmentName};
 use super::segment_info::SegmentInfo;
 use super::write_buffer::{BufferedFile, WriteBuffer};
-use super::{Shared, lock, read, write};
 use crate::storage::disk::{DiskFile, OpenMode};
 use crate::types::{Offset, TimestampMs};
 
@@ -49,6 +50,13 @@ struct State {
     entries_from: ScanEnd,
 }
 
+impl State {
+    /// Whether `entries` covers the segment from its start.
+    fn is_index_complete(&self) -> bool {
+        self.entries_from.bytes == 0
+    }
+}
+
 /// The directory of a segment's files, and the disk and caches through which they are opened.
 #[derive(Clone, Copy)]
 pub(super) struct SegmentLocation<'a> {
@@ -59,14 +67,14 @@ pub(super) struct SegmentLocation<'a> {
 impl Segment {
     /// Creates an empty active segment.
     pub(super) fn new(id: u64, base_offset: Offset, now: TimestampMs) -> Self {
-        let start = ScanEnd { offset: base_offset, bytes: 0 };
-        Self { created: Some(now), ..Self::from_parts(id, SegmentInfo::empty(base_offset), false, Vec::new(), start) }
+        let empty = Self::active(id, SegmentInfo::empty(base_offset), Some(Vec::new()));
+        Self { created: Some(now), ..empty }
     }
 
     /// Creates the handle for an existing closed segment.
     pub(super) fn closed(id: u64, info: SegmentInfo) -> Self {
         let start = ScanEnd { offset: info.base_offset, bytes: 0 };
-        Self::from_parts(id, info, true, Vec::new(), start)
+        Self::from_state(id, State { info, is_closed: true, entries: Vec::new(), entries_from: start })
     }
 
     /// Reopens an existing segment as the active segment. `entries` is its index, if recovery has built it.
@@ -75,23 +83,15 @@ impl Segment {
             Some(_) => ScanEnd { offset: info.base_offset, bytes: 0 },
             None => ScanEnd { offset: info.next_offset, bytes: info.bytes },
         };
-        Self::from_parts(id, info, false, entries.unwrap_or_default(), entries_from)
+        Self::from_state(id, State { info, is_closed: false, entries: entries.unwrap_or_default(), entries_from })
     }
 
-    fn from_parts(
-        id: u64,
-        info: SegmentInfo,
-        is_closed: bool,
-        entries: Vec<IndexEntry>,
-        entries_from: ScanEnd,
-    ) -> Self {
-        let state = State { info, is_closed, entries, entries_from };
-        let (created, is_retired) = (None, AtomicBool::new(false));
+    fn from_state(id: u64, state: State) -> Self {
         Self {
             id,
-            name: info.name(),
-            created,
-            is_retired,
+            name: state.info.name(),
+            created: None,
+            is_retired: AtomicBool::new(false),
             state: RwLock::new(state),
             loading: Mutex::new(()),
             buffer: Arc::default(),
@@ -115,17 +115,17 @@ impl Segment {
     }
 
     pub(super) fn is_closed(&self) -> bool {
-        read(&self.state).is_closed
+        self.state.read().is_closed
     }
 
     /// A snapshot of the segment's info.
     pub(super) fn info(&self) -> SegmentInfo {
-        read(&self.state).info
+        self.state.read().info
     }
 
     #[cfg(test)]
     pub(super) fn entries_in_memory(&self) -> usize {
-        read(&self.state).entries.len()
+        self.state.read().entries.len()
     }
 
     pub(super) fn log_path(&self, dir: &Path) -> PathBuf {
@@ -138,7 +138,7 @@ impl Segment {
 
     /// Updates the info and the index for a batch that has been added to the write buffer. Only the writer calls this.
     pub(super) fn note_written(&self, batch: &BatchSpan, index_interval_bytes: u32) {
-        let mut guard = write(&self.state);
+        let mut guard = self.state.write();
         let state = &mut *guard;
         index::note_batch(&mut state.entries, &state.info, batch, index_interval_bytes);
         state.info.add(batch);
@@ -146,17 +146,17 @@ impl Segment {
 
     /// Encodes the index file, or returns `None` if the in-memory index is incomplete.
     pub(super) fn encoded_index(&self) -> Option<Vec<u8>> {
-        let state = read(&self.state);
-        (state.entries_from.bytes == 0).then(|| index::encode(&state.info, &state.entries))
+        let state = self.state.read();
+        state.is_index_complete().then(|| index::encode(&state.info, &state.entries))
     }
 
     /// Closes the segment and moves its index, if complete, to the cache. The caller must first try to write the index
     /// file.
     pub(super) fn close(&self, shared: &Shared) {
-        let mut state = write(&self.state);
+        let mut state = self.state.write();
         state.is_closed = true;
         let entries = std::mem::take(&mut state.entries);
-        if state.entries_from.bytes == 0 {
+        if state.is_index_complete() {
             cache_index(shared, self.id, entries.into());
         }
     }
@@ -164,7 +164,10 @@ impl Segment {
     /// Opens the segment for reading, including the batches in its write buffer.
     pub(super) fn open(&self, location: SegmentLocation<'_>) -> Result<Arc<dyn DiskFile>, LogError> {
         let file = self.open_file(location)?;
-        Ok(if self.is_closed() { file } else { Arc::new(BufferedFile { file, buffer: Arc::clone(&self.buffer) }) })
+        if self.is_closed() {
+            return Ok(file);
+        }
+        Ok(Arc::new(BufferedFile { file, buffer: Arc::clone(&self.buffer) }))
     }
 
     /// Opens the log file through the file cache.
@@ -180,6 +183,12 @@ impl Segment {
             location.shared.files.remove(self.id);
         }
         Ok(file)
+    }
+
+    /// Where the batch of one of this segment's index entries starts.
+    pub(super) fn position_of(&self, entry: IndexEntry) -> BatchPosition {
+        let offset = Offset(self.base_offset().0 + i64::from(entry.relative_offset));
+        BatchPosition { position: u64::from(entry.position), offset }
     }
 
     /// Returns the index entry from which to scan for `offset`.
@@ -223,10 +232,12 @@ impl Segment {
         if let Some(entries) = location.shared.indexes.get(self.id) {
             return Ok(floor(&entries).unwrap_or(IndexEntry::START));
         }
-        let _guard = lock(&self.loading);
+
+        let _guard = self.loading.lock();
         if let Some(entry) = self.find_in_active(&floor) {
             return Ok(entry);
         }
+
         let entries = match location.shared.indexes.get(self.id) {
             Some(entries) => entries,
             None => self.load_index(location)?,
@@ -237,23 +248,22 @@ impl Segment {
     /// Searches the active segment's in-memory index. Returns `None` if that does not reach back far enough or the
     /// segment is closed.
     fn find_in_active(&self, floor: impl Fn(&[IndexEntry]) -> Option<IndexEntry>) -> Option<IndexEntry> {
-        let state = read(&self.state);
+        let state = self.state.read();
         if state.is_closed {
             return None;
         }
-        let is_complete = state.entries_from.bytes == 0;
-        floor(&state.entries).or(is_complete.then_some(IndexEntry::START))
+        match floor(&state.entries) {
+            None if state.is_index_complete() => Some(IndexEntry::START),
+            entry => entry,
+        }
     }
 
     /// Loads the index file, or rebuilds the index from the batches if the file is missing or invalid.
     fn load_index(&self, location: SegmentLocation<'_>) -> Result<Arc<[IndexEntry]>, LogError> {
-        let (is_closed, info, entries_from) = {
-            let state = read(&self.state);
-            (state.is_closed, state.info, state.entries_from)
-        };
+        let State { is_closed, info, entries_from, .. } = *self.state.read();
         if !is_closed {
             let older_entries = self.build_index(location, entries_from)?;
-            let mut state = write(&self.state);
+            let mut state = self.state.write();
             // If the segment was closed during the scan, use these entries for this lookup only. The next lookup builds
             // the complete index.
             if state.is_closed {
@@ -263,10 +273,12 @@ impl Segment {
             state.entries_from = ScanEnd { offset: self.base_offset(), bytes: 0 };
             return Ok(state.entries.as_slice().into());
         }
+
         if let Some(entries) = self.read_index_file(location, &info) {
             return Ok(cache_index(location.shared, self.id, entries.into()));
         }
         let path = self.index_path(location.dir);
+
         // This is normal for a segment that was active across a restart.
         debug!(path = %path.display(), "building the index of a closed segment");
         let entries = self.build_index(location, ScanEnd { offset: info.next_offset, bytes: info.bytes })?;

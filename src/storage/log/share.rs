@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::error::ReadError;
 use super::partition::PartitionLog;
-use super::read::ReadLimit;
-use crate::protocol::batch::BatchHeader;
+use super::read_limit::ReadLimit;
+use crate::protocol::batch;
 use crate::types::Offset;
 
 /// The size of the requested records is unknown, so the first read is this small and each later read is larger.
@@ -46,8 +46,10 @@ impl PartitionLog {
     ) -> Result<Option<Vec<ShareBatch>>, ReadError> {
         let upper = self.bounds().readable_end(options.is_read_committed);
         let mut pending = ranges.iter().peekable();
-        let (mut batches, mut next_offset) = (Vec::new(), i64::MIN);
-        let (mut remaining, mut read_bytes) = (options.max_bytes, FIRST_READ_BYTES);
+        let mut batches = Vec::new();
+        let mut next_offset = i64::MIN;
+        let mut remaining = options.max_bytes;
+        let mut read_bytes = FIRST_READ_BYTES;
         while let Some(range) = pending.peek() {
             let from = Offset(range.start.max(next_offset));
             let limit = ReadLimit { max_bytes: read_bytes.min(remaining), at_least_one: true, allow_partial: false };
@@ -59,30 +61,29 @@ impl PartitionLog {
             if read.next_offset <= from {
                 break;
             }
+
             let aborted =
                 if options.is_read_committed { self.aborted_txns(from, read.next_offset) } else { Vec::new() };
             // Aborted transactions below the log start offset are discarded, so `aborted` is only complete if the log
             // start offset has not passed `from` in the meantime.
             self.bounds_for(from)?;
-            let mut bytes = self.with_leader_epochs(read).bytes;
-            while let Some(range) = pending.peek()
-                && let Ok(header) = BatchHeader::parse(&bytes)
-            {
-                let batch = bytes.split_to(header.total_len().min(bytes.len()));
-                if batch.len() > remaining && !(options.at_least_one && batches.is_empty()) {
+            let stamped = self.with_leader_epochs(read).bytes;
+            for item in batch::split(&stamped) {
+                let Some(range) = pending.peek() else { break };
+                let (header, batch) = item.expect("the read has returned only complete, valid batches");
+                let is_forced = options.at_least_one && batches.is_empty();
+                if batch.len() > remaining && !is_forced {
                     return Ok(Some(batches));
                 }
                 // Batches between the ranges count towards the limit too, because they share the same buffer.
                 remaining = remaining.saturating_sub(batch.len());
                 next_offset = header.last_offset().0.saturating_add(1);
                 if range.start < next_offset {
-                    let is_skipped =
-                        header.record_count == 0 || aborted.iter().any(|aborted| aborted.contains(&header));
-                    batches.push(ShareBatch {
-                        offsets: header.base_offset.0..next_offset,
-                        bytes: (!is_skipped).then_some(batch),
-                    });
+                    let is_skipped = header.record_count == 0 || aborted.iter().any(|txn| txn.contains(&header));
+                    let bytes = if is_skipped { None } else { Some(stamped.slice_ref(batch)) };
+                    batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes });
                 }
+                // Skip the ranges that end with this batch.
                 while pending.next_if(|range| range.end <= next_offset).is_some() {}
             }
             read_bytes = read_bytes.saturating_mul(READ_GROWTH);

@@ -10,21 +10,10 @@ use std::thread;
 use super::checkpoint::parent_of;
 use super::error::LogError;
 use super::partition::PartitionLog;
-use super::writer::LogWriter;
+use super::writer::{LogWriter, SyncState};
 use super::writer_files::DirtyFile;
 use crate::storage::disk::Disk;
-use crate::types::{Offset, TopicPartition};
-
-/// How much of a partition is durable once the syncs that [`LogWriter::begin_syncs`] has returned so far have run.
-#[derive(Default)]
-pub(super) struct SyncState {
-    /// The log end offset at the last sync.
-    end: Offset,
-    /// Whether the directory was synced after its last segment was created.
-    pub(super) is_dir_synced: bool,
-    /// Whether the directory's own entry in the root directory was synced.
-    is_dir_entry_synced: bool,
-}
+use crate::types::TopicPartition;
 
 /// Writes and syncs that may run on any thread, while the log writer keeps appending.
 #[must_use = "nothing is durable until the sync is run"]
@@ -67,6 +56,7 @@ impl LogWriter {
             needs_root_sync |= !entry.synced.is_dir_entry_synced;
             entry.synced = SyncState { end: entry.next_offset, is_dir_synced: true, is_dir_entry_synced: true };
         }
+
         if needs_root_sync {
             targets.push(Target::Root(self.shared.dir.clone()));
         }
@@ -78,17 +68,32 @@ impl LogWriter {
     pub(crate) fn sync_partitions(&mut self, partitions: &BTreeSet<TopicPartition>) -> Result<(), LogError> {
         let syncs = self.begin_syncs(partitions);
         let next = AtomicUsize::new(0);
-        let work = || std::iter::from_fn(|| syncs.get(next.fetch_add(1, Ordering::Relaxed))).try_for_each(LogSync::run);
+        let work = || run_shared(&syncs, &next);
         let thread_count = syncs.len().min(self.files.disk().concurrent_syncs_max());
         thread::scope(|scope| {
-            // If a thread cannot be started, the others do its share.
-            let spawn = |_| thread::Builder::new().name("log-sync".to_owned()).spawn_scoped(scope, work).ok();
-            let threads: Vec<_> = (1..thread_count).filter_map(spawn).collect();
-            let joined =
-                threads.into_iter().map(|thread| thread.join().unwrap_or_else(|p| std::panic::resume_unwind(p)));
-            work().and(joined.collect())
+            let mut helpers = Vec::new();
+            for _ in 1..thread_count {
+                let started = thread::Builder::new().name("log-sync".to_owned()).spawn_scoped(scope, work);
+                // If a thread cannot be started, the others do its share.
+                helpers.extend(started.ok());
+            }
+
+            let mut result = work();
+            for helper in helpers {
+                let helper_result = helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+                result = result.and(helper_result);
+            }
+            result
         })
     }
+}
+
+/// Runs syncs until none is left or one fails. `next` is the index of the first one that no thread has taken.
+fn run_shared(syncs: &[LogSync], next: &AtomicUsize) -> Result<(), LogError> {
+    while let Some(sync) = syncs.get(next.fetch_add(1, Ordering::Relaxed)) {
+        sync.run()?;
+    }
+    Ok(())
 }
 
 impl LogSync {

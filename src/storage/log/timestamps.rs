@@ -6,9 +6,8 @@
 //! bound, and at or above the log start offset. (Kafka may return an offset below the log start offset after
 //! `DeleteRecords`.)
 
-use super::batch::{BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
+use super::batch::{BatchPosition, BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
 use super::error::{LogError, ReadError};
-use super::index::IndexEntry;
 use super::partition::PartitionLog;
 use super::segment::Segment;
 use super::segment_info::LargestTimestamp;
@@ -65,9 +64,12 @@ impl PartitionLog {
                 if info.base_offset >= range.end {
                     break;
                 }
-                if info.largest.is_some_and(|largest| is_later(largest.timestamp)) {
-                    let record = self.largest_in(&segment, info.largest, range)?;
-                    best = record.filter(|record| is_later(record.timestamp)).or(best);
+                let Some(largest) = info.largest else { continue };
+                if is_later(largest.timestamp)
+                    && let Some(record) = self.largest_in(&segment, largest, range)?
+                    && is_later(record.timestamp)
+                {
+                    best = Some(record);
                 }
             }
             Ok(best)
@@ -103,32 +105,33 @@ impl PartitionLog {
         range: OffsetRange,
     ) -> Result<Option<TimestampOffset>, LogError> {
         let entry = segment.floor_of_timestamp(self.location(), timestamp)?;
-        self.scan(segment, position_of(segment, entry), range)?.first_at_least(timestamp)
+        self.scan(segment, segment.position_of(entry), range)?.first_at_least(timestamp)
     }
 
     /// Finds the record with the largest timestamp in the part of `segment` that lies within `range`.
     fn largest_in(
         &self,
         segment: &Segment,
-        largest: Option<LargestTimestamp>,
+        largest: LargestTimestamp,
         range: OffsetRange,
     ) -> Result<Option<TimestampOffset>, LogError> {
-        let Some(largest) = largest else { return Ok(None) };
         if range.start <= largest.batch_offset && largest.batch_offset < range.end {
             let file = segment.open(self.location())?;
             let (position, batch) = self.find_batch(segment, &file, largest.batch_offset)?;
             if batch.next_offset <= range.end {
                 let one_batch = OffsetRange { start: range.start, end: batch.next_offset };
-                return self.scan(segment, (position, batch.base_offset), one_batch)?.first_at_least(largest.timestamp);
+                let from = BatchPosition { position, offset: batch.base_offset };
+                return self.scan(segment, from, one_batch)?.first_at_least(largest.timestamp);
             }
         }
+
         // The batch with the segment's largest timestamp is outside the range, because it is deleted or not yet
         // visible.
         if range.start <= segment.base_offset() {
             return self.largest_before_end(segment, range);
         }
         let entry = segment.floor_of_offset(self.location(), range.start)?;
-        self.scan(segment, position_of(segment, entry), range)?.largest()
+        self.scan(segment, segment.position_of(entry), range)?.largest()
     }
 
     /// Finds the largest timestamp in a segment whose start is within `range` but whose end is not. The last index
@@ -136,11 +139,10 @@ impl PartitionLog {
     /// on are scanned.
     fn largest_before_end(&self, segment: &Segment, range: OffsetRange) -> Result<Option<TimestampOffset>, LogError> {
         let last_entry = segment.floor_of_offset(self.location(), range.end)?;
-        let largest_after_entry = self.scan(segment, position_of(segment, last_entry), range)?.largest()?;
+        let largest_after_entry = self.scan(segment, segment.position_of(last_entry), range)?.largest()?;
         let largest_before_entry = last_entry.largest_before;
-        if largest_before_entry.0 < 0
-            || largest_after_entry.is_some_and(|record| record.timestamp > largest_before_entry)
-        {
+        let is_largest_after_entry = largest_after_entry.is_some_and(|record| record.timestamp > largest_before_entry);
+        if largest_before_entry.0 < 0 || is_largest_after_entry {
             return Ok(largest_after_entry);
         }
         let record = self.first_record_from(segment, largest_before_entry, range)?;
@@ -150,13 +152,12 @@ impl PartitionLog {
     fn scan<'a>(
         &'a self,
         segment: &'a Segment,
-        from: (u64, Offset),
+        from: BatchPosition,
         range: OffsetRange,
     ) -> Result<RangeScan<'a>, LogError> {
         let file = segment.open(self.location())?;
-        let (position, offset) = from;
         let info = segment.info();
-        let walk = HeaderWalk::new(file, position, offset, info.bytes, WALK_WINDOW_BYTES);
+        let walk = HeaderWalk::new(file, from.position, from.offset, info.bytes, WALK_WINDOW_BYTES);
         Ok(RangeScan { log: self, segment, walk, end: info.next_offset, range })
     }
 }
@@ -182,7 +183,8 @@ impl RangeScan<'_> {
                     return Ok(None);
                 }
                 None if self.walk.offset() != self.end => {
-                    let (offset, position) = (self.walk.offset(), self.walk.position());
+                    let offset = self.walk.offset();
+                    let position = self.walk.position();
                     return Err(self.corruption_error(offset, position, "the last batch ends too early"));
                 }
                 next => return Ok(next),
@@ -192,8 +194,9 @@ impl RangeScan<'_> {
 
     /// Verifies the batch's checksum, so that a corrupt header is never trusted.
     fn verify_crc(&self, position: u64, span: &BatchSpan) -> Result<(), LogError> {
-        let is_valid = self.walk.has_valid_crc(position, span);
-        if is_valid.map_err(|error| error.in_file(&self.segment.log_path(self.log.dir())))? {
+        let checked = self.walk.has_valid_crc(position, span);
+        let is_valid = checked.map_err(|error| error.in_file(&self.segment.log_path(self.log.dir())))?;
+        if is_valid {
             return Ok(());
         }
         Err(self.corruption_error(span.base_offset, position, "the checksum of the batch is wrong"))
@@ -240,6 +243,7 @@ impl RangeScan<'_> {
         while let Some((position, batch)) = self.next()? {
             let timestamp_of = |best: Option<TimestampOffset>| best.map_or(TimestampMs(-1), |best| best.timestamp);
             if batch.max_timestamp > timestamp_of(best) {
+                // No record matches, so all of them are visited.
                 self.find_record(position, &batch, |record| {
                     if record.timestamp > timestamp_of(best) {
                         best = Some(record);
@@ -252,10 +256,6 @@ impl RangeScan<'_> {
         }
         Ok(best)
     }
-}
-
-fn position_of(segment: &Segment, entry: IndexEntry) -> (u64, Offset) {
-    (u64::from(entry.position), Offset(segment.base_offset().0 + i64::from(entry.relative_offset)))
 }
 
 /// Streams a batch's records and returns the first match at or after `start`. Memory use is independent of record size.

@@ -64,22 +64,33 @@ impl PartitionLog {
         let info = segment.info();
         let is_worthwhile = |freed: u64| freed >= FREED_BYTES_MIN.max(info.bytes.saturating_sub(freed) / copy_factor);
         if bounds.log_start > info.base_offset {
-            let (position, first) = self.find_batch(&segment, &segment.open(self.location())?, bounds.log_start)?;
-            if is_worthwhile(position) && !segment.is_closed() {
-                return Ok(Some(TrimStep::Roll(info.base_offset)));
-            } else if is_worthwhile(position) {
-                let is_durable = first.base_offset <= self.checkpointed_start();
-                let is_ready = is_durable && info.next_offset <= self.checkpointed_end();
-                return Ok(is_ready.then(|| TrimStep::Copy(info.bytes.saturating_sub(position))));
+            let file = segment.open(self.location())?;
+            let (position, first) = self.find_batch(&segment, &file, bounds.log_start)?;
+            if is_worthwhile(position) {
+                if !segment.is_closed() {
+                    return Ok(Some(TrimStep::Roll(info.base_offset)));
+                }
+                let is_start_durable = first.base_offset <= self.checkpointed_start();
+                let is_ready = is_start_durable && info.next_offset <= self.checkpointed_end();
+                if !is_ready {
+                    return Ok(None);
+                }
+                return Ok(Some(TrimStep::Copy(info.bytes.saturating_sub(position))));
             }
         }
+
         let expired_bytes = self.expired_bytes(&segment, retention, now)?;
         if !is_worthwhile(expired_bytes) {
             return Ok(None);
         }
-        let batch = self.batch_at(&segment, expired_bytes)?.filter(|(position, _)| is_worthwhile(*position));
-        let offset = batch.map(|(_, batch)| batch.base_offset).filter(|offset| *offset <= bounds.high_watermark);
-        Ok(offset.filter(|offset| *offset > bounds.log_start).map(TrimStep::RaiseLogStart))
+
+        let Some((position, first_kept)) = self.batch_at(&segment, expired_bytes)? else { return Ok(None) };
+        let new_start = first_kept.base_offset;
+        let is_readable = bounds.log_start < new_start && new_start <= bounds.high_watermark;
+        if !is_worthwhile(position) || !is_readable {
+            return Ok(None);
+        }
+        Ok(Some(TrimStep::RaiseLogStart(new_start)))
     }
 
     /// Replaces the first segment with a copy that omits the batches below the checkpointed log start offset. May block
@@ -89,29 +100,30 @@ impl PartitionLog {
     /// returning `false`.
     pub(crate) fn trim(&self, proceed: &dyn Fn(usize) -> bool) -> Result<(), TrimError> {
         let start = self.checkpointed_start();
-        let is_stable =
-            |segment: &Arc<Segment>| segment.is_closed() && segment.info().next_offset <= self.checkpointed_end();
-        let Some(original) = self.trimmable_segment(start).filter(is_stable) else { return Ok(()) };
-        let base_offset = self.find_batch(&original, &original.open(self.location())?, start)?.1.base_offset;
+        let Some(original) = self.trimmable_segment(start) else { return Ok(()) };
+        let is_stable = original.is_closed() && original.info().next_offset <= self.checkpointed_end();
+        if !is_stable {
+            return Ok(());
+        }
+
+        let (_, first_kept) = self.find_batch(&original, &original.open(self.location())?, start)?;
+        let base_offset = first_kept.base_offset;
         if base_offset == original.base_offset() {
             return Ok(());
         }
+
         let temp_path = unfinished_path(self.dir(), base_offset, FILE_NUMBER);
         let name = SegmentInfo::empty(base_offset).name();
-        let [path, index_path] = [FileKind::Log, FileKind::Index].map(|kind| name.path(self.dir(), kind));
-        let result = self.copy_from(&original, base_offset, &temp_path, proceed).and_then(|(info, entries)| {
-            let shared = self.location().shared;
-            // A missing or torn index is rebuilt on demand.
-            let _ = write_index_file(shared, &index_path, &index::encode(&info, &entries));
-            shared.disk.rename(&temp_path, &path).map_err(LogError::io("rename", &temp_path))?;
-            shared.disk.sync_dir(self.dir()).map_err(LogError::io("sync", self.dir()))?;
-            let is_replaced = self.replace_first_segment(&original, Arc::new(Segment::closed(shared.new_id(), info)));
-            if is_replaced { Ok(()) } else { Err(TrimError::Interrupted) }
-        });
+        let result = match self.copy_from(&original, base_offset, &temp_path, proceed) {
+            Ok((info, entries)) => self.install_copy(&original, &temp_path, info, &entries),
+            Err(error) => Err(error),
+        };
+
         let obsolete = match result {
             Ok(()) => vec![original.log_path(self.dir()), original.index_path(self.dir())],
-            Err(_) => vec![temp_path, path, index_path],
+            Err(_) => vec![temp_path, name.path(self.dir(), FileKind::Log), name.path(self.dir(), FileKind::Index)],
         };
+
         for path in obsolete {
             // Some of these files may not exist. Recovery removes any that cannot be removed now.
             let _ = self.location().shared.disk.remove_file(&path);
@@ -119,30 +131,55 @@ impl PartitionLog {
         result
     }
 
+    /// Gives the synced copy at `temp_path` its final name, and puts it in the place of `original`.
+    fn install_copy(
+        &self,
+        original: &Segment,
+        temp_path: &Path,
+        info: SegmentInfo,
+        entries: &[IndexEntry],
+    ) -> Result<(), TrimError> {
+        let shared = self.location().shared;
+        let path = info.name().path(self.dir(), FileKind::Log);
+        let index_path = info.name().path(self.dir(), FileKind::Index);
+        // A missing or torn index is rebuilt on demand.
+        let _ = write_index_file(shared, &index_path, &index::encode(&info, entries));
+        shared.disk.rename(temp_path, &path).map_err(LogError::io("rename", temp_path))?;
+        shared.disk.sync_dir(self.dir()).map_err(LogError::io("sync", self.dir()))?;
+
+        let is_replaced = self.replace_first_segment(original, Arc::new(Segment::closed(shared.new_id(), info)));
+        if is_replaced { Ok(()) } else { Err(TrimError::Interrupted) }
+    }
+
     /// The log's first segment, if it contains `offset` and has never been compacted.
     fn trimmable_segment(&self, offset: Offset) -> Option<Arc<Segment>> {
         let segment = self.segments().into_iter().next()?;
         let info = segment.info();
-        (!info.is_compacted() && (info.base_offset..info.next_offset).contains(&offset)).then_some(segment)
+        let contains_offset = (info.base_offset..info.next_offset).contains(&offset);
+        if contains_offset && !info.is_compacted() { Some(segment) } else { None }
     }
 
     /// The number of bytes at the start of the first segment that retention allows to be deleted.
     fn expired_bytes(&self, segment: &Segment, retention: Retention, now: TimestampMs) -> Result<u64, LogError> {
         let by_size = retention.bytes.map_or(0, |bytes| self.size_bytes().saturating_sub(bytes));
-        let oldest_kept = retention.ms.map(|ms| now.0.saturating_sub(ms));
-        let by_time = match oldest_kept.filter(|oldest| (0..*oldest).contains(&segment.info().first_timestamp.0)) {
-            Some(oldest) => segment.floor_of_timestamp(self.location(), TimestampMs(oldest))?.position,
-            None => 0,
-        };
+        let Some(retention_ms) = retention.ms else { return Ok(by_size) };
+
+        let oldest_kept = now.0.saturating_sub(retention_ms);
+        let is_first_batch_expired = (0..oldest_kept).contains(&segment.info().first_timestamp.0);
+        if !is_first_batch_expired {
+            return Ok(by_size);
+        }
+        let by_time = segment.floor_of_timestamp(self.location(), TimestampMs(oldest_kept))?.position;
         Ok(by_size.max(by_time.into()))
     }
 
     /// Returns the start position and span of the batch that contains the byte at `position`.
     fn batch_at(&self, segment: &Segment, position: u64) -> Result<Option<(u64, BatchSpan)>, LogError> {
         let entry = segment.floor_of_position(self.location(), position)?;
-        let offset = Offset(segment.base_offset().0 + i64::from(entry.relative_offset));
-        let (file, end) = (segment.open(self.location())?, segment.info().bytes);
-        let mut walk = HeaderWalk::new(file, entry.position.into(), offset, end, WALK_WINDOW_BYTES);
+        let start = segment.position_of(entry);
+        let file = segment.open(self.location())?;
+        let end = segment.info().bytes;
+        let mut walk = HeaderWalk::new(file, start.position, start.offset, end, WALK_WINDOW_BYTES);
         loop {
             let batch = walk.next().map_err(|error| error.in_file(&segment.log_path(self.dir())))?;
             if batch.is_none() || walk.position() > position {
@@ -159,13 +196,18 @@ impl PartitionLog {
         path: &Path,
         proceed: &dyn Fn(usize) -> bool,
     ) -> Result<(SegmentInfo, Vec<IndexEntry>), TrimError> {
-        let (disk, source) = (&*self.location().shared.disk, original.log_path(self.dir()));
+        let disk = &*self.location().shared.disk;
+        let source = original.log_path(self.dir());
         let mut batches = BatchReader::open(disk, &source, original.info())?;
         let file = disk.open(path, OpenMode::CreateNew).map_err(LogError::io("create", path))?;
-        let (mut info, mut entries, mut pending) = (SegmentInfo::empty(base_offset), Vec::new(), Vec::new());
+        let mut info = SegmentInfo::empty(base_offset);
+        let mut entries = Vec::new();
+        let mut pending = Vec::new();
         let end = original.info().next_offset;
-        while let Some(batch) = batches.next(&|_| if proceed(0) { Ok(()) } else { Err(TrimError::Interrupted) })? {
-            let (offset, position) = (batch.header.base_offset, batch.position);
+        let before_read = |_| if proceed(0) { Ok(()) } else { Err(TrimError::Interrupted) };
+        while let Some(batch) = batches.next(&before_read)? {
+            let offset = batch.header.base_offset;
+            let position = batch.position;
             if offset < base_offset {
                 continue;
             }
@@ -182,6 +224,7 @@ impl PartitionLog {
                 pending.clear();
             }
         }
+
         if let Some(modified) = batches.modified() {
             // Retention uses the modification time for records without a timestamp. If setting it fails, they are only
             // retained longer.

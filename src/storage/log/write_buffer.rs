@@ -2,11 +2,11 @@
 //! accumulated for one large write, and a background thread can do it.
 
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 
-use super::lock;
 use crate::storage::disk::{DiskFile, WRITEBACK_BYTES};
 use crate::types::TimestampMs;
 
@@ -58,19 +58,19 @@ impl BackgroundWrite {
     /// Writes the batches. After a failure they stay buffered, and the next write gets the error.
     pub(crate) fn run(self) {
         if let Err(error) = self.batches.write(&*self.file) {
-            lock(&self.batches.buffer.buffered).error = Some(error);
+            self.batches.buffer.buffered.lock().error = Some(error);
         }
     }
 }
 
 impl Unwritten {
     pub(super) fn mark_queued(&self) {
-        lock(&self.buffer.buffered).queued_end = self.end;
+        self.buffer.buffered.lock().queued_end = self.end;
     }
 
     /// Writes the batches, and starts write-back once enough bytes have been written.
     pub(super) fn write(&self, file: &dyn DiskFile) -> io::Result<()> {
-        let mut unflushed_bytes = lock(&self.buffer.writing);
+        let mut unflushed_bytes = self.buffer.writing.lock();
         *unflushed_bytes += self.write_rest(file)?;
         if *unflushed_bytes >= WRITEBACK_BYTES {
             let bytes = std::mem::take(&mut *unflushed_bytes);
@@ -82,7 +82,7 @@ impl Unwritten {
     /// Like [`Unwritten::write`], for a caller that syncs the file next. Starting write-back for synced pages would evict
     /// them from the page cache.
     pub(super) fn write_before_sync(&self, file: &dyn DiskFile) -> io::Result<()> {
-        let mut unflushed_bytes = lock(&self.buffer.writing);
+        let mut unflushed_bytes = self.buffer.writing.lock();
         *unflushed_bytes = 0;
         self.write_rest(file).map(drop)
     }
@@ -90,7 +90,7 @@ impl Unwritten {
     /// Syncs the file after [`Unwritten::write_before_sync`], unless a sync for other batches has covered these too. The
     /// batches that were written during one sync thus share the next.
     pub(super) fn sync(&self, file: &dyn DiskFile) -> io::Result<()> {
-        let buffered = lock(&self.buffer.buffered);
+        let buffered = self.buffer.buffered.lock();
         if buffered.synced_end >= self.end {
             return Ok(());
         }
@@ -98,20 +98,29 @@ impl Unwritten {
         let written_end = buffered.position;
         drop(buffered);
         file.sync_data()?;
-        lock(&self.buffer.buffered).synced_end = written_end;
+        self.buffer.buffered.lock().synced_end = written_end;
         Ok(())
     }
 
     /// Writes the batches that no other thread has written, and returns their size. The caller holds the `writing` lock.
     fn write_rest(&self, file: &dyn DiskFile) -> io::Result<u64> {
-        let mut buffered = lock(&self.buffer.buffered);
-        buffered.error.take().map_or(Ok(()), Err)?;
-        let (start, mut end) = (buffered.position, buffered.position);
-        let is_included = |batch: &&Bytes| {
+        let mut buffered = self.buffer.buffered.lock();
+        if let Some(error) = buffered.error.take() {
+            return Err(error);
+        }
+
+        let start = buffered.position;
+        let mut end = start;
+        let mut batches = Vec::new();
+        for batch in &buffered.batches {
             end += batch.len() as u64;
-            end <= self.end
-        };
-        let batches: Vec<_> = buffered.batches.iter().take_while(is_included).cloned().collect();
+            let is_included = end <= self.end;
+            if !is_included {
+                break;
+            }
+            batches.push(batch.clone());
+        }
+
         drop(buffered);
         // Join small batches into one write, but do not copy large ones.
         let is_small = |batch: &Bytes| (batch.len() as u64) < WRITEBACK_BYTES / 2;
@@ -121,7 +130,8 @@ impl Unwritten {
             file.write_all_at(&joined, start + bytes)?;
             bytes += joined.len() as u64;
         }
-        let mut buffered = lock(&self.buffer.buffered);
+
+        let mut buffered = self.buffer.buffered.lock();
         buffered.batches = buffered.batches.split_off(batches.len());
         buffered.position += bytes;
         buffered.bytes -= bytes;
@@ -132,7 +142,7 @@ impl Unwritten {
 impl WriteBuffer {
     /// Adds the batch that belongs at `position`.
     pub(super) fn push(&self, position: u64, batch: Bytes) {
-        let mut buffered = lock(&self.buffered);
+        let mut buffered = self.buffered.lock();
         if buffered.batches.is_empty() {
             buffered.position = position;
         }
@@ -143,29 +153,33 @@ impl WriteBuffer {
 
     /// Whether enough is buffered for a large write, and no background write is queued.
     pub(super) fn is_due(&self) -> bool {
-        let buffered = lock(&self.buffered);
+        let buffered = self.buffered.lock();
         buffered.bytes >= WRITEBACK_BYTES && !buffered.is_queued()
     }
 
     /// The batches that are buffered now, if there are any.
     pub(super) fn unwritten(self: &Arc<Self>) -> Option<Unwritten> {
-        let buffered = lock(&self.buffered);
-        (buffered.bytes > 0).then(|| Unwritten { buffer: Arc::clone(self), end: buffered.position + buffered.bytes })
+        let buffered = self.buffered.lock();
+        if buffered.bytes == 0 {
+            return None;
+        }
+        Some(Unwritten { buffer: Arc::clone(self), end: buffered.position + buffered.bytes })
     }
 
     /// Whether a background write has been queued and has not succeeded yet.
     pub(super) fn is_queued(&self) -> bool {
-        lock(&self.buffered).is_queued()
+        self.buffered.lock().is_queued()
     }
 
     /// Fills the part of `out` that is buffered, where `out` starts at file position `start`. Returns the length of the
     /// part before it, which must be read from the file.
     fn read(&self, out: &mut [u8], start: u64) -> io::Result<usize> {
-        let buffered = lock(&self.buffered);
+        let buffered = self.buffered.lock();
         let end = start.saturating_add(out.len() as u64);
         if buffered.batches.is_empty() || end <= buffered.position {
             return Ok(out.len());
         }
+
         let in_file = usize::try_from(buffered.position.saturating_sub(start)).unwrap_or(out.len());
         let mut skip = usize::try_from(start.saturating_sub(buffered.position)).unwrap_or(usize::MAX);
         let mut rest = out.get_mut(in_file..).unwrap_or_default();
@@ -188,10 +202,11 @@ pub(super) struct BufferedFile {
 impl DiskFile for BufferedFile {
     fn read_exact_at(&self, out: &mut [u8], position: u64) -> io::Result<()> {
         let in_file = self.buffer.read(out, position)?;
-        match out.get_mut(..in_file) {
-            Some(head @ [_, ..]) => self.file.read_exact_at(head, position),
-            _ => Ok(()),
+        if in_file == 0 {
+            return Ok(());
         }
+        let (head, _) = out.split_at_mut(in_file);
+        self.file.read_exact_at(head, position)
     }
 
     fn write_all_at(&self, _: &[u8], _: u64) -> io::Result<()> {
@@ -199,7 +214,7 @@ impl DiskFile for BufferedFile {
     }
 
     fn len(&self) -> io::Result<u64> {
-        let buffered = lock(&self.buffer.buffered);
+        let buffered = self.buffer.buffered.lock();
         if buffered.batches.is_empty() { self.file.len() } else { Ok(buffered.position + buffered.bytes) }
     }
 

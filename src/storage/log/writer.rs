@@ -11,17 +11,14 @@ use tracing::warn;
 use super::batch::BatchSpan;
 use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
 use super::error::LogError;
-use super::flush::Flush;
 use super::manifest::{Manifest, Slot};
 use super::partition::PartitionLog;
-use super::recovery::{self, DirStatus, RecoveredOffsets};
 use super::segment::{Segment, write_index_file};
 use super::segment_info::SegmentInfo;
-use super::sync::SyncState;
-use super::tail::{TailBudget, weight_of};
+use super::tail_budget::{TailBudget, weight_of};
 use super::write_buffer::BackgroundWrite;
 use super::writer_files::WriterFiles;
-use super::{LogOptions, Logs, Shared, write};
+use super::{Logs, Shared};
 use crate::storage::disk::{Disk, OpenMode, is_out_of_space};
 use crate::types::{Lsn, Offset, TimestampMs, TopicId, TopicPartition};
 
@@ -85,6 +82,25 @@ pub(super) struct WriterPartition {
     pub(super) synced: SyncState,
 }
 
+/// How much of a partition is durable once the syncs that [`LogWriter::begin_syncs`] has returned so far have run.
+#[derive(Default)]
+pub(super) struct SyncState {
+    /// The log end offset at the last sync.
+    pub(super) end: Offset,
+    /// Whether the directory was synced after its last segment was created.
+    pub(super) is_dir_synced: bool,
+    /// Whether the directory's own entry in the root directory was synced.
+    pub(super) is_dir_entry_synced: bool,
+}
+
+/// When a partition's buffered batches are written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Flush {
+    Now,
+    /// On the background thread, unless there is none or its queue is full.
+    Soon,
+}
+
 /// The segment that receives appends.
 pub(super) struct ActiveSegment {
     pub(super) segment: Arc<Segment>,
@@ -94,22 +110,6 @@ pub(super) struct ActiveSegment {
 }
 
 impl LogWriter {
-    /// Opens all logs and truncates each to its durable log end offset. If corruption is found, nothing on disk is
-    /// changed.
-    ///
-    /// `checkpoint` is the LSN of the KV store's checkpoint. The log start offsets in `recovered` are
-    /// as of the end of the journal, because the segments below them may already be deleted. `dir_status` reports each
-    /// partition's status in the cluster metadata as of the end of the journal. Before anything is read, the caller
-    /// must replay the appends that the journal holds after the checkpoint.
-    pub(crate) fn open(
-        options: &LogOptions,
-        checkpoint: Lsn,
-        recovered: impl Iterator<Item = RecoveredOffsets>,
-        dir_status: &dyn Fn(TopicPartition) -> DirStatus,
-    ) -> Result<(Self, Arc<Logs>), LogError> {
-        recovery::open(options, checkpoint, recovered, dir_status)
-    }
-
     /// Makes appends and checkpoints write through `disk`, another view of the same files. Readers and compaction keep
     /// using the original disk.
     pub(crate) fn set_write_disk(&mut self, disk: Arc<dyn Disk>) {
@@ -120,9 +120,8 @@ impl LogWriter {
     /// creates a new segment, so this never creates an empty one. The roll is not persisted: a restart before the next
     /// append reopens the segment.
     pub(crate) fn roll(&mut self, partition: TopicPartition, base_offset: Offset) -> Result<(), LogError> {
-        let active = self.partitions.get(&partition).and_then(|entry| entry.active.as_ref());
-        let info = active.map(|active| active.segment.info());
-        if info.is_some_and(|info| info.base_offset == base_offset && info.bytes > 0) {
+        let Some(info) = self.active_segment(partition).map(Segment::info) else { return Ok(()) };
+        if info.base_offset == base_offset && info.bytes > 0 {
             self.close_active(partition)?;
         }
         Ok(())
@@ -157,12 +156,14 @@ impl LogWriter {
         if span.bytes as usize != batch.len() {
             return Err(LogError::InvalidBatch { partition, reason: "its length field does not match its size" });
         }
+
         let expected = self.next_offset(partition);
         for got in [base_offset, span.base_offset] {
             if got != expected {
                 return Err(LogError::OutOfOrder { partition, expected, got });
             }
         }
+
         let segment = self.segment_for(partition, &span, settings, now)?;
         let position = segment.info().bytes;
         segment.buffer.push(position, batch.clone());
@@ -176,6 +177,7 @@ impl LogWriter {
             // Retention dates a batch without a timestamp by its file's modification time.
             self.flush(partition, Flush::Now)?;
         }
+
         self.limit_buffers(weight_of(batch))?;
         let position = u32::try_from(position).expect("a segment rolls before it reaches 2 GiB");
         Ok(BatchLocation { segment: segment.base_offset(), position })
@@ -221,14 +223,17 @@ impl LogWriter {
     /// Readers that have a file open can keep reading it.
     pub(crate) fn delete_topic(&mut self, topic_id: TopicId) {
         {
-            let mut partitions = write(&self.logs.partitions);
+            let mut partitions = self.logs.partitions.write();
             let deleted: Vec<_> = partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
             // Go through the readers' map rather than `self.partitions`, which lacks the empty logs that readers have
             // created.
-            for log in deleted.iter().filter_map(|partition| partitions.remove(partition)) {
-                log.mark_deleted();
+            for partition in deleted {
+                if let Some(log) = partitions.remove(&partition) {
+                    log.mark_deleted();
+                }
             }
         }
+
         let deleted: Vec<_> = self.partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
         for partition in deleted {
             let Some(entry) = self.partitions.remove(&partition) else { continue };
@@ -265,10 +270,13 @@ impl LogWriter {
         // The checkpoint writes the buffered batches itself, after its deletions have freed disk space.
         let mut files = self.files.take_dirty();
         for entry in self.buffered.iter().filter_map(|partition| self.partitions.get(partition)) {
-            if let Some(active) = entry.active.as_ref().filter(|active| active.segment.buffer.unwritten().is_some()) {
+            if let Some(active) = &entry.active
+                && active.segment.buffer.unwritten().is_some()
+            {
                 files.insert(active.segment.id, self.files.for_sync(&entry.log, &active.segment));
             }
         }
+
         let dirty_dirs = std::mem::take(&mut self.dirty_dirs);
         let entries = dirty_dirs.iter().filter_map(|partition| self.partitions.get(partition));
         let dirs = entries.map(|entry| Arc::clone(&entry.log)).collect();
@@ -344,6 +352,7 @@ impl LogWriter {
             self.files.disk().create_dir_all(log.dir()).map_err(LogError::io("create", log.dir()))?;
             self.is_root_dirty = true;
         }
+
         self.dirty_dirs.insert(partition);
         let segment = Arc::new(Segment::new(self.shared.new_id(), base_offset, now));
         self.files.open(&log, &segment, OpenMode::CreateNew)?;
@@ -353,6 +362,7 @@ impl LogWriter {
         entry.has_dir = true;
         entry.synced.is_dir_synced = false;
         entry.active = Some(ActiveSegment { segment: Arc::clone(&segment), active_since: Some(now) });
+
         // Batches replayed from the journal at startup may already be below the log start offset.
         self.drop_below_start(partition);
         Ok(segment)
@@ -363,6 +373,7 @@ impl LogWriter {
         let Some(entry) = self.partitions.get_mut(&partition) else { return Ok(()) };
         let Some(ActiveSegment { segment, .. }) = entry.active.take() else { return Ok(()) };
         self.files.finish(segment.id);
+
         // Readers use the in-memory entries until `close`, so they never see a half-written index file. The in-memory
         // index is incomplete if the segment was recovered and none of its batches from before the restart has been
         // read. In that case the first reader that needs the index builds it, which keeps that work off the writer
@@ -424,6 +435,7 @@ fn should_roll(
     let is_full = info.bytes + u64::from(batch.bytes) > u64::from(segment_bytes);
     let last_relative_offset = batch.next_offset.0 - 1 - info.base_offset.0;
     let offset_overflows = i32::try_from(last_relative_offset).is_err();
+
     // Use record timestamps, so that replaying the journal rolls at the same offsets.
     let age_ms = if info.first_timestamp.0 >= 0 {
         batch.max_timestamp.0.saturating_sub(info.first_timestamp.0)

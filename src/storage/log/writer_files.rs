@@ -70,6 +70,7 @@ impl DirtyFile {
                 opened => opened.map_err(LogError::io("open", &self.path))?,
             },
         };
+
         let synced = match &self.unwritten {
             Some(batches) => {
                 batches.write_before_sync(&*file).map_err(LogError::io("write", &self.path))?;
@@ -83,7 +84,8 @@ impl DirtyFile {
 
 impl WriterFiles {
     pub(super) fn new(disk: Arc<dyn Disk>, open_max: usize) -> Self {
-        let (files, open_by_use) = (BTreeMap::new(), BTreeMap::new());
+        let files = BTreeMap::new();
+        let open_by_use = BTreeMap::new();
         Self { disk, open_max: open_max.max(1), files, open_by_use, clock: 0 }
     }
 
@@ -122,7 +124,8 @@ impl WriterFiles {
     ) -> Result<Arc<dyn DiskFile>, LogError> {
         let path = segment.log_path(log.dir());
         let file = self.disk.open(&path, mode).map_err(LogError::io("open", &path))?;
-        self.insert(segment.id, DirtyFile::of_segment(log, segment, Some(Arc::clone(&file))), true);
+        let dirty = DirtyFile::of_segment(log, segment, Some(Arc::clone(&file)));
+        self.insert(segment.id, dirty);
         Ok(file)
     }
 
@@ -135,7 +138,7 @@ impl WriterFiles {
     /// Tracks a completely written index file until the next checkpoint.
     pub(super) fn add_index(&mut self, id: u64, log: &Arc<PartitionLog>, path: PathBuf, file: Arc<dyn DiskFile>) {
         let index = DirtyFile { log: Arc::clone(log), path, handle: Some(file), segment: None, unwritten: None };
-        self.insert(id, index, false);
+        self.insert(id, index);
     }
 
     /// Records that the file will not be written to again.
@@ -158,12 +161,16 @@ impl WriterFiles {
         let dirty = self.files.iter().filter(|(_, entry)| entry.is_dirty);
         let dirty = dirty.map(|(id, entry)| (*id, entry.file.clone())).collect();
         self.files.retain(|_, entry| entry.is_active && entry.file.handle.is_some());
-        self.files.values_mut().for_each(|entry| entry.is_dirty = false);
+        for entry in self.files.values_mut() {
+            entry.is_dirty = false;
+        }
         self.open_by_use.retain(|_, id| self.files.contains_key(id));
         dirty
     }
 
-    fn insert(&mut self, id: u64, file: DirtyFile, is_active: bool) {
+    fn insert(&mut self, id: u64, file: DirtyFile) {
+        // An index is complete when it is added.
+        let is_active = file.segment.is_some();
         self.forget(id);
         if self.open_by_use.len() >= self.open_max {
             self.close_oldest();

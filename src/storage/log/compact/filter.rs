@@ -13,14 +13,21 @@ enum Retained {
     Nothing,
 }
 
+/// Whether a rewrite sets the delete horizon of tombstones.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Horizons {
+    Set,
+    /// Required while an earlier part of the log is waiting to be rewritten, because that part may still hold records
+    /// that the tombstones delete.
+    Defer,
+}
+
 /// Applies the marks to batches: removes obsolete records and sets delete horizons.
 #[derive(Clone, Copy)]
 pub(super) struct Filter<'a> {
     pub(super) run: &'a CompactionRun<'a>,
     pub(super) marks: &'a Marks,
-    /// Whether to set the delete horizon of tombstones. Must be `false` while an earlier part of the log is waiting to
-    /// be rewritten, because that part may still hold records that the tombstones delete.
-    pub(super) sets_horizons: bool,
+    pub(super) horizons: Horizons,
 }
 
 impl Filter<'_> {
@@ -50,17 +57,18 @@ impl Filter<'_> {
     }
 
     fn filter_batch(&self, batch: &Batch<'_>, ordinal: Ordinal) -> Result<Retained, BatchError> {
-        let (run, header) = (self.run, &batch.header);
+        let run = self.run;
+        let header = &batch.header;
         let end = ordinal.after(header).record;
         let obsolete_count = self.marks.obsolete.count(ordinal.record..end);
         if obsolete_count == end - ordinal.record {
             return Ok(Retained::Nothing);
         }
+
         let is_kept = |index: u32| !self.marks.obsolete.contains(ordinal.record + u64::from(index));
-        let needs_horizon = self.sets_horizons
-            && self.marks.needs_horizon.contains(ordinal.batch)
-            && run.is_before_skipped(header.base_offset)
-            && (obsolete_count == 0 || self.keeps_a_tombstone(batch, &is_kept)?);
+        let may_set_horizon = self.horizons == Horizons::Set && run.is_before_skipped(header.base_offset);
+        let lacks_horizon = may_set_horizon && self.marks.needs_horizon.contains(ordinal.batch);
+        let needs_horizon = lacks_horizon && (obsolete_count == 0 || self.keeps_a_tombstone(batch, &is_kept)?);
         if obsolete_count == 0 && !needs_horizon {
             return Ok(Retained::All);
         }

@@ -26,10 +26,11 @@ impl CompactionRun<'_> {
         self.count_written(output.take_written_bytes());
         let (finished, mut log_file) = output.finish()?;
         let info = finished.info;
-        let old = prefix.map(|(kept, _)| SegmentInfo { next_offset: info.next_offset, ..*kept });
-        if let Some(old) = &old {
-            self.remove_leftovers(old)?;
+        let original_of = |prefix: &SegmentInfo| SegmentInfo { next_offset: info.next_offset, ..*prefix };
+        if let Some((prefix, _)) = prefix {
+            self.remove_leftovers(&original_of(prefix))?;
         }
+
         let mut index_file = TempFile::adopt(self.disk(), self.path_of(&info, FileKind::Index));
         self.write_index(&info, &finished.entries)?;
         log_file.rename(self.path_of(&info, FileKind::Log))?;
@@ -38,10 +39,11 @@ impl CompactionRun<'_> {
             log_file.keep();
             index_file.keep();
         };
-        match old.zip(prefix) {
+
+        match prefix {
             None => self.replace(&info, keep_files)?,
-            Some((old, (prefix, entries))) => {
-                self.rename(&old, &[*prefix, info], keep_files)?;
+            Some((prefix, entries)) => {
+                self.rename(&original_of(prefix), &[*prefix, info], keep_files)?;
                 self.truncate(prefix)?;
                 self.write_optional_index(prefix, entries);
             }
@@ -55,7 +57,8 @@ impl CompactionRun<'_> {
         let file = self.disk().open(&path, OpenMode::Read).map_err(LogError::io("open", &path))?;
         let mut walk = HeaderWalk::new(file, 0, old.base_offset, old.bytes, WALK_WINDOW_BYTES);
         let mut info = SegmentInfo { compactions: 1, ..SegmentInfo::empty(old.base_offset) };
-        let (mut entries, interval) = (Vec::new(), self.index_interval(old.bytes));
+        let mut entries = Vec::new();
+        let interval = self.index_interval(old.bytes);
         while let Some((_, span)) = walk.next().map_err(|error| error.in_file(&path))? {
             index::note_batch(&mut entries, &info, &span, interval);
             info.add(&span);
@@ -67,8 +70,8 @@ impl CompactionRun<'_> {
 
     /// Replaces the segments that `new` covers and removes their files. Calls `keep_files` once readers may use `new`.
     fn replace(&self, new: &SegmentInfo, keep_files: impl FnOnce()) -> Result<(), CompactionError> {
-        let replaced =
-            self.log.begin_replacement().commit(self.segments_of(&[*new])).ok_or(CompactionError::Aborted)?;
+        let replacement = self.log.begin_replacement();
+        let replaced = replacement.commit(self.segments_of(&[*new])).ok_or(CompactionError::Aborted)?;
         keep_files();
         self.log.with_tail(|tail| tail.forget_below(new.next_offset));
         for segment in replaced {
@@ -81,7 +84,8 @@ impl CompactionRun<'_> {
     /// log depends on the files of the other new segments.
     fn rename(&self, old: &SegmentInfo, new: &[SegmentInfo], keep_files: impl FnOnce()) -> Result<(), CompactionError> {
         let first = new.first().expect("a segment is replaced by at least one");
-        let (from, to) = (self.path_of(old, FileKind::Log), self.path_of(first, FileKind::Log));
+        let from = self.path_of(old, FileKind::Log);
+        let to = self.path_of(first, FileKind::Log);
         let replacement = self.log.begin_replacement();
         let mut sync_result = Ok(());
         if from != to {
@@ -89,6 +93,7 @@ impl CompactionRun<'_> {
             // Commit the replacement even if the sync fails, because the file already has its new name.
             sync_result = self.sync_directory();
         }
+
         if replacement.commit(self.segments_of(new)).is_none() {
             if from != to {
                 // Retention dropped the segment in the meantime. It only knows the file's old name, so remove the
@@ -97,6 +102,7 @@ impl CompactionRun<'_> {
             }
             return Err(CompactionError::Aborted);
         }
+
         keep_files();
         self.log.with_tail(|tail| tail.forget_below(old.next_offset));
         self.remove(&self.path_of(old, FileKind::Index));
@@ -110,7 +116,9 @@ impl CompactionRun<'_> {
         file.set_len(prefix.bytes).map_err(LogError::io("truncate", &path))?;
         // Retention uses the modification time for records without a timestamp. If restoring it fails, they are only
         // retained longer.
-        let _ = modified.and_then(|time| file.set_modified(time));
+        if let Ok(time) = modified {
+            let _ = file.set_modified(time);
+        }
         file.sync_data().map_err(LogError::io("sync", &path))
     }
 
@@ -133,7 +141,8 @@ impl CompactionRun<'_> {
     }
 
     fn write_index(&self, info: &SegmentInfo, entries: &[IndexEntry]) -> Result<(), LogError> {
-        let (path, bytes) = (self.path_of(info, FileKind::Index), index::encode(info, entries));
+        let path = self.path_of(info, FileKind::Index);
+        let bytes = index::encode(info, entries);
         let file = write_index_file(self.log.location().shared, &path, &bytes);
         file.and_then(|file| file.sync_data()).map_err(LogError::io("write", &path))?;
         self.count_written(bytes.len() as u64);
@@ -143,13 +152,17 @@ impl CompactionRun<'_> {
     /// Writes the index of a segment that is already in the log, if there is disk space for it. Errors are ignored,
     /// because a missing index is rebuilt when a reader needs it.
     fn write_optional_index(&self, info: &SegmentInfo, entries: &[IndexEntry]) {
-        if size_of_val(entries) as u64 <= self.space_guard().limit() && self.write_index(info, entries).is_err() {
+        if size_of_val(entries) as u64 > self.space_guard().limit() {
+            return;
+        }
+        if self.write_index(info, entries).is_err() {
             self.remove(&self.path_of(info, FileKind::Index));
         }
     }
 
     fn segments_of(&self, infos: &[SegmentInfo]) -> Vec<Arc<Segment>> {
-        infos.iter().map(|info| Arc::new(Segment::closed(self.log.location().shared.new_id(), *info))).collect()
+        let shared = self.log.location().shared;
+        infos.iter().map(|info| Arc::new(Segment::closed(shared.new_id(), *info))).collect()
     }
 
     fn remove_files(&self, info: &SegmentInfo) {

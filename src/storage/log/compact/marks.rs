@@ -31,10 +31,12 @@ impl BitSet {
     }
 
     pub(super) fn insert(&mut self, number: u64) {
-        let word = usize::try_from(number / WORD_BITS).ok().filter(|_| number < self.len);
-        if let Some(word) = word.and_then(|word| self.words.get_mut(word)) {
-            *word |= 1 << (number % WORD_BITS);
+        if number >= self.len {
+            return;
         }
+        let index = usize::try_from(number / WORD_BITS).expect("the index is below the number of words");
+        let word = self.words.get_mut(index).expect("the words hold `len` bits");
+        *word |= 1 << (number % WORD_BITS);
     }
 
     pub(super) fn contains(&self, number: u64) -> bool {
@@ -45,15 +47,19 @@ impl BitSet {
     pub(super) fn count(&self, Range { mut start, end }: Range<u64>) -> u64 {
         let mut count = 0;
         while start < end {
-            let len = (WORD_BITS - start % WORD_BITS).min(end - start);
-            count += u64::from(((self.word_of(start) >> (start % WORD_BITS)) << (WORD_BITS - len)).count_ones());
+            let first_bit = start % WORD_BITS;
+            let len = (WORD_BITS - first_bit).min(end - start);
+            // Shift out the bits below the range, and then those above it.
+            let bits_in_range = (self.word_of(start) >> first_bit) << (WORD_BITS - len);
+            count += u64::from(bits_in_range.count_ones());
             start += len;
         }
         count
     }
 
     fn word_of(&self, number: u64) -> u64 {
-        usize::try_from(number / WORD_BITS).ok().and_then(|word| self.words.get(word)).copied().unwrap_or(0)
+        let Ok(index) = usize::try_from(number / WORD_BITS) else { return 0 };
+        self.words.get(index).copied().unwrap_or(0)
     }
 }
 

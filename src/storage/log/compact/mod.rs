@@ -179,15 +179,17 @@ impl PartitionLog {
             proceed,
             hash_seeds: Default::default(),
             unreported_bytes: Cell::new(0),
-            skipped_from: Cell::new(Offset(i64::MAX)),
+            skipped_from: Cell::new(None),
         };
+
         let result = run.compact(&plan.segments, plan.txns);
         run.report_written();
         let was_first_segment_live = plan.log_start < first.next_offset;
         let is_first_segment_deleted = was_first_segment_live && self.bounds().log_start >= first.next_offset;
-        result.map_err(
-            |error| if self.is_deleted() || is_first_segment_deleted { CompactionError::Aborted } else { error },
-        )
+        if result.is_err() && (self.is_deleted() || is_first_segment_deleted) {
+            return Err(CompactionError::Aborted);
+        }
+        result
     }
 
     /// Plans a compaction and runs it at once.
@@ -214,13 +216,24 @@ impl PartitionLog {
         // truncate the log.
         let end = self.bounds().last_stable_offset.min(self.checkpointed_end());
         let lag_ms = settings.min_compaction_lag_ms;
-        let is_cleanable = |segment: &&Arc<Segment>| {
-            let is_old_enough = || lag_ms <= 0 || self.last_timestamp_of(segment).0 <= now.0.saturating_sub(lag_ms);
-            segment.is_closed()
-                && segment.info().next_offset <= end
-                && (segment.info().is_compacted() || is_old_enough())
-        };
-        self.segments().iter().take_while(is_cleanable).map(|segment| segment.info()).collect()
+        let is_old_enough =
+            |segment: &Segment| lag_ms <= 0 || self.last_timestamp_of(segment).0 <= now.0.saturating_sub(lag_ms);
+
+        let mut cleanable = Vec::new();
+        for segment in &self.segments() {
+            if !segment.is_closed() {
+                break;
+            }
+            let info = segment.info();
+            if info.next_offset > end {
+                break;
+            }
+            if !info.is_compacted() && !is_old_enough(segment) {
+                break;
+            }
+            cleanable.push(info);
+        }
+        cleanable
     }
 }
 
@@ -261,9 +274,9 @@ struct CompactionRun<'a> {
     hash_seeds: [RandomState; 2],
     /// Bytes written since the last `Progress::Written` report.
     unreported_bytes: Cell<u64>,
-    /// The lowest offset that could not be compacted, or `i64::MAX` if there is none. Obsolete records may remain from
-    /// this offset on, so later tombstones must be retained.
-    skipped_from: Cell<Offset>,
+    /// The lowest offset that could not be compacted, if any. Obsolete records may remain from this offset on, so later
+    /// tombstones must be retained.
+    skipped_from: Cell<Option<Offset>>,
 }
 
 impl CompactionRun<'_> {
@@ -309,7 +322,8 @@ impl CompactionRun<'_> {
     /// copy would otherwise not fit in memory.
     fn index_interval(&self, bytes: u64) -> u32 {
         let entries_max = (self.settings.memory_bytes / 4 / size_of::<IndexEntry>()).max(1024);
-        self.settings.index_interval_bytes.max(u32::try_from(bytes / entries_max as u64).unwrap_or(u32::MAX))
+        let interval_min = u32::try_from(bytes / entries_max as u64).unwrap_or(u32::MAX);
+        self.settings.index_interval_bytes.max(interval_min)
     }
 
     /// Reserves memory without waiting. Only one compaction runs at a time, and it sizes itself to fit its pool.
@@ -344,13 +358,15 @@ impl CompactionRun<'_> {
     }
 
     fn note_skipped(&self, offset: Offset) {
-        self.skipped_from.set(self.skipped_from.get().min(offset));
+        if self.is_before_skipped(offset) {
+            self.skipped_from.set(Some(offset));
+        }
     }
 
     /// Whether `offset` is below the first offset that could not be compacted. Only then may a tombstone at `offset`
     /// expire.
     fn is_before_skipped(&self, offset: Offset) -> bool {
-        offset < self.skipped_from.get()
+        self.skipped_from.get().is_none_or(|skipped| offset < skipped)
     }
 
     fn space_guard(&self) -> SpaceGuard {
@@ -365,14 +381,16 @@ impl CompactionRun<'_> {
     fn after_write(&self, bytes: u64, guard: SpaceGuard) -> Result<(), CompactionError> {
         self.count_written(bytes);
         if bytes == 0 || self.unreported_bytes.get() < REPORT_BYTES {
-            Ok(())
-        } else if !self.report_written() {
-            Err(CompactionError::Aborted)
-        } else if guard.is_exceeded(self.log.free_bytes()) {
-            Err(CompactionError::DoesNotFit)
-        } else {
-            Ok(())
+            return Ok(());
         }
+        let may_proceed = self.report_written();
+        if !may_proceed {
+            return Err(CompactionError::Aborted);
+        }
+        if guard.is_exceeded(self.log.free_bytes()) {
+            return Err(CompactionError::DoesNotFit);
+        }
+        Ok(())
     }
 
     fn count_written(&self, bytes: u64) {

@@ -175,7 +175,8 @@ mod tests {
     use super::*;
 
     fn obsolete_after(entries: &[(u64, u64, bool)]) -> Vec<u64> {
-        let (mut map, mut obsolete) = (OffsetMap::new(10, 1000).unwrap(), BitSet::default());
+        let mut map = OffsetMap::new(10, 1000).unwrap();
+        let mut obsolete = BitSet::default();
         obsolete.grow_to(10).unwrap();
         for &(key, record, is_expired) in entries {
             assert!(map.insert(Entry { hash: [0, key], record, is_expired }, &mut obsolete));
@@ -196,7 +197,8 @@ mod tests {
 
     #[test]
     fn full_map_accepts_only_existing_keys() {
-        let (mut map, mut obsolete) = (OffsetMap::new(1000, 0).unwrap(), BitSet::default());
+        let mut map = OffsetMap::new(1000, 0).unwrap();
+        let mut obsolete = BitSet::default();
         let accepted = [1, 2, 3, 4, 1]
             .map(|key| map.insert(Entry { hash: [key; 2], record: 0, is_expired: false }, &mut obsolete));
         assert_eq!((accepted, OffsetMap::capacity_of(0)), ([true, true, true, false, true], 3));
@@ -220,7 +222,9 @@ mod tests {
         let mut processed = Vec::new();
         let result = HashSlice::for_all(|slice| {
             let fits = slice.bits > u32::try_from(processed.len().min(2)).unwrap();
-            processed.extend(fits.then_some(slice));
+            if fits {
+                processed.push(slice);
+            }
             Ok::<_, ()>(fits)
         });
         assert_eq!((result, processed.len()), (Ok(()), 4));

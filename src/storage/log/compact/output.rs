@@ -182,11 +182,13 @@ impl OutputSegment {
         if self.pending.len() + batch.len() > WRITE_BYTES {
             self.write_pending()?;
         }
+
         if batch.len() > WRITE_BYTES {
             self.write(batch)?;
         } else {
             self.pending.extend_from_slice(batch);
         }
+
         if self.unsynced_bytes >= SYNC_BYTES {
             self.sync()?;
         }
@@ -219,7 +221,9 @@ impl OutputSegment {
     }
 
     fn corruption_error(&self, reason: &'static str) -> LogError {
-        let (path, offset, position) = (self.temp_file.path.clone(), self.info.next_offset, self.info.bytes);
+        let path = self.temp_file.path.clone();
+        let offset = self.info.next_offset;
+        let position = self.info.bytes;
         LogError::Corrupt { path, offset, position, reason }
     }
 }

@@ -4,7 +4,7 @@
 //! the highest fraction of obsolete records go first. A segment whose live data does not fit is rewritten in *pieces*,
 //! starting from its end: each piece becomes a segment of its own, and the original is truncated.
 
-use super::filter::Filter;
+use super::filter::{Filter, Horizons};
 use super::marks::{Marks, Ordinal, SourceSegment};
 use super::output::OutputSegment;
 use super::{CompactionError, CompactionRun, CompactionSummary, SpaceGuard};
@@ -43,21 +43,31 @@ impl SegmentRewriter<'_> {
     pub(super) fn rewrite_all(&mut self, sources: Vec<SourceSegment>) -> Result<(), CompactionError> {
         let sources = self.free_space_first(sources)?;
         let mut rest = sources.as_slice();
-        while let Some(first) = rest.first() {
+        while let Some((first, after_first)) = rest.split_first() {
             let guard = self.run.space_guard();
-            let (group, mut later) = rest.split_at(self.group_len(rest, guard.limit()));
-            if group.len() == 1 && !self.has_changes(first) {
-                self.keep_unchanged(first)?;
-            } else if !self.rewrite(group, guard)? {
-                later = rest.get(1..).unwrap_or_default();
-                if !self.has_changes(first) {
-                    self.keep_unchanged(first)?;
-                } else if let Some(needed) = self.rewrite_in_pieces(&mut { *first }, true)? {
-                    self.run.note_skipped(first.info.base_offset);
-                    self.summary.space_needed = Some(self.summary.space_needed.unwrap_or(needed).min(needed));
-                }
+            let (group, after_group) = rest.split_at(self.group_len(rest, guard.limit()));
+            let needs_rewrite = group.len() > 1 || self.has_changes(first);
+            let is_rewritten = needs_rewrite && self.rewrite(group, guard)?;
+            if is_rewritten {
+                rest = after_group;
+            } else {
+                self.process_alone(*first)?;
+                rest = after_first;
             }
-            rest = later;
+        }
+        Ok(())
+    }
+
+    /// Handles the oldest waiting segment, which has no changes or could not be rewritten at once.
+    fn process_alone(&mut self, source: SourceSegment) -> Result<(), CompactionError> {
+        if !self.has_changes(&source) {
+            return self.keep_unchanged(&source);
+        }
+        let mut unfinished = source;
+        if let Some(needed) = self.rewrite_in_pieces(&mut unfinished, Horizons::Set)? {
+            self.run.note_skipped(source.info.base_offset);
+            let needed_earlier = self.summary.space_needed.unwrap_or(needed);
+            self.summary.space_needed = Some(needed.min(needed_earlier));
         }
         Ok(())
     }
@@ -69,6 +79,7 @@ impl SegmentRewriter<'_> {
         let Some(largest_output) = changing.map(|source| self.estimate_output_bytes(source)).max() else {
             return Ok(sources);
         };
+
         let mut by_obsolete_ratio = sources;
         by_obsolete_ratio.sort_by_cached_key(|source| {
             std::cmp::Reverse(self.marks.obsolete_in(source) * 1024 / source.records().max(1))
@@ -77,21 +88,24 @@ impl SegmentRewriter<'_> {
         let mut is_space_tight = true;
         for mut source in by_obsolete_ratio {
             is_space_tight = is_space_tight && self.space_for(largest_output) > self.run.space_guard().limit();
-            if !is_space_tight
-                || self.marks.obsolete_in(&source) == 0
-                || self.rewrite_in_pieces(&mut source, false)?.is_some()
-            {
-                remaining.push(source);
+            if is_space_tight && self.marks.obsolete_in(&source) > 0 {
+                let space_needed = self.rewrite_in_pieces(&mut source, Horizons::Defer)?;
+                if space_needed.is_none() {
+                    continue;
+                }
             }
+            remaining.push(source);
         }
         remaining.sort_by_key(|source| source.info.base_offset);
         Ok(remaining)
     }
 
     fn has_changes(&self, source: &SourceSegment) -> bool {
-        self.marks.obsolete_in(source) > 0
-            || self.run.is_before_skipped(source.info.base_offset)
-                && self.marks.needs_horizon.count(source.start.batch..source.end.batch) > 0
+        if self.marks.obsolete_in(source) > 0 {
+            return true;
+        }
+        let may_set_horizons = self.run.is_before_skipped(source.info.base_offset);
+        may_set_horizons && self.marks.needs_horizon.count(source.start.batch..source.end.batch) > 0
     }
 
     /// The segment's current size, or the size of one empty batch if all of its records are obsolete.
@@ -114,18 +128,28 @@ impl SegmentRewriter<'_> {
     /// The number of leading segments to merge into one, which is at least 1 unless `sources` is empty.
     fn group_len(&self, sources: &[SourceSegment], limit: u64) -> usize {
         let Some(first) = sources.first() else { return 0 };
-        let (mut bytes, mut bytes_max, mut end) = (0, 0, first.info.base_offset);
-        let group = sources.iter().take_while(|source| {
-            let is_adjacent = std::mem::replace(&mut end, source.info.next_offset) == source.info.base_offset;
+        let mut count = 0;
+        let mut bytes = 0;
+        let mut bytes_max = 0;
+        let mut end = first.info.base_offset;
+        for source in sources {
+            let is_adjacent = end == source.info.base_offset;
+            let is_worth_rewriting = source.info.bytes < SMALL_SEGMENT_BYTES || self.has_changes(source);
+            if !is_adjacent || !is_worth_rewriting {
+                break;
+            }
+
+            end = source.info.next_offset;
             bytes += self.kept_bytes(source);
             bytes_max += self.estimate_output_bytes(source);
-            is_adjacent
-                && (source.info.bytes < SMALL_SEGMENT_BYTES || self.has_changes(source))
-                && i32::try_from(end.0 - first.info.base_offset.0).is_ok()
-                && bytes <= self.run.settings.segment_bytes
-                && self.space_for(bytes_max) <= limit
-        });
-        group.count().max(1)
+            let offsets_fit = i32::try_from(end.0 - first.info.base_offset.0).is_ok();
+            let fits_in_segment = offsets_fit && bytes <= self.run.settings.segment_bytes;
+            if !fits_in_segment || self.space_for(bytes_max) > limit {
+                break;
+            }
+            count += 1;
+        }
+        count.max(1)
     }
 
     /// Leaves the segment's contents unchanged, and marks it as compacted if it is dirty.
@@ -141,18 +165,23 @@ impl SegmentRewriter<'_> {
     /// estimate or the actual output does not fit.
     fn rewrite(&mut self, group: &[SourceSegment], guard: SpaceGuard) -> Result<bool, CompactionError> {
         let space = self.space_for(group.iter().map(|source| self.estimate_output_bytes(source)).sum());
-        let Some(first) = group.first().filter(|_| space <= guard.limit()) else { return Ok(false) };
+        if space > guard.limit() {
+            return Ok(false);
+        }
+
+        let first = group.first().expect("a group has a segment");
         let bytes = group.iter().map(|source| self.kept_bytes(source)).sum();
         let mut output = self.run.begin_output(first.info.base_offset, bytes)?;
-        match group
-            .iter()
-            .try_for_each(|source| self.copy(source, &SplitPoint::start_of(source), true, &mut output, guard))
-        {
-            Err(CompactionError::DoesNotFit) => return Ok(false),
-            copied => copied?,
+        for source in group {
+            match self.copy(source, &SplitPoint::start_of(source), Horizons::Set, &mut output, guard) {
+                Err(CompactionError::DoesNotFit) => return Ok(false),
+                copied => copied?,
+            }
         }
+
+        let bytes_before = group.iter().map(|source| source.info.bytes).sum();
         let bytes_after = self.run.install(output, None)?;
-        self.add_to_summary(group.len() as u64, group.iter().map(|source| source.info.bytes).sum(), bytes_after);
+        self.add_to_summary(group.len() as u64, bytes_before, bytes_after);
         Ok(true)
     }
 
@@ -160,58 +189,76 @@ impl SegmentRewriter<'_> {
     /// does not fit, returns the free space required and leaves `source` describing the part that has not been
     /// rewritten.
     ///
-    /// `is_oldest` means that no earlier segment is still waiting to be rewritten.
+    /// `horizons` must be `Defer` if an earlier segment is still waiting to be rewritten.
     fn rewrite_in_pieces(
         &mut self,
         source: &mut SourceSegment,
-        is_oldest: bool,
+        horizons: Horizons,
     ) -> Result<Option<u64>, CompactionError> {
-        let mut points = self.measure(source, is_oldest)?;
+        let mut points = self.measure(source, horizons)?;
         let has_obsolete = self.marks.obsolete_in(source) > 0;
         let mut needed_bytes = self.space_needed(&points);
         while let Some((end, starts)) = points.split_last() {
+            // Choose the longest piece that fits.
             let guard = self.run.space_guard();
-            let index =
-                starts.partition_point(|start| self.space_between(start, end) > guard.limit().min(SEGMENT_BYTES_MAX));
-            let Some(start) = starts.get(index).copied().filter(|_| needed_bytes <= guard.free_bytes) else {
-                return Ok(Some(self.space_needed(&points).max(guard.free_bytes.saturating_add(1))));
+            let space_max = guard.limit().min(SEGMENT_BYTES_MAX);
+            let index = starts.partition_point(|start| self.space_between(start, end) > space_max);
+            let start = match starts.get(index) {
+                Some(start) if needed_bytes <= guard.free_bytes => *start,
+                _ => return Ok(Some(self.space_needed(&points).max(guard.free_bytes.saturating_add(1)))),
             };
+            let has_prefix = index > 0;
+
+            // The prefix may hold records that this piece's tombstones delete.
+            let piece_horizons = if has_prefix && has_obsolete { Horizons::Defer } else { horizons };
             let mut output = self.run.begin_output(start.prefix.next_offset, end.output_bytes - start.output_bytes)?;
-            match self.copy(source, &start, is_oldest && (index == 0 || !has_obsolete), &mut output, guard) {
+            match self.copy(source, &start, piece_horizons, &mut output, guard) {
                 Err(CompactionError::DoesNotFit) => continue,
                 copied => copied?,
             }
+
             points.truncate(index + 1);
             let entries = index_of(&points);
-            let bytes_after = self.run.install(output, (index > 0).then_some((&start.prefix, entries.as_slice())))?;
-            self.add_to_summary(u64::from(index == 0), source.info.bytes - start.prefix.bytes, bytes_after);
-            if index == 0 {
+            let prefix = if has_prefix { Some((&start.prefix, entries.as_slice())) } else { None };
+            let bytes_after = self.run.install(output, prefix)?;
+            let finished_segments = u64::from(!has_prefix);
+            self.add_to_summary(finished_segments, source.info.bytes - start.prefix.bytes, bytes_after);
+            if !has_prefix {
                 break;
             }
-            (source.info, source.end, needed_bytes) = (start.prefix, start.ordinal, 0);
+
+            source.info = start.prefix;
+            source.end = start.ordinal;
+            needed_bytes = 0;
         }
         Ok(None)
     }
 
     /// Computes the split points and their output sizes without writing anything. The first point is the start of the
     /// segment and the last is its end.
-    fn measure(&self, source: &SourceSegment, sets_horizons: bool) -> Result<Vec<SplitPoint>, CompactionError> {
+    fn measure(&self, source: &SourceSegment, horizons: Horizons) -> Result<Vec<SplitPoint>, CompactionError> {
         let mut end = SplitPoint::start_of(source);
-        let (mut points, mut is_in_gap) = (vec![end], false);
-        let filter = Filter { run: self.run, marks: self.marks, sets_horizons };
-        filter.apply(&source.info, &mut self.run.open(&source.info)?, source.start, |batch, ordinal, kept| {
-            if points
-                .last()
-                .is_some_and(|last| end.prefix.bytes - last.prefix.bytes > source.info.bytes / SPLIT_POINTS_MAX)
-            {
+        let mut points = vec![end];
+        let mut is_in_gap = false;
+        let spacing_bytes = source.info.bytes / SPLIT_POINTS_MAX;
+
+        let mut batches = self.run.open(&source.info)?;
+        let filter = Filter { run: self.run, marks: self.marks, horizons };
+        filter.apply(&source.info, &mut batches, source.start, |batch, ordinal, kept| {
+            let previous = points.last().expect("the start is a point");
+            if end.prefix.bytes - previous.prefix.bytes > spacing_bytes {
                 points.push(end);
             }
-            if let Ok(span) = BatchSpan::parse(batch.bytes) {
-                end.prefix.add(&span);
-            }
+
+            let span = BatchSpan::parse(batch.bytes).expect("the reader has parsed this header");
+            end.prefix.add(&span);
             end.ordinal = ordinal.after(&batch.header);
-            let was_in_gap = std::mem::replace(&mut is_in_gap, kept.is_none());
-            end.output_bytes += kept.map_or(if was_in_gap { 0 } else { GAP_BYTES }, |kept| kept.len() as u64);
+            end.output_bytes += match kept {
+                Some(kept) => kept.len() as u64,
+                None if is_in_gap => 0,
+                None => GAP_BYTES,
+            };
+            is_in_gap = kept.is_none();
             Ok(())
         })?;
         points.push(end);
@@ -228,7 +275,9 @@ impl SegmentRewriter<'_> {
     fn space_needed(&self, points: &[SplitPoint]) -> u64 {
         let Some(last) = points.last() else { return 0 };
         let space_per_piece = points.iter().zip(points.iter().skip(1)).map(|(start, end)| {
-            let freed = (last.prefix.bytes - end.prefix.bytes).saturating_sub(last.output_bytes - end.output_bytes);
+            let later_bytes_before = last.prefix.bytes - end.prefix.bytes;
+            let later_bytes_after = last.output_bytes - end.output_bytes;
+            let freed = later_bytes_before.saturating_sub(later_bytes_after);
             SpaceGuard::free_bytes_for(self.space_between(start, end)).saturating_sub(freed)
         });
         space_per_piece.max().unwrap_or(0)
@@ -239,15 +288,17 @@ impl SegmentRewriter<'_> {
         &self,
         source: &SourceSegment,
         start: &SplitPoint,
-        sets_horizons: bool,
+        horizons: Horizons,
         output: &mut OutputSegment,
         guard: SpaceGuard,
     ) -> Result<(), CompactionError> {
         let mut batches = self.run.open(&source.info)?;
         batches.seek(start.prefix.bytes, start.prefix.next_offset);
-        let filter = Filter { run: self.run, marks: self.marks, sets_horizons };
+        let filter = Filter { run: self.run, marks: self.marks, horizons };
         filter.apply(&source.info, &mut batches, start.ordinal, |_, _, kept| {
-            kept.map_or(Ok(()), |kept| output.push(kept))?;
+            if let Some(kept) = kept {
+                output.push(kept)?;
+            }
             if output.bytes() > SEGMENT_BYTES_MAX {
                 return Err(CompactionError::DoesNotFit);
             }
@@ -274,5 +325,6 @@ impl SplitPoint {
 
 /// Builds an index for the part of the segment before the last split point.
 fn index_of(points: &[SplitPoint]) -> Vec<IndexEntry> {
-    points.iter().take(points.len().saturating_sub(1)).filter_map(|point| index::entry_after(&point.prefix)).collect()
+    let Some((_, earlier)) = points.split_last() else { return Vec::new() };
+    earlier.iter().filter_map(|point| index::entry_after(&point.prefix)).collect()
 }

@@ -70,20 +70,24 @@ pub(crate) fn salvage(
             corrupt.push(segment);
         }
     }
+
     let mut summary = SalvageSummary::default();
     if corrupt.is_empty() {
         return Ok(summary);
     }
+
     if corrupt.iter().any(|segment| segment.bytes.is_some()) {
         let quarantine_dir = quarantine_path(&**disk, dir, &dir_name(offsets.partition))?;
         copy_to_quarantine(&**disk, &partition_dir, &corrupt, &quarantine_dir)?;
         summary.quarantine_dir = Some(quarantine_dir);
     }
+
     disk.create_dir_all(&partition_dir).map_err(LogError::io("create", &partition_dir))?;
     // The manifests describe the old segments. Without them, recovery reads the segment info from the files.
     for slot in Slot::BOTH {
         remove(&**disk, &slot.path(dir))?;
     }
+
     disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
     for segment in corrupt {
         segment.rewrite(disk, &partition_dir, markers, &mut summary)?;
@@ -109,6 +113,7 @@ fn expected_segments(
     if offsets.log_start >= offsets.durable_end {
         return Ok(expected);
     }
+
     let mut segments = files.live();
     segments.retain(|(name, _)| name.base_offset < offsets.durable_end);
     let after = segments.partition_point(|(name, _)| name.base_offset <= offsets.log_start);
@@ -121,6 +126,7 @@ fn expected_segments(
         end = name.compacted.map_or(next_base.min(end_max), |compacted| compacted.next_offset);
         expected.push(ExpectedSegment { name: *name, end, bytes: Some(*bytes) });
     }
+
     if end > offsets.durable_end {
         let path = expected.last().map_or(dir.to_owned(), |segment| segment.name.path(dir, FileKind::Log));
         let reason = "its file name has an end offset beyond the log end offset";
@@ -149,18 +155,21 @@ fn copy_to_quarantine(
     disk.create_dir_all(quarantine_dir).map_err(LogError::io("create", quarantine_dir))?;
     for segment in corrupt {
         let Some(bytes) = segment.bytes else { continue };
-        let (from, to) = (segment.name.path(dir, FileKind::Log), segment.name.path(quarantine_dir, FileKind::Log));
+        let from = segment.name.path(dir, FileKind::Log);
+        let to = segment.name.path(quarantine_dir, FileKind::Log);
         let source = disk.open(&from, OpenMode::Read).map_err(LogError::io("open", &from))?;
         let copy = disk.open(&to, OpenMode::CreateNew).map_err(LogError::io("create", &to))?;
         let mut position = 0;
         while position < bytes {
-            let mut chunk = vec![0; usize::try_from(bytes - position).unwrap_or(COPY_BYTES).min(COPY_BYTES)];
+            let remaining = usize::try_from(bytes - position).unwrap_or(usize::MAX);
+            let mut chunk = vec![0; remaining.min(COPY_BYTES)];
             source.read_exact_at(&mut chunk, position).map_err(LogError::io("read", &from))?;
             copy.write_all_at(&chunk, position).map_err(LogError::io("write", &to))?;
             position += chunk.len() as u64;
         }
         copy.sync_data().map_err(LogError::io("sync", &to))?;
     }
+
     for dir in quarantine_dir.ancestors().take(2) {
         disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
     }
@@ -182,7 +191,8 @@ impl ExpectedSegment {
         while walk.offset() < self.end {
             match walk.next() {
                 Ok(Some((position, span))) => {
-                    if !walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))? {
+                    let is_valid = walk.has_valid_crc(position, &span).map_err(|error| error.in_file(&path))?;
+                    if !is_valid {
                         return Ok(false);
                     }
                 }
@@ -208,6 +218,7 @@ impl ExpectedSegment {
             }
             markers.range(from..to).try_for_each(|(_, marker)| output.push(marker))
         };
+
         let mut next_offset = base_offset;
         if let Some(bytes) = self.bytes {
             let path = self.name.path(dir, FileKind::Log);
@@ -219,6 +230,7 @@ impl ExpectedSegment {
                 next_offset = offsets.end;
             }
         }
+
         fill_gap(&mut output, next_offset, self.end)?;
         output.note_end(&SegmentInfo { next_offset: self.end, ..SegmentInfo::empty(base_offset) }, None);
         let (_, mut temp_file) = output.finish()?;
@@ -228,6 +240,7 @@ impl ExpectedSegment {
         if disk.exists(&index).map_err(LogError::io("check for", &index))? {
             disk.rename(&index, &old_index).map_err(LogError::io("rename", &index))?;
         }
+
         disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
         temp_file.rename(self.name.path(dir, FileKind::Log))?;
         temp_file.keep();

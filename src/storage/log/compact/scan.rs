@@ -35,7 +35,8 @@ impl CompactionRun<'_> {
         segments: &'s [SegmentInfo],
         txns: &mut TxnTracker,
     ) -> Result<(Window<'s>, Marks), CompactionError> {
-        let (mut window, mut marks) = (Window { sources: Vec::new(), later: segments }, Marks::default());
+        let mut window = Window { sources: Vec::new(), later: segments };
+        let mut marks = Marks::default();
         let bits_max = (self.log.memory().operation_bytes_max() as u64).saturating_mul(8);
         let mut end = Ordinal::default();
         while let Some((info, later)) = window.later.split_first() {
@@ -51,14 +52,17 @@ impl CompactionRun<'_> {
                     return Err(self.out_of_memory().into());
                 }
                 let status = txns.classify(&header);
-                if status == BatchStatus::Aborted
-                    || status == BatchStatus::UnusedMarker && self.is_past_horizon(&header)
-                {
-                    (ordinal.record..end.record).for_each(|record| marks.obsolete.insert(record));
-                } else if status == BatchStatus::UnusedMarker && header.delete_horizon().is_none() {
+                let is_unused_marker = status == BatchStatus::UnusedMarker;
+                let is_expired_marker = is_unused_marker && self.is_past_horizon(&header);
+                if status == BatchStatus::Aborted || is_expired_marker {
+                    for record in ordinal.record..end.record {
+                        marks.obsolete.insert(record);
+                    }
+                } else if is_unused_marker && header.delete_horizon().is_none() {
                     marks.needs_horizon.insert(ordinal.batch);
                 }
             }
+
             window.sources.push(SourceSegment { info: *info, start, end });
             window.later = later;
             if marks.bytes() >= self.settings.marks_bytes_max {
@@ -72,29 +76,32 @@ impl CompactionRun<'_> {
     pub(super) fn mark_by_key(&self, window: &Window<'_>, marks: &mut Marks) -> Result<(), CompactionError> {
         let total_memory = self.settings.memory_bytes;
         let memory = total_memory.saturating_sub(BUFFER_BYTES + marks.bytes()).max(total_memory / 2);
-        let (map_bytes, spill_bytes) = (memory / 4 * 3, memory / 4);
+        let map_bytes = memory / 4 * 3;
+        let spill_bytes = memory / 4;
         let window_records: u64 = window.sources.iter().map(SourceSegment::records).sum();
+
         // A segment has at least as many offsets as records.
         let later_records_max: u64 =
             window.later.iter().map(|info| info.next_offset.0.abs_diff(info.base_offset.0)).sum();
         let records = window_records.saturating_add(later_records_max);
         let log_bytes: u64 = window.segments().map(|(info, _)| info.bytes).sum();
         let file_bytes = |entries: u64| entries.saturating_mul(ENTRY_BYTES as u64);
-        let mut may_spill =
-            file_bytes(records) <= log_bytes / 4 * 7 || window_records > PASSES_MAX * OffsetMap::capacity_of(map_bytes);
+        let is_spill_file_small = file_bytes(records) <= log_bytes / 4 * 7;
+        let needs_too_many_passes = window_records > PASSES_MAX * OffsetMap::capacity_of(map_bytes);
+        let mut may_spill = is_spill_file_small || needs_too_many_passes;
+
         HashSlice::for_all(|slice| {
             let entries = records.checked_shr(slice.bits).unwrap_or(0);
             let can_spill = may_spill && file_bytes(entries) <= self.space_guard().limit();
             let (map, _memory) = self.new_offset_map(window_records, map_bytes)?;
-            let mut keys = KeySink {
-                run: self,
-                map: Some(map),
-                spill: None,
-                spill_plan: can_spill.then_some((entries, spill_bytes)),
-            };
+            let spill_plan = can_spill.then_some(SpillPlan { entries, memory_bytes: spill_bytes });
+            let mut keys = KeySink { run: self, map: Some(map), spill: None, spill_plan };
             match self.read_keys(window, slice, &mut keys, marks) {
                 Ok(true) => {
-                    keys.spill.map_or(Ok(()), |spill| spill.deduplicate(map_bytes, &mut marks.obsolete)).map(|()| true)
+                    if let Some(spill) = keys.spill {
+                        spill.deduplicate(map_bytes, &mut marks.obsolete)?;
+                    }
+                    Ok(true)
                 }
                 Err(error) if is_lack_of_space(&error) => {
                     may_spill = false;
@@ -119,10 +126,11 @@ impl CompactionRun<'_> {
         for (info, mut ordinal) in window.segments() {
             let mut batches = self.open(&info)?;
             while let Some(batch) = batches.next(&|bytes| self.before_read(bytes))? {
-                if txns.classify(&batch.header) == BatchStatus::Live
-                    && !pass.read(&info, &batch, ordinal, keys, marks)?
-                {
-                    return Ok(false);
+                if txns.classify(&batch.header) == BatchStatus::Live {
+                    let keys_fit = pass.read(&info, &batch, ordinal, keys, marks)?;
+                    if !keys_fit {
+                        return Ok(false);
+                    }
                 }
                 ordinal = ordinal.map(|ordinal| ordinal.after(&batch.header));
             }
@@ -156,8 +164,16 @@ struct KeySink<'a> {
     run: &'a CompactionRun<'a>,
     map: Option<OffsetMap>,
     spill: Option<Spill<'a>>,
-    /// The expected number of entries and the memory for buffers, if spilling is allowed.
-    spill_plan: Option<(u64, usize)>,
+    /// `None` if spilling is not allowed.
+    spill_plan: Option<SpillPlan>,
+}
+
+#[derive(Clone, Copy)]
+struct SpillPlan {
+    /// The expected number of entries.
+    entries: u64,
+    /// The memory for buffers.
+    memory_bytes: usize,
 }
 
 impl KeySink<'_> {
@@ -166,10 +182,19 @@ impl KeySink<'_> {
         for entry in entries.drain(..) {
             if let Some(spill) = &mut self.spill {
                 spill.push(entry)?;
-            } else if let Some(full_map) = self.map.take_if(|map| !map.insert(entry, &mut marks.obsolete)) {
-                let Some((count, memory_bytes)) = self.spill_plan else { return Ok(false) };
-                let spill = self.spill.insert(Spill::create(self.run, count, memory_bytes)?);
-                full_map.into_entries().chain([entry]).try_for_each(|entry| spill.push(entry))?;
+                continue;
+            }
+            let map = self.map.as_mut().expect("the map is used until there is a spill file");
+            let fits = map.insert(entry, &mut marks.obsolete);
+            if fits {
+                continue;
+            }
+
+            let full_map = self.map.take().expect("the map has just been used");
+            let Some(plan) = self.spill_plan else { return Ok(false) };
+            let spill = self.spill.insert(Spill::create(self.run, plan.entries, plan.memory_bytes)?);
+            for entry in full_map.into_entries().chain([entry]) {
+                spill.push(entry)?;
             }
         }
         Ok(true)
@@ -195,7 +220,8 @@ impl KeyPass<'_> {
         keys: &mut KeySink<'_>,
         marks: &mut Marks,
     ) -> Result<bool, CompactionError> {
-        let (run, header) = (self.run, &batch.header);
+        let run = self.run;
+        let header = &batch.header;
         let unreadable = |error| run.decode_error(info, batch, &error);
         let mut records = match RecordStream::new(header, batch.bytes, run.log.memory()) {
             Err(error @ BatchError::MemoryLimit { .. }) => {
@@ -204,16 +230,10 @@ impl KeyPass<'_> {
             }
             records => records.map_err(unreadable)?,
         };
+
         let may_expire = run.is_past_horizon(header) && run.is_before_skipped(header.base_offset);
         let mut index = 0;
-        while let Some(record) = records
-            .next(|chunk| {
-                if chunk.kind == FieldKind::Key {
-                    self.hasher.write(chunk.bytes);
-                }
-            })
-            .map_err(unreadable)?
-        {
+        while let Some(record) = records.next(|chunk| self.hash_if_key(chunk.kind, chunk.bytes)).map_err(unreadable)? {
             let number = ordinal.map_or(Entry::LATER, |start| start.record + index);
             index += 1;
             if !record.has_key {
@@ -221,20 +241,31 @@ impl KeyPass<'_> {
                 marks.obsolete.insert(number);
                 continue;
             }
-            if let Some(start) = ordinal.filter(|_| record.is_tombstone && header.delete_horizon().is_none()) {
+            let needs_horizon = record.is_tombstone && header.delete_horizon().is_none();
+            if needs_horizon && let Some(start) = ordinal {
                 marks.needs_horizon.insert(start.batch);
             }
             let hash = self.hasher.finish();
             if self.slice.contains(hash[1]) {
                 self.entries.push(Entry { hash, record: number, is_expired: record.is_tombstone && may_expire });
             }
-            if self.entries.len() == CHUNK_ENTRIES && !keys.insert_all(&mut self.entries, marks)? {
-                return Ok(false);
+            if self.entries.len() == CHUNK_ENTRIES {
+                let keys_fit = keys.insert_all(&mut self.entries, marks)?;
+                if !keys_fit {
+                    return Ok(false);
+                }
             }
         }
+
         // Release the decoder's memory before a possible spill write, because other threads may be waiting for that
         // memory. Only a batch with more than `CHUNK_ENTRIES` records holds it across a write.
         drop(records);
         keys.insert_all(&mut self.entries, marks)
+    }
+
+    fn hash_if_key(&mut self, kind: FieldKind, bytes: &[u8]) {
+        if kind == FieldKind::Key {
+            self.hasher.write(bytes);
+        }
     }
 }

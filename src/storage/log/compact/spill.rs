@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::{Buf, BufMut};
 
 use super::marks::BitSet;
-use super::offset_map::{Entry, HashSlice};
+use super::offset_map::{Entry, HashSlice, OffsetMap};
 use super::output::TempFile;
 use super::{CompactionError, CompactionRun, SpaceGuard};
 use crate::memory::Reservation;
@@ -54,12 +54,14 @@ impl<'a> Spill<'a> {
     pub(super) fn create(run: &'a CompactionRun<'a>, entries: u64, memory_bytes: usize) -> Result<Self, LogError> {
         let preferred_count = usize::try_from(entries / BUCKET_ENTRIES).unwrap_or(usize::MAX).max(64);
         let bucket_count = preferred_count.min(memory_bytes / BLOCK_BYTES_MIN).max(2);
-        let block_bytes = ((memory_bytes / bucket_count).min(BLOCK_BYTES_MAX) / ENTRY_BYTES).max(1) * ENTRY_BYTES;
+        let block_bytes_max = (memory_bytes / bucket_count).min(BLOCK_BYTES_MAX);
+        let block_bytes = (block_bytes_max / ENTRY_BYTES).max(1) * ENTRY_BYTES;
         let mut buckets: Vec<Bucket> = std::iter::repeat_with(Bucket::default).take(bucket_count).collect();
         for bucket in &mut buckets {
             bucket.buffer.try_reserve_exact(block_bytes).map_err(|_| run.out_of_memory())?;
         }
-        let (guard, memory) = (run.space_guard(), run.charge(bucket_count * block_bytes));
+        let guard = run.space_guard();
+        let memory = run.charge(bucket_count * block_bytes);
         let (temp_file, file) = TempFile::create(run.disk(), unfinished_path(run.log.dir(), Offset(0), FILE_NUMBER))?;
         Ok(Self { run, guard, file, temp_file, buckets, block_bytes, blocks_written: 0, _memory: memory })
     }
@@ -78,6 +80,7 @@ impl<'a> Spill<'a> {
             buffer.clear();
             self.run.after_write(self.block_bytes as u64, self.guard)?;
         }
+
         buffer.put_u64_le(first);
         buffer.put_u64_le(second);
         buffer.put_uint_le((record << 1) | u64::from(is_expired), TAG_BYTES);
@@ -91,17 +94,15 @@ impl<'a> Spill<'a> {
             let entries = (bucket.blocks.len() * self.block_bytes + bucket.buffer.len()) / ENTRY_BYTES;
             HashSlice::for_all(|slice| {
                 let (mut map, _memory) = self.run.new_offset_map(entries as u64, map_bytes)?;
-                let mut insert = |block: &[u8]| {
-                    decode(block).filter(|entry| slice.contains(entry.hash[0])).all(|entry| map.insert(entry, obsolete))
-                };
                 for (index, crc) in &bucket.blocks {
                     self.run.before_read(block.len())?;
                     self.read(*index, *crc, &mut block).map_err(LogError::io("read", self.temp_file.path()))?;
-                    if !insert(&block) {
+                    let keys_fit = insert_block(&block, slice, &mut map, obsolete);
+                    if !keys_fit {
                         return Ok(false);
                     }
                 }
-                Ok::<_, CompactionError>(insert(&bucket.buffer))
+                Ok::<_, CompactionError>(insert_block(&bucket.buffer, slice, &mut map, obsolete))
             })?;
         }
         Ok(())
@@ -113,9 +114,21 @@ impl<'a> Spill<'a> {
     }
 }
 
+/// Inserts the entries of a block that belong to `slice`. Returns `false` if the map is full.
+fn insert_block(block: &[u8], slice: HashSlice, map: &mut OffsetMap, obsolete: &mut BitSet) -> bool {
+    for entry in decode(block).filter(|entry| slice.contains(entry.hash[0])) {
+        let fits = map.insert(entry, obsolete);
+        if !fits {
+            return false;
+        }
+    }
+    true
+}
+
 fn decode(block: &[u8]) -> impl Iterator<Item = Entry> {
     block.chunks_exact(ENTRY_BYTES).map(|mut bytes| {
-        let (hash, tag) = ([bytes.get_u64_le(), bytes.get_u64_le()], bytes.get_uint_le(TAG_BYTES));
+        let hash = [bytes.get_u64_le(), bytes.get_u64_le()];
+        let tag = bytes.get_uint_le(TAG_BYTES);
         Entry { hash, record: tag >> 1, is_expired: tag & 1 == 1 }
     })
 }

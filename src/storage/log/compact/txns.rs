@@ -43,9 +43,10 @@ struct OpenAbortedTxn {
 impl TxnTracker {
     /// Creates a tracker for `segments`, which must be below the last stable offset.
     pub(super) fn new(log: &PartitionLog, segments: &[SegmentInfo]) -> Self {
-        let range = segments.first().zip(segments.last());
-        let aborted = range.map(|(first, last)| log.aborted_txns(first.base_offset, last.next_offset));
-        let mut upcoming = aborted.unwrap_or_default();
+        let mut upcoming = match (segments.first(), segments.last()) {
+            (Some(first), Some(last)) => log.aborted_txns(first.base_offset, last.next_offset),
+            _ => Vec::new(),
+        };
         upcoming.reverse();
         Self { upcoming, aborted: BTreeMap::new(), empty_aborts: Vec::new(), committed: BTreeSet::new() }
     }
@@ -60,10 +61,16 @@ impl TxnTracker {
             // Fetch responses list an aborted transaction for as long as the log tracks it, and consumers then skip the
             // producer's records until they see the marker. So the marker must be retained for just as long.
             let aborted = self.aborted.remove(&producer);
-            let is_needed = aborted.is_some() | self.committed.remove(&producer);
-            self.empty_aborts.extend(aborted.filter(|aborted| !aborted.has_batches).map(|aborted| aborted.marker));
+            let has_committed_batches = self.committed.remove(&producer);
+            let is_needed = aborted.is_some() || has_committed_batches;
+            if let Some(aborted) = aborted
+                && !aborted.has_batches
+            {
+                self.empty_aborts.push(aborted.marker);
+            }
             return if is_needed { BatchStatus::Marker } else { BatchStatus::UnusedMarker };
         }
+
         if !batch.attributes.is_transactional() {
             return BatchStatus::Live;
         }

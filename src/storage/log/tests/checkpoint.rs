@@ -192,8 +192,11 @@ fn each_failed_sync_fails_the_checkpoint() {
         for _ in 0..3 {
             fixture.write(partition(0), 1);
         }
-        let fault = if nth <= 4 { (Fault::Sync, nth) } else { (Fault::SyncDir, nth - 4) };
-        fixture.disk.fail(fault.0, fault.1);
+        if nth <= 4 {
+            fixture.disk.fail(Fault::Sync, nth);
+        } else {
+            fixture.disk.fail(Fault::SyncDir, nth - 4);
+        }
         let error = fixture.writer.sync(Lsn(1)).unwrap_err();
         assert!(error.to_string().contains("injected"), "{nth}: {error}");
     }

@@ -1,7 +1,7 @@
 //! Compaction scenarios.
 
 use super::*;
-use crate::protocol::batch::{Compression, RecordIter, records};
+use crate::protocol::batch::{Compression, RecordIter, records, split};
 use crate::types::{ProducerEpoch, ProducerId};
 
 pub(super) const COMPACTION: CompactionSettings = CompactionSettings {
@@ -23,7 +23,8 @@ type KeyValue<'a> = (&'a str, Option<&'a str>);
 
 pub(super) fn build_batch(mut builder: BatchBuilder, base: i64, writes: &[KeyValue<'_>]) -> Bytes {
     for (offset, (key, value)) in (base..).zip(writes) {
-        let (key, value) = (Some(key.as_bytes()), value.map(str::as_bytes));
+        let key = Some(key.as_bytes());
+        let value = value.map(str::as_bytes);
         let headers: &[(&[u8], Option<&[u8]>)] = &[(b"h", Some(b"1")), (b"none", None)];
         builder.push(&NewRecord { timestamp: TimestampMs(1000 + offset), key, value, headers }).unwrap();
     }
@@ -31,13 +32,16 @@ pub(super) fn build_batch(mut builder: BatchBuilder, base: i64, writes: &[KeyVal
 }
 
 /// Decodes the records of the batches in `bytes`, skipping control batches.
-pub(super) fn records_in(mut bytes: &[u8]) -> Vec<ConsumedRecord> {
+pub(super) fn records_in(bytes: &[u8]) -> Vec<ConsumedRecord> {
     let mut consumed = Vec::new();
-    while !bytes.is_empty() {
-        let header = BatchHeader::parse(bytes).unwrap();
-        header.check_crc(bytes).unwrap();
-        let content = records(&header, bytes, 1_000_000).unwrap();
-        for record in RecordIter::new(&header, &content).filter(|_| !header.attributes.is_control()) {
+    for item in split(bytes) {
+        let (header, batch) = item.unwrap();
+        header.check_crc(batch).unwrap();
+        let content = records(&header, batch, 1_000_000).unwrap();
+        if header.attributes.is_control() {
+            continue;
+        }
+        for record in RecordIter::new(&header, &content) {
             let record = record.unwrap();
             let offset = header.base_offset.0 + i64::from(record.offset_delta);
             assert_eq!(record.timestamp, TimestampMs(1000 + offset));
@@ -45,7 +49,6 @@ pub(super) fn records_in(mut bytes: &[u8]) -> Vec<ConsumedRecord> {
             let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
             consumed.push((offset, text(record.key.unwrap()), record.value.map(text)));
         }
-        bytes = &bytes[header.total_len()..];
     }
     consumed
 }
@@ -166,7 +169,8 @@ fn compacted_log_is_unchanged_after_a_restart() {
         fixture.put(&[("a", Some(value)), (value, Some("x"))]);
     }
     fixture.compact(5_000);
-    let (records, segments) = (fixture.all_records(), fixture.segment_ranges());
+    let records = fixture.all_records();
+    let segments = fixture.segment_ranges();
     assert_eq!(records.len(), 5);
     // The manifest predates the compaction in the first iteration, and is up to date in the second.
     for _ in 0..2 {
@@ -292,13 +296,9 @@ fn aborted_records_are_removed_and_markers_are_kept_until_unused() {
     let markers = |current: &Fixture| {
         let log = current.log(partition(0));
         let bytes = log.read(Offset(0), at_least_one(1_000_000), Offset(i64::MAX)).unwrap().bytes;
-        let (mut rest, mut offsets) = (&bytes[..], Vec::new());
-        while !rest.is_empty() {
-            let header = BatchHeader::parse(rest).unwrap();
-            offsets.extend(header.attributes.is_control().then_some(header.base_offset.0));
-            rest = &rest[header.total_len()..];
-        }
-        offsets
+        let headers = split(&bytes).map(|item| item.unwrap().0);
+        let markers = headers.filter(|header| header.attributes.is_control());
+        markers.map(|header| header.base_offset.0).collect::<Vec<_>>()
     };
     assert_eq!(markers(&fixture), [4, 5]);
 
@@ -401,13 +401,14 @@ fn read_succeeds_when_its_segment_is_concurrently_replaced() {
     let offsets = [recovered(partition(0), 3, 0)];
     let (writer, logs) =
         LogWriter::open(&fixture.options, fixture.lsn, offsets.into_iter(), &|_| DirStatus::Live).unwrap();
-    (fixture.writer, fixture.logs) = (writer, logs);
+    fixture.writer = writer;
+    fixture.logs = logs;
     fixture.publish(partition(0));
     let log = fixture.log(partition(0));
     for _ in 0..2 {
         // Compact after the reader has found the segment but before it opens the file.
         let compacting = Arc::clone(&log);
-        *lock(&counting.before_open) = Some(Box::new(move || {
+        *counting.before_open.lock() = Some(Box::new(move || {
             compacting.compact(&COMPACTION, TimestampMs(0), &|_| true).unwrap();
         }));
         let batches = log.read(Offset(0), at_least_one(1_000), Offset(i64::MAX)).unwrap();
@@ -446,7 +447,7 @@ fn advancing_the_log_start_aborts_a_running_compaction_safely() {
     let log = fixture.log(partition(0));
     let writer = Mutex::new(&mut fixture.writer);
     let after_raise = log.compact(&COMPACTION, TimestampMs(0), &|_| {
-        lock(&writer).raise_log_start(partition(0), Offset(1));
+        writer.lock().raise_log_start(partition(0), Offset(1));
         true
     });
     assert!(matches!(after_raise, Err(CompactionError::Aborted)), "{after_raise:?}");

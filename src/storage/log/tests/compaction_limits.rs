@@ -34,7 +34,8 @@ impl Fixture {
     /// Compacts the log, and returns the summary and the bytes read and written. Asserts that no temporary file or
     /// memory reservation remains.
     fn compact_measured(&self, settings: &CompactionSettings) -> (CompactionSummary, u64, u64) {
-        let (read, written) = (Cell::new(0), Cell::new(0));
+        let read = Cell::new(0);
+        let written = Cell::new(0);
         let result = self.log(partition(0)).compact(settings, TimestampMs(0), &|progress| {
             match progress {
                 Progress::Read(bytes) => read.set(read.get() + bytes as u64),
@@ -71,7 +72,8 @@ fn reads_and_writes_are_linear_when_the_keys_do_not_fit_in_memory() {
             fixture.put_segment(segment.iter().copied(), 100);
         }
         fixture.roll_and_sync();
-        let (size, expected) = (fixture.log(partition(0)).size_bytes(), latest(&fixture.all_records()));
+        let size = fixture.log(partition(0)).size_bytes();
+        let expected = latest(&fixture.all_records());
         let (_, read, written) = fixture.compact_measured(&settings);
         assert!(read < 4 * size && written < 2 * size, "{keys} keys, {size} bytes: read {read}, wrote {written}");
         assert_eq!(fixture.all_records(), expected);
@@ -96,8 +98,8 @@ fn a_segment_with_nothing_to_remove_is_only_renamed() {
     let mut fixture = Fixture::without_tail();
     fixture.put_segment(0..100, 10);
     fixture.roll_and_sync();
-    let (records, content) =
-        (fixture.all_records(), fixture.disk.contents()[&key_of(&log_path(partition(0), 0))].clone());
+    let records = fixture.all_records();
+    let content = fixture.disk.contents()[&key_of(&log_path(partition(0), 0))].clone();
     let (summary, _, written) = fixture.compact_measured(&COMPACTION);
     assert_eq!((summary.segments, fixture.segment_ranges()), (1, vec![(0, 100, 1), (100, 101, 0)]));
     let files = fixture.disk.contents();
@@ -126,7 +128,8 @@ fn with_a_large_segment(is_clean: bool) -> Fixture {
 fn a_segment_larger_than_the_free_space_is_split_and_survives_a_crash_at_any_step() {
     for is_clean in [false, true] {
         let before = with_a_large_segment(is_clean);
-        let (old, offsets) = (before.all_records(), before.recovered_offsets());
+        let old = before.all_records();
+        let offsets = before.recovered_offsets();
         let open = |disk| {
             let mut fixture = Fixture::open_all(disk, before.lsn, &offsets).unwrap();
             fixture.publish(partition(0));

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 
 use super::compaction::{COMPACTION, ConsumedRecord, build_batch, records_in};
 use super::*;
-use crate::protocol::batch::Compression;
+use crate::protocol::batch::{Compression, split};
 use crate::types::{ProducerEpoch, ProducerId};
 
 #[derive(Clone, Debug)]
@@ -114,18 +114,21 @@ impl History {
         let mut written = Vec::new();
         for batch in batches {
             let header = BatchHeader::parse(batch).unwrap();
-            let (base, producer) = (header.base_offset, header.producer_id);
+            let base = header.base_offset;
+            let producer = header.producer_id;
             history.next_offset = header.last_offset().0 + 1;
             if header.attributes.is_control() {
                 let first = history.open.remove(&producer.0).unwrap();
                 history.last_stable_offset = history.first_open_offset();
                 let is_abort = batch[BatchHeader::LEN..].windows(4).any(|bytes| bytes == ABORT_KEY);
-                history.aborted.extend(is_abort.then_some(AbortedTxn {
-                    producer_id: producer,
-                    first_offset: Offset(first),
-                    last_offset: base,
-                    last_stable_offset: Offset(history.last_stable_offset),
-                }));
+                if is_abort {
+                    history.aborted.push(AbortedTxn {
+                        producer_id: producer,
+                        first_offset: Offset(first),
+                        last_offset: base,
+                        last_stable_offset: Offset(history.last_stable_offset),
+                    });
+                }
             } else {
                 if header.attributes.is_transactional() {
                     history.open.entry(producer.0).or_insert(base.0);
@@ -184,21 +187,19 @@ struct World {
 impl World {
     fn new(tail_bytes_max: usize, disk: SimDisk) -> Self {
         let (writer, logs) = Self::open(&disk, tail_bytes_max, 0, recovered(partition(0), 0, 0));
-        let (batches, durable_count, log_start, durable_end, lsn, now) = (Vec::new(), 0, 0, 0, 0, 0);
-        let (segment_bytes, consumed) = (300, Default::default());
         Self {
             disk,
             tail_bytes_max,
-            segment_bytes,
+            segment_bytes: 300,
             writer,
             logs,
-            batches,
-            durable_count,
-            log_start,
-            durable_end,
-            lsn,
-            now,
-            consumed,
+            batches: Vec::new(),
+            durable_count: 0,
+            log_start: 0,
+            durable_end: 0,
+            lsn: 0,
+            now: 0,
+            consumed: Default::default(),
         }
     }
 
@@ -209,7 +210,9 @@ impl World {
         recovered_offsets: RecoveredOffsets,
     ) -> (LogWriter, Arc<Logs>) {
         let mut options = LogOptions::new(Arc::new(disk.clone()), PathBuf::from(ROOT));
-        (options.open_files_max, options.tail_bytes_max, options.index_bytes_max) = (3, tail_bytes_max, 9000);
+        options.open_files_max = 3;
+        options.tail_bytes_max = tail_bytes_max;
+        options.index_bytes_max = 9000;
         LogWriter::open(&options, Lsn(lsn), [recovered_offsets].into_iter(), &|_| DirStatus::Live).unwrap()
     }
 
@@ -294,7 +297,8 @@ impl World {
             delete_retention_ms: 500,
             ..COMPACTION
         };
-        let (log, now) = (self.log(), TimestampMs(self.now));
+        let log = self.log();
+        let now = TimestampMs(self.now);
         let is_young = |info: &SegmentInfo| {
             limits.min_lag_ms > 0 && !info.is_compacted() && info.largest_timestamp() > now.plus_ms(-limits.min_lag_ms)
         };
@@ -334,7 +338,8 @@ impl World {
         for aborted in history.aborted.iter().filter(|aborted| aborted.last_offset.0 >= self.log_start) {
             self.logs.note_aborted(partition(0), *aborted);
         }
-        let (high_watermark, last_stable_offset) = (Offset(history.next_offset), Offset(history.last_stable_offset));
+        let high_watermark = Offset(history.next_offset);
+        let last_stable_offset = Offset(history.last_stable_offset);
         self.logs.publish(partition(0), high_watermark, last_stable_offset);
     }
 
@@ -360,24 +365,19 @@ impl World {
     fn consume(&self) -> Vec<ConsumedRecord> {
         let log = self.log();
         let bounds = log.bounds();
-        let (mut offset, mut records) = (bounds.log_start, Vec::new());
+        let mut offset = bounds.log_start;
+        let mut records = Vec::new();
         while offset < bounds.last_stable_offset {
             let batches = log.read(offset, at_least_one(400), bounds.last_stable_offset).unwrap();
             assert!(batches.next_offset > offset, "a reader at {offset} is stuck");
             let mut upcoming = log.aborted_txns(offset, batches.next_offset);
             let mut aborted = BTreeSet::new();
-            let mut rest = &batches.bytes[..];
-            while !rest.is_empty() {
-                let header = BatchHeader::parse(rest).unwrap();
-                let (batch, after) = rest.split_at(header.total_len());
-                rest = after;
+            for item in split(&batches.bytes) {
+                let (header, batch) = item.unwrap();
                 let producer = header.producer_id;
                 if header.has_producer() {
-                    aborted.extend(
-                        upcoming
-                            .extract_if(.., |txn| txn.first_offset <= header.last_offset())
-                            .map(|txn| txn.producer_id),
-                    );
+                    let begun = upcoming.extract_if(.., |txn| txn.first_offset <= header.last_offset());
+                    aborted.extend(begun.map(|txn| txn.producer_id));
                 }
                 if header.attributes.is_control() {
                     aborted.remove(&producer);

@@ -64,7 +64,8 @@ fn concurrent_readers_see_every_batch_once_and_in_order() {
                 })
             })
             .into();
-        let (log, is_done) = (&log, &is_done);
+        let log = &log;
+        let is_done = &is_done;
         let _stop = SetOnDrop(is_done);
         let searcher = scope.spawn(move || {
             let mut match_count = 0;
@@ -121,7 +122,9 @@ fn table_is_restored_completely_during_writes_and_compaction() {
             }
         });
         let consumer = scope.spawn(|| {
-            let (mut table, mut offset, mut last) = (BTreeMap::new(), Offset(0), -1);
+            let mut table = BTreeMap::new();
+            let mut offset = Offset(0);
+            let mut last = -1;
             while offset < Offset(BATCHES) {
                 let batches = log.read(offset, at_least_one(500), Offset(i64::MAX)).unwrap();
                 for (record_offset, key, value) in records_in(&batches.bytes) {
@@ -179,8 +182,8 @@ fn segment_deleted_during_a_read_is_not_reported_as_corrupt() {
         // file.
         let delete_on_open = |start: i64| {
             let writer = Arc::clone(&writer);
-            *lock(&counting.before_open) = Some(Box::new(move || {
-                let mut writer = lock(&writer);
+            *counting.before_open.lock() = Some(Box::new(move || {
+                let mut writer = writer.lock();
                 if is_topic_deleted {
                     writer.delete_topic(topic(1));
                 } else {

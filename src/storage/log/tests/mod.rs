@@ -26,7 +26,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use bytes::Bytes;
 
 use super::*;
-use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord};
+use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, split};
 use crate::storage::disk::sim::{SimDisk, key_of};
 use crate::storage::disk::{DirEntry, OpenMode, Volume};
 use crate::types::{Lsn, Offset, TimestampMs, TopicId};
@@ -57,13 +57,12 @@ pub(super) fn batch(base_offset: i64, timestamps: &[i64], value_bytes: usize) ->
 
 /// Returns the base offsets of the batches in `bytes`, and asserts that each batch is complete and has a valid
 /// checksum.
-pub(super) fn base_offsets(mut bytes: &[u8]) -> Vec<i64> {
+pub(super) fn base_offsets(bytes: &[u8]) -> Vec<i64> {
     let mut offsets = Vec::new();
-    while !bytes.is_empty() {
-        let header = BatchHeader::parse(bytes).unwrap();
-        header.check_crc(bytes).unwrap();
+    for item in split(bytes) {
+        let (header, batch) = item.unwrap();
+        header.check_crc(batch).unwrap();
         offsets.push(header.base_offset.0);
-        bytes = &bytes[header.total_len()..];
     }
     offsets
 }
@@ -226,7 +225,7 @@ impl CountingDisk {
 
 impl Disk for CountingDisk {
     fn open(&self, path: &Path, mode: OpenMode) -> std::io::Result<Arc<dyn DiskFile>> {
-        let hook = lock(&self.before_open).take();
+        let hook = self.before_open.lock().take();
         if let Some(run_hook) = hook {
             run_hook();
         }
@@ -234,7 +233,8 @@ impl Disk for CountingDisk {
         let inner = self.inner.open(path, mode)?;
         let open_count = self.open_now.fetch_add(1, Ordering::SeqCst) + 1;
         self.open_peak.fetch_max(open_count, Ordering::SeqCst);
-        let (syncs, open_now) = (Arc::clone(&self.syncs), Arc::clone(&self.open_now));
+        let syncs = Arc::clone(&self.syncs);
+        let open_now = Arc::clone(&self.open_now);
         Ok(Arc::new(CountingFile { inner, syncs, open_now }))
     }
 

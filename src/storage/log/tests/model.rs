@@ -141,8 +141,12 @@ impl World {
         let options = Self::options(&disk, tail_bytes_max);
         let (writer, logs) = LogWriter::open(&options, Lsn(0), [].into_iter(), &|_| DirStatus::Live).unwrap();
         let stored = (0, durable.clone());
-        let (journal, pending, running_checkpoint) = (Vec::new(), Vec::new(), None);
-        let (lsn, next_topic, segment_bytes) = (0, 3, 300);
+        let journal = Vec::new();
+        let pending = Vec::new();
+        let running_checkpoint = None;
+        let lsn = 0;
+        let next_topic = 3;
+        let segment_bytes = 300;
         Self {
             disk,
             tail_bytes_max,
@@ -311,7 +315,8 @@ impl World {
         });
         let options = Self::options(&self.disk, self.tail_bytes_max);
         let (writer, logs) = LogWriter::open(&options, Lsn(*stored_lsn), offsets, &dir_status).unwrap();
-        (self.writer, self.logs) = (writer, logs);
+        self.writer = writer;
+        self.logs = logs;
         let settings = self.settings();
         for change in &self.journal {
             if let Change::Append(partition, base, batch) = change
@@ -330,7 +335,7 @@ impl World {
         for (partition, model) in &self.durable.partitions {
             self.check(*partition, model);
         }
-        let logs = read(&self.logs.partitions);
+        let logs = self.logs.partitions.read();
         assert!(logs.keys().all(|partition| self.durable.topics.contains(&partition.topic_id)));
     }
 

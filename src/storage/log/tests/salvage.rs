@@ -34,7 +34,8 @@ fn check_salvaged_log(disk: SimDisk, lsn: Lsn, lost: &[i64]) {
     after.write(partition(0), 1);
     let log = after.log(partition(0));
     for offset in 0..11 {
-        let (actual, expected) = (read_one(&log, offset), batch(offset, &[1000 + offset], 20));
+        let actual = read_one(&log, offset);
+        let expected = batch(offset, &[1000 + offset], 20);
         assert_eq!(actual == expected, !lost.contains(&offset), "offset {offset}, lost {lost:?}");
         let header = BatchHeader::parse(&actual).unwrap();
         assert!(header.check_crc(&actual).is_ok() && (header.record_count == 0) == lost.contains(&offset));

@@ -172,7 +172,8 @@ fn deleted_topic_is_unreadable_immediately_and_removed_from_disk_at_the_checkpoi
     fixture.write(other, 2);
     let unwritten = fixture.logs.get_or_empty(partition(2));
     fixture.sync();
-    let (log, waiter) = (fixture.log(partition(0)), unwritten.subscribe());
+    let log = fixture.log(partition(0));
+    let waiter = unwritten.subscribe();
     assert_eq!(fixture.read(partition(0), 0, 1000), [0]);
     fixture.writer.delete_topic(topic(1));
     assert!(waiter.has_changed().unwrap());

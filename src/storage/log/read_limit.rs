@@ -1,0 +1,51 @@
+//! The size limit and the result of a read, which are the same for the tail cache and for segment files.
+
+use bytes::Bytes;
+
+use crate::types::Offset;
+
+/// The maximum size of a read, whatever the requested limit, unless a single batch is larger.
+pub(super) const READ_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+/// The size limit of a read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct ReadLimit {
+    /// The maximum total size of the batches.
+    pub(crate) max_bytes: usize,
+    /// Return the first batch even if it exceeds the limit, so that a consumer can always make progress (Kafka's
+    /// `minOneMessage`).
+    pub(crate) at_least_one: bool,
+    /// After at least one complete batch, fill the rest of the limit with the start of the next batch, as Kafka does.
+    /// The partial batch is not verified, because clients ignore it.
+    pub(crate) allow_partial: bool,
+}
+
+impl ReadLimit {
+    /// Whether a batch of size `bytes` may be added to a result that already has `total` bytes.
+    pub(super) fn admits(self, total: usize, bytes: usize) -> bool {
+        let is_forced = total == 0 && self.at_least_one;
+        is_forced || total.saturating_add(bytes) <= self.max_bytes.min(READ_BYTES_MAX)
+    }
+
+    /// The number of bytes to return from a batch of size `bytes` that does not fit after `total` bytes.
+    pub(super) fn partial_bytes(self, total: usize, bytes: usize) -> usize {
+        let is_allowed = self.allow_partial && total > 0;
+        if is_allowed { self.max_bytes.min(READ_BYTES_MAX).saturating_sub(total).min(bytes) } else { 0 }
+    }
+}
+
+/// The result of a read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct ReadBatches {
+    /// The batches as stored. The last one may be partial if [`ReadLimit::allow_partial`] is set.
+    pub(crate) bytes: Bytes,
+    /// The offset after the last complete batch, where the next read starts. Equals the requested offset if there is no
+    /// complete batch.
+    pub(crate) next_offset: Offset,
+}
+
+impl ReadBatches {
+    pub(super) fn empty(offset: Offset) -> Self {
+        Self { bytes: Bytes::new(), next_offset: offset }
+    }
+}
