@@ -121,8 +121,16 @@ impl JournalDir {
     /// Lists the directory and opens the files that may contain frames, in sequence order. Changes nothing on disk.
     pub(super) fn open(options: &Options, mode: OpenMode) -> Result<(Self, Vec<JournalFile>), JournalError> {
         let Options { disk, dir: path, file_bytes, .. } = options.clone();
-        let (spares, unusable, excess) = (Vec::new(), Vec::new(), Vec::new());
-        let mut this = Self { disk, path, file_bytes, spares, unusable, excess, next_sequence: FIRST_SEQUENCE };
+        let mut this = Self {
+            disk,
+            path,
+            file_bytes,
+            spares: Vec::new(),
+            unusable: Vec::new(),
+            excess: Vec::new(),
+            next_sequence: FIRST_SEQUENCE,
+        };
+
         let mut sequences = Vec::new();
         if this.disk.exists(&this.path).map_err(JournalError::io("access", &this.path))? {
             for entry in this.disk.list(&this.path).map_err(JournalError::io("list", &this.path))? {
@@ -132,6 +140,7 @@ impl JournalDir {
                 }
             }
         }
+
         sequences.sort_unstable();
         // The next sequence number must exceed all existing ones, including those of spare files, because a file can
         // contain frames of any generation up to its own sequence number.
@@ -183,7 +192,8 @@ impl JournalDir {
             match self.disk.rename(&from, &self.path.join(name_of(sequence, LIVE_SUFFIX))) {
                 // Deleted concurrently by `remove_spares`.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-                renamed => return renamed.map(|()| true).map_err(JournalError::io("rename", &from)),
+                Err(error) => return Err(JournalError::io("rename", &from)(error)),
+                Ok(()) => return Ok(true),
             }
         }
         Ok(false)
@@ -195,7 +205,11 @@ impl JournalDir {
 
     fn add_spare(&mut self, spare: Spare) {
         let is_reusable = (self.file_bytes / 2..=self.file_bytes).contains(&spare.bytes);
-        if is_reusable { &mut self.spares } else { &mut self.unusable }.push(spare);
+        if is_reusable {
+            self.spares.push(spare);
+        } else {
+            self.unusable.push(spare);
+        }
     }
 
     fn unused(&self) -> impl Iterator<Item = &Spare> {
@@ -206,9 +220,9 @@ impl JournalDir {
     pub(super) fn shrink_unused_to(&mut self, bytes_max: u64) -> bool {
         let mut bytes: u64 = self.unused().map(|spare| spare.bytes).sum();
         let is_over_limit = bytes > bytes_max;
-        while bytes > bytes_max
-            && let Some(spare) = self.excess.pop().or_else(|| self.unusable.pop()).or_else(|| self.spares.pop())
-        {
+        while bytes > bytes_max {
+            let least_useful = self.excess.pop().or_else(|| self.unusable.pop()).or_else(|| self.spares.pop());
+            let Some(spare) = least_useful else { break };
             bytes -= spare.bytes;
             if let Err(error) = remove_spare(&*self.disk, &self.spare_path(spare)) {
                 tracing::warn!(%error, "a spare journal file could not be removed");
@@ -248,7 +262,11 @@ impl JournalDir {
         let end = file.used.saturating_add(frame_bytes);
         let step = file.used.min(PREALLOCATE_BYTES_MAX).min(self.file_bytes.saturating_sub(end));
         let is_worthwhile = end > file.allocated && frame_bytes <= step / PREALLOCATE_FRAMES_MIN;
-        if is_worthwhile { usize::try_from(step).unwrap_or(0) / BLOCK_BYTES * BLOCK_BYTES } else { 0 }
+        if !is_worthwhile {
+            return 0;
+        }
+        let step = usize::try_from(step).expect("a step is at most `PREALLOCATE_BYTES_MAX`");
+        step / BLOCK_BYTES * BLOCK_BYTES
     }
 
     /// Whether a frame fits into a file that has `used` bytes. An empty file accepts a frame of any size.

@@ -124,18 +124,16 @@ impl Header {
     /// Whether the fields are consistent. This check keeps an invalid length or count from being used as an allocation
     /// size.
     fn is_consistent(&self) -> bool {
-        let payload_bytes = usize::try_from(self.payload_bytes).unwrap_or(usize::MAX);
-        let max_entries = u64::try_from(payload_bytes / MIN_ENTRY_BYTES).unwrap_or(0);
-        payload_bytes <= MAX_ENTRY_BYTES
-            && self.first <= self.last
-            && self.last < Lsn(u64::MAX)
-            && self.last.0 - self.first.0 < max_entries
-            && self.synced_through < self.first
+        let payload_bytes = self.payload_bytes as usize;
+        let max_entries = (payload_bytes / MIN_ENTRY_BYTES) as u64;
+        let are_lsns_in_order =
+            self.synced_through < self.first && self.first <= self.last && self.last < Lsn(u64::MAX);
+        payload_bytes <= MAX_ENTRY_BYTES && are_lsns_in_order && self.last.0 - self.first.0 < max_entries
     }
 
     /// The size of the frame on disk, in bytes. Always a multiple of the block size.
     pub(super) fn frame_bytes(&self) -> usize {
-        frame_bytes(usize::try_from(self.payload_bytes).unwrap_or(usize::MAX))
+        frame_bytes(self.payload_bytes as usize)
     }
 }
 
@@ -233,14 +231,17 @@ impl Builder {
     /// Returns the encoded frame.
     pub(super) fn finish(mut self) -> Vec<u8> {
         self.header.payload_bytes = u32::try_from(self.payload_bytes).expect("larger entries have been rejected");
-        let starts = std::iter::once(HEADER_BYTES).chain(std::iter::repeat(CONTINUATION_TAG.len()));
-        let payload = self.out.chunks(BLOCK_BYTES).zip(starts).filter_map(|(block, start)| block.get(start..));
-        let crc = payload.fold(payload_seed(self.header.generation, self.header.first), crc32c::crc32c_append);
+        let mut crc = payload_seed(self.header.generation, self.header.first);
+        for (index, block) in self.out.chunks(BLOCK_BYTES).enumerate() {
+            let prefix_bytes = if index == 0 { HEADER_BYTES } else { CONTINUATION_TAG.len() };
+            let (_, payload) = block.split_at(prefix_bytes);
+            crc = crc32c::crc32c_append(crc, payload);
+        }
         self.put_in_blocks(&crc.to_be_bytes());
         self.out.resize(self.out.len().next_multiple_of(BLOCK_BYTES), 0);
-        for (slot, byte) in self.out.iter_mut().zip(self.header.encode()) {
-            *slot = byte;
-        }
+
+        let (header, _) = self.out.split_at_mut(HEADER_BYTES);
+        header.copy_from_slice(&self.header.encode());
         self.out
     }
 }
@@ -251,19 +252,27 @@ fn encode_length(len: usize) -> [u8; 4] {
 
 /// The encoded size of an entry.
 pub(super) fn entry_bytes(entry: &Entry) -> usize {
+    const KIND: usize = 1;
+    const LENGTH: usize = 4;
+    const TYPE_AND_VERSION: usize = 3;
+    const PARTITION: usize = 20;
+    const OFFSET: usize = 8;
+    const POSITION: usize = 4;
+    let sized = |bytes: &[u8]| LENGTH + bytes.len();
     let items = entry.items.iter().map(|item| match item {
-        Item::Put { key, value } => 9 + key.len() + value.len(),
-        Item::MultiPut(put) => 12 + put.prefix.len() + put.encoded_values().len(),
-        Item::Delete { key } => 5 + key.len(),
-        Item::DeletePrefix { prefix } => 5 + prefix.len(),
-        Item::Append { batch, .. } => 33 + batch.len(),
-        Item::Reference(reference) => 33 + reference.header.len(),
+        Item::Put { key, value } => KIND + sized(key) + sized(value),
+        Item::MultiPut(put) => KIND + sized(&put.prefix) + TYPE_AND_VERSION + sized(put.encoded_values()),
+        Item::Delete { key } => KIND + sized(key),
+        Item::DeletePrefix { prefix } => KIND + sized(prefix),
+        Item::Append { batch, .. } => KIND + PARTITION + OFFSET + sized(batch),
+        Item::Reference(reference) => KIND + PARTITION + OFFSET + POSITION + reference.header.len(),
     });
     items.fold(MIN_ENTRY_BYTES, usize::saturating_add)
 }
 
 /// Extracts the payload from a frame read from disk. Returns `None` if a block tag or the checksum is wrong.
 pub(super) fn payload(header: &Header, mut frame: Vec<u8>) -> Option<Vec<u8>> {
+    // Move each block's data down over the continuation tags.
     let mut end = BLOCK_BYTES;
     for start in (BLOCK_BYTES..frame.len()).step_by(BLOCK_BYTES) {
         let data = start + CONTINUATION_TAG.len()..start + BLOCK_BYTES;
@@ -274,6 +283,7 @@ pub(super) fn payload(header: &Header, mut frame: Vec<u8>) -> Option<Vec<u8>> {
         frame.copy_within(data, end);
         end += data_bytes;
     }
+
     let payload_end = HEADER_BYTES.checked_add(usize::try_from(header.payload_bytes).ok()?)?;
     let crc = frame.get(payload_end..payload_end + CRC_BYTES)?.first_chunk::<CRC_BYTES>()?;
     let crc = u32::from_be_bytes(*crc);
@@ -320,12 +330,14 @@ impl Iterator for Entries<'_> {
             let rest = std::mem::take(&mut self.reader.0);
             return if rest.is_empty() { None } else { Some(Err(MalformedPayload)) };
         }
-        let entry = self.entry();
-        self.next = if entry.is_some() { self.next.next() } else { self.last.next() };
-        if entry.is_none() {
+        let Some(entry) = self.entry() else {
+            // End the iteration after this error.
+            self.next = self.last.next();
             self.reader.0 = &[];
-        }
-        Some(entry.ok_or(MalformedPayload))
+            return Some(Err(MalformedPayload));
+        };
+        self.next = self.next.next();
+        Some(Ok(entry))
     }
 }
 

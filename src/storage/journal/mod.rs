@@ -76,7 +76,7 @@ impl Entry {
 
 /// The size on disk of a frame whose entries take `payload_bytes`.
 pub(crate) fn frame_bytes(payload_bytes: usize) -> u64 {
-    u64::try_from(frame::frame_bytes(payload_bytes)).unwrap_or(u64::MAX)
+    frame::frame_bytes(payload_bytes) as u64
 }
 
 /// The journal's location and file size.
@@ -88,6 +88,13 @@ pub(crate) struct Options {
     /// The size at which the journal rolls to a new file.
     pub(crate) file_bytes: u64,
     pub(crate) batches: Arc<dyn ReferencedBatches>,
+}
+
+/// A journal whose frame headers have been read. Nothing on disk has been changed.
+struct Scanned {
+    dir: JournalDir,
+    sync_marker: SyncMarker,
+    recovery: Recovery,
 }
 
 /// An open journal.
@@ -122,7 +129,7 @@ impl Journal {
         checkpoint: Lsn,
         visit: &mut dyn FnMut(Entry) -> Result<(), JournalError>,
     ) -> Result<(Self, Recovered), JournalError> {
-        let (dir, mut sync_marker, mut recovery) = Self::scan(options, checkpoint, OpenMode::ReadWrite)?;
+        let Scanned { dir, mut sync_marker, mut recovery } = Self::scan(options, checkpoint, OpenMode::ReadWrite)?;
         let recovered = recovery.replay(checkpoint, visit)?;
         dir.create_and_sync()?;
         options.batches.make_durable().map_err(JournalError::Rejected)?;
@@ -134,6 +141,7 @@ impl Journal {
             // Log recovery may delete the segments that they refer to.
             sync_marker.sync()?;
         }
+
         let journal = Self {
             dir,
             disk_bytes_max: u64::MAX,
@@ -163,7 +171,8 @@ impl Journal {
         checkpoint: Lsn,
         visit: &mut dyn FnMut(Entry) -> Result<(), JournalError>,
     ) -> Result<Recovered, JournalError> {
-        Self::scan(options, checkpoint, OpenMode::Read)?.2.replay(checkpoint, visit)
+        let Scanned { mut recovery, .. } = Self::scan(options, checkpoint, OpenMode::Read)?;
+        recovery.replay(checkpoint, visit)
     }
 
     /// Reads every frame that has a valid header, including those that the checkpoint covers, and passes each
@@ -173,16 +182,12 @@ impl Journal {
         checkpoint: Lsn,
         report: &mut dyn FnMut(Finding),
     ) -> Result<Recovered, JournalError> {
-        let (_, _, mut recovery) = Self::scan(options, checkpoint, OpenMode::Read)?;
+        let Scanned { mut recovery, .. } = Self::scan(options, checkpoint, OpenMode::Read)?;
         recovery.check(checkpoint, report)?;
         recovery.replay(checkpoint, &mut |_| Ok(()))
     }
 
-    fn scan(
-        options: &Options,
-        checkpoint: Lsn,
-        mode: OpenMode,
-    ) -> Result<(JournalDir, SyncMarker, Recovery), JournalError> {
+    fn scan(options: &Options, checkpoint: Lsn, mode: OpenMode) -> Result<Scanned, JournalError> {
         let (dir, files) = JournalDir::open(options, mode)?;
         let sync_marker = SyncMarker::open(&options.disk, &options.dir)?;
         let durable = checkpoint.max(sync_marker.synced());
@@ -194,7 +199,7 @@ impl Journal {
         if let Some(first) = recovery.first_lsn_after_gap(checkpoint) {
             return Err(JournalError::StaleStore { dir: options.dir.clone(), first, checkpoint });
         }
-        Ok((dir, sync_marker, recovery))
+        Ok(Scanned { dir, sync_marker, recovery })
     }
 
     /// Limits disk usage: spare files are kept only while all files together take at most `bytes_max`, and frames are
@@ -348,6 +353,7 @@ impl Journal {
             last = entry.lsn;
             self.unconfirmed.track(entry, self.last_lsn.next());
         }
+
         self.commit_number += 1;
         let mut rest = entries;
         while !rest.is_empty() {
@@ -361,7 +367,8 @@ impl Journal {
 
     /// Returns how many of the entries fit into the next frame (at least one), and their total size.
     fn measure_next_frame(&self, entries: &[Entry]) -> (usize, usize) {
-        let (mut count, mut payload_bytes) = (0, 0);
+        let mut count = 0;
+        let mut payload_bytes = 0;
         for entry in entries {
             let entry_bytes = frame::entry_bytes(entry);
             if count != 0 && payload_bytes + entry_bytes > self.frame_bytes_max {
@@ -384,12 +391,14 @@ impl Journal {
             self.consumed_bytes += self.files.back().map_or(0, |file| file.allocated.saturating_sub(file.used));
             self.files.push_back(self.dir.roll()?);
         }
+
         let file = self.files.back().expect("the journal has rolled if it had no file");
         let preallocated_bytes = self.dir.bytes_to_preallocate(file, frame_bytes);
-        let end = file.used.saturating_add(frame_bytes).saturating_add(u64::try_from(preallocated_bytes).unwrap_or(0));
+        let end = file.used.saturating_add(frame_bytes).saturating_add(preallocated_bytes as u64);
         if end > file.allocated {
             self.free_space_for(end - file.allocated);
         }
+
         let synced_through = self.durable_lsn();
         assert!(synced_through < first.lsn, "a frame claims only earlier entries to be synced");
         let file = self.files.back_mut().expect("the journal has a file");
@@ -401,28 +410,34 @@ impl Journal {
             synced_through,
             payload_bytes: 0,
         };
+
         let mut builder = Builder::new(header, payload_bytes);
         for entry in entries {
             builder.add(entry);
         }
+
         let mut bytes = builder.finish();
         assert_eq!(bytes.len() as u64, frame_bytes, "the next frame begins where this one ends");
         if preallocated_bytes > 0 {
             // `resize` would write one byte at a time in a debug build.
             let mut padded = vec![0; bytes.len() + preallocated_bytes];
-            padded.split_at_mut(bytes.len()).0.copy_from_slice(&bytes);
+            let (frame, _) = padded.split_at_mut(bytes.len());
+            frame.copy_from_slice(&bytes);
             bytes = padded;
         }
+
         file.write(&bytes, file.used)?;
         file.allocated = file.allocated.max(end);
         self.consumed_bytes += frame_bytes;
-        let writeback_chunk = file.used / WRITEBACK_BYTES;
+        let chunk_start = file.used / WRITEBACK_BYTES * WRITEBACK_BYTES;
         file.used = file.used.saturating_add(frame_bytes);
+        let is_chunk_complete = file.used - chunk_start >= WRITEBACK_BYTES;
         // Early writeback only helps when group commits are not synced individually.
-        if self.synced_lsn < self.last_lsn && file.used / WRITEBACK_BYTES > writeback_chunk {
-            file.file.begin_writeback(writeback_chunk * WRITEBACK_BYTES, file.used - writeback_chunk * WRITEBACK_BYTES);
+        if self.synced_lsn < self.last_lsn && is_chunk_complete {
+            file.file.begin_writeback(chunk_start, file.used - chunk_start);
         }
-        file.last_lsn = entries.last().map_or(file.last_lsn, |entry| entry.lsn);
+
+        file.last_lsn = entries.last().expect("a frame has entries").lsn;
         self.last_lsn = file.last_lsn;
         Ok(())
     }

@@ -62,7 +62,7 @@ impl MultiPut {
 fn take_value<'a>(bytes: &mut &'a [u8]) -> Option<([u8; 4], &'a [u8])> {
     let (suffix, rest) = bytes.split_first_chunk()?;
     let (len, rest) = rest.split_first_chunk()?;
-    let (payload, rest) = rest.split_at_checked(usize::try_from(u32::from_be_bytes(*len)).ok()?)?;
+    let (payload, rest) = rest.split_at_checked(u32::from_be_bytes(*len) as usize)?;
     *bytes = rest;
     Some((*suffix, payload))
 }

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use super::file::FIRST_SEQUENCE;
-use super::frame::{self, BLOCK_BYTES, Entries, HEADER_BYTES, Header, HeaderProbe};
+use super::frame::{self, BLOCK_BYTES, Entries, Header, HeaderProbe};
 use super::reference::unsynced_references;
 use super::{Entry, JournalError, JournalFile, ReferencedBatches};
 use crate::storage::disk::Finding;
@@ -63,6 +63,22 @@ struct Frame {
     header: Header,
 }
 
+impl Frame {
+    /// The position after the frame.
+    fn end(&self) -> u64 {
+        self.position.saturating_add(self.header.frame_bytes() as u64)
+    }
+}
+
+/// Where the readable entries end, by the index of a frame.
+#[derive(Clone, Copy)]
+enum Gap {
+    /// This frame is invalid.
+    In(usize),
+    /// A frame is missing before this one, or at the end if the index is the number of frames.
+    Before(usize),
+}
+
 /// The journal's files and the frame headers found in them, in order.
 pub(super) struct Recovery {
     pub(super) files: Vec<JournalFile>,
@@ -104,49 +120,53 @@ impl Recovery {
     pub(super) fn replay(&mut self, checkpoint: Lsn, visit: Visit<'_>) -> Result<Recovered, JournalError> {
         self.check_file_sequence(checkpoint)?;
         let mut recovered = Recovered { first: None, last: checkpoint, entries: 0, bytes: 0, torn_tail: None };
-        for index in 0..self.frames.len() {
-            let Some(frame) = self.frames.get(index) else { break };
+        for (index, frame) in self.frames.iter().enumerate() {
             let header = frame.header;
             if header.last <= checkpoint {
                 continue;
             }
+
             let expected = recovered.last.next();
             if header.first > expected {
-                self.mark_torn_or_fail(index, index.checked_sub(1), expected, "a frame is missing", &mut recovered)?;
+                recovered.torn_tail = Some(self.torn_tail(Gap::Before(index), expected, "a frame is missing")?);
                 break;
             }
             if header.first < expected && recovered.entries > 0 {
-                return Err(self.corruption(index, expected, "a frame repeats earlier entries"));
+                return Err(self.corruption(frame, expected, "a frame repeats earlier entries"));
             }
-            let Some(payload) = self.payload(index)? else {
-                self.mark_torn_or_fail(
-                    index,
-                    Some(index),
-                    expected,
-                    "a frame is incomplete or fails its checksum",
-                    &mut recovered,
-                )?;
+
+            let Some(payload) = self.payload(frame)? else {
+                let problem = "a frame is incomplete or fails its checksum";
+                recovered.torn_tail = Some(self.torn_tail(Gap::In(index), expected, problem)?);
                 break;
             };
+
             if !self.are_batches_intact(&header, &payload, checkpoint)? {
-                self.mark_torn_or_fail(index, Some(index), expected, MISSING_BATCH, &mut recovered)?;
+                recovered.torn_tail = Some(self.torn_tail(Gap::In(index), expected, MISSING_BATCH)?);
                 break;
             }
+
             for entry in Entries::new(&header, &payload) {
-                let entry = entry.map_err(|_| self.corruption(index, header.first, "a frame cannot be decoded"))?;
+                let entry = entry.map_err(|_| self.corruption(frame, header.first, "a frame cannot be decoded"))?;
                 if entry.lsn > checkpoint {
                     self.has_unsynced_references |= unsynced_references(&entry).next().is_some();
                     recovered.entries += 1;
                     visit(entry)?;
                 }
             }
+
             recovered.first = recovered.first.or(Some(expected));
             recovered.last = header.last;
-            recovered.bytes += u64::try_from(header.frame_bytes()).unwrap_or(0);
+            recovered.bytes += header.frame_bytes() as u64;
         }
+
         if recovered.torn_tail.is_none() && recovered.last < self.synced {
-            let (end, expected) = (self.frames.len(), recovered.last.next());
-            self.mark_torn_or_fail(end, end.checked_sub(1), expected, "the journal ends too early", &mut recovered)?;
+            let gap = Gap::Before(self.frames.len());
+            recovered.torn_tail = Some(self.torn_tail(gap, recovered.last.next(), "the journal ends too early")?);
+        }
+
+        if let Some(torn_tail) = &recovered.torn_tail {
+            self.kept_frames = self.frames.len() - torn_tail.frames;
         }
         self.update_file_ends();
         Ok(recovered)
@@ -171,51 +191,57 @@ impl Recovery {
     /// Reports every frame that is incomplete or fails its checksum, and the first one that lacks a referenced batch.
     pub(super) fn check(&self, checkpoint: Lsn, report: &mut dyn FnMut(Finding)) -> Result<(), JournalError> {
         let mut is_truncated = false;
-        for (index, frame) in self.frames.iter().enumerate() {
-            let (path, position) = self.location(index, false);
-            let Header { first, last, .. } = frame.header;
-            if let Some(payload) = self.payload(index)? {
-                if !is_truncated && !self.are_batches_intact(&frame.header, &payload, checkpoint)? {
-                    let description = format!(
-                        "{MISSING_BATCH}; it was never synced (durability=relaxed), and the next start discards \
-                         entry {first} and all later ones"
-                    );
-                    report(Finding::harmless(&path, Some(position), description));
-                    is_truncated = true;
-                }
+        for frame in &self.frames {
+            let Some(payload) = self.payload(frame)? else {
+                report(self.unreadable_frame_finding(frame, checkpoint));
                 continue;
+            };
+            if !is_truncated && !self.are_batches_intact(&frame.header, &payload, checkpoint)? {
+                let first = frame.header.first;
+                let description = format!(
+                    "{MISSING_BATCH}; it was never synced (durability=relaxed), and the next start discards \
+                     entry {first} and all later ones"
+                );
+                report(Finding::harmless(&self.file_of(frame).path, Some(frame.position), description));
+                is_truncated = true;
             }
-            report(if last <= checkpoint {
-                let description =
-                    format!("entries {first} to {last} cannot be read, but the KV store already has them");
-                Finding::harmless(&path, Some(position), description)
-            } else if first > self.synced {
-                let description = format!(
-                    "entries {first} to {last} are torn; they were never synced, and the next start \
-                     discards them"
-                );
-                Finding::harmless(&path, Some(position), description)
-            } else {
-                let description = format!(
-                    "entries {first} to {last} were durable and cannot be read, so no later entry can be \
-                     recovered"
-                );
-                Finding::corruption(&path, Some(position), description, ADVICE)
-            });
         }
         Ok(())
+    }
+
+    fn unreadable_frame_finding(&self, frame: &Frame, checkpoint: Lsn) -> Finding {
+        let path = &self.file_of(frame).path;
+        let position = Some(frame.position);
+        let Header { first, last, .. } = frame.header;
+        if last <= checkpoint {
+            let description = format!("entries {first} to {last} cannot be read, but the KV store already has them");
+            Finding::harmless(path, position, description)
+        } else if first > self.synced {
+            let description =
+                format!("entries {first} to {last} are torn; they were never synced, and the next start discards them");
+            Finding::harmless(path, position, description)
+        } else {
+            let description = format!(
+                "entries {first} to {last} were durable and cannot be read, so no later entry can be recovered"
+            );
+            Finding::corruption(path, position, description, ADVICE)
+        }
     }
 
     /// Returns the journal's first LSN if the entries between the checkpoint and that LSN were recycled. Entries are
     /// recycled only after a checkpoint covers them, so such a gap means that the KV store is missing or has reverted
     /// to an older checkpoint. After corruption, sled can revert silently.
     pub(super) fn first_lsn_after_gap(&self, checkpoint: Lsn) -> Option<Lsn> {
-        self.files.first().filter(|file| file.sequence != FIRST_SEQUENCE)?;
+        if self.files.first()?.sequence == FIRST_SEQUENCE {
+            return None;
+        }
         let Frame { file_index, position, header } = self.frames.first()?;
         // The entries were recycled if the first frame is at the very start of the first file, or if the KV store is
         // empty. In any other case the gap comes from a corrupt or torn frame before the first readable frame.
-        let was_recycled = checkpoint == Lsn(0) || (*file_index, *position) == (0, 0);
-        (was_recycled && header.first > checkpoint.next()).then_some(header.first)
+        let is_at_start = *file_index == 0 && *position == 0;
+        let was_recycled = checkpoint == Lsn(0) || is_at_start;
+        let has_gap = header.first > checkpoint.next();
+        (was_recycled && has_gap).then_some(header.first)
     }
 
     /// Checks that the file sequence numbers have no gap, starting at the first file with an entry at or after the
@@ -227,11 +253,12 @@ impl Recovery {
         let Some(first_needed) = self.frames.iter().find(|frame| frame.header.last >= checkpoint) else {
             return Ok(());
         };
-        let needed_files = self.files.get(first_needed.file_index..).unwrap_or_default();
+        let (_, needed_files) = self.files.split_at(first_needed.file_index);
         for pair in needed_files.windows(2) {
             let [previous, file] = pair else { continue };
             if previous.sequence.checked_add(1) != Some(file.sequence) {
-                let (file, lsn) = (file.path.clone(), first_needed.header.first.max(checkpoint.next()));
+                let file = file.path.clone();
+                let lsn = first_needed.header.first.max(checkpoint.next());
                 let problem = "the journal file before it is missing";
                 return Err(JournalError::Corrupt { file, offset: 0, lsn, problem });
             }
@@ -239,70 +266,64 @@ impl Recovery {
         Ok(())
     }
 
-    /// Handles a missing entry at `lsn`. Returns an error if the entry is known to have been synced. If it is not,
-    /// marks the frames from `index` on as the torn tail. `bad_frame` is the index of the invalid frame, or of the last
-    /// frame before the gap.
-    fn mark_torn_or_fail(
-        &mut self,
-        index: usize,
-        bad_frame: Option<usize>,
-        lsn: Lsn,
-        problem: &'static str,
-        recovered: &mut Recovered,
-    ) -> Result<(), JournalError> {
-        let (file, offset) = match bad_frame {
-            Some(bad_frame) => self.location(bad_frame, bad_frame < index),
-            None => (self.files.first().map(|file| file.path.clone()).unwrap_or_default(), 0),
-        };
+    /// Handles a missing entry at `lsn`. Returns an error if the entry is known to have been synced. If it is not, the
+    /// frames from the gap on are the torn tail.
+    fn torn_tail(&self, gap: Gap, lsn: Lsn, problem: &'static str) -> Result<TornTail, JournalError> {
+        let (file, offset) = self.location(gap);
         if self.synced >= lsn {
             return Err(JournalError::Corrupt { file, offset, lsn, problem });
         }
-        self.kept_frames = index;
-        let frames = self.frames.len() - index;
-        recovered.torn_tail = Some(TornTail { file, offset, lsn, frames, problem });
-        Ok(())
+        let (Gap::In(first_discarded) | Gap::Before(first_discarded)) = gap;
+        Ok(TornTail { file, offset, lsn, frames: self.frames.len() - first_discarded, problem })
     }
 
-    fn corruption(&self, index: usize, lsn: Lsn, problem: &'static str) -> JournalError {
-        let (file, offset) = self.location(index, false);
-        JournalError::Corrupt { file, offset, lsn, problem }
+    fn corruption(&self, frame: &Frame, lsn: Lsn, problem: &'static str) -> JournalError {
+        JournalError::Corrupt { file: self.file_of(frame).path.clone(), offset: frame.position, lsn, problem }
     }
 
-    /// The file and position of a frame's start, or of its end if `at_end` is set.
-    fn location(&self, index: usize, at_end: bool) -> (PathBuf, u64) {
-        let Some((file, frame)) = self.frame(index) else { return (PathBuf::new(), 0) };
-        let bytes = if at_end { u64::try_from(frame.header.frame_bytes()).unwrap_or(0) } else { 0 };
-        (file.path.clone(), frame.position.saturating_add(bytes))
+    /// The file and position at which a gap starts.
+    fn location(&self, gap: Gap) -> (PathBuf, u64) {
+        match gap {
+            Gap::In(index) => {
+                let invalid = self.frames.get(index).expect("the gap is in a frame");
+                (self.file_of(invalid).path.clone(), invalid.position)
+            }
+            Gap::Before(0) => {
+                let first_path = self.files.first().map(|file| file.path.clone());
+                (first_path.unwrap_or_default(), 0)
+            }
+            Gap::Before(index) => {
+                let previous = self.frames.get(index - 1).expect("the gap follows a frame");
+                (self.file_of(previous).path.clone(), previous.end())
+            }
+        }
     }
 
-    fn frame(&self, index: usize) -> Option<(&JournalFile, &Frame)> {
-        let frame = self.frames.get(index)?;
-        Some((self.files.get(frame.file_index)?, frame))
+    fn file_of(&self, frame: &Frame) -> &JournalFile {
+        self.files.get(frame.file_index).expect("the frame was found in one of the files")
     }
 
     /// The bytes of a frame, if the file is long enough to hold it.
-    fn read_frame(&self, index: usize) -> Result<Option<Vec<u8>>, JournalError> {
-        let Some((file, frame)) = self.frame(index) else { return Ok(None) };
-        let frame_bytes = frame.header.frame_bytes();
-        let end = u64::try_from(frame_bytes).ok().and_then(|bytes| frame.position.checked_add(bytes));
-        if end.is_none_or(|end| file.len().is_ok_and(|len| len < end)) {
+    fn read_frame(&self, frame: &Frame) -> Result<Option<Vec<u8>>, JournalError> {
+        let file = self.file_of(frame);
+        let is_truncated = file.len().is_ok_and(|len| len < frame.end());
+        if is_truncated {
             return Ok(None);
         }
-        file.read(frame.position, frame_bytes).map(Some)
+        file.read(frame.position, frame.header.frame_bytes()).map(Some)
     }
 
     /// Reads a frame's payload. Returns `None` if the frame is incomplete or fails its checksum.
-    fn payload(&self, index: usize) -> Result<Option<Vec<u8>>, JournalError> {
-        let bytes = self.read_frame(index)?;
-        Ok(self.frames.get(index).zip(bytes).and_then(|(frame, bytes)| frame::payload(&frame.header, bytes)))
+    fn payload(&self, frame: &Frame) -> Result<Option<Vec<u8>>, JournalError> {
+        let Some(bytes) = self.read_frame(frame)? else { return Ok(None) };
+        Ok(frame::payload(&frame.header, bytes))
     }
 
     /// Sets each file's used length and last LSN from the frames that are kept.
     fn update_file_ends(&mut self) {
         for frame in self.frames.iter().take(self.kept_frames) {
-            let Some(file) = self.files.get_mut(frame.file_index) else { continue };
-            let frame_bytes = u64::try_from(frame.header.frame_bytes()).unwrap_or(0);
-            file.used = frame.position.saturating_add(frame_bytes);
+            let file = self.files.get_mut(frame.file_index).expect("the frame was found in one of the files");
+            file.used = frame.end();
             file.last_lsn = file.last_lsn.max(frame.header.last);
         }
     }
@@ -313,14 +334,14 @@ impl Recovery {
     /// operating system may consider their pages clean although they are not on disk, and another fsync alone would not
     /// write them.
     pub(super) fn make_durable(&self) -> Result<(), JournalError> {
-        for index in 0..self.frames.len() {
-            let Some((file, frame)) = self.frame(index) else { break };
+        for (index, frame) in self.frames.iter().enumerate() {
+            let file = self.file_of(frame);
             if index >= self.kept_frames {
                 // Do not write past the end of the file, because the frame may have been torn by a full disk.
                 let remaining = usize::try_from(file.len()?.saturating_sub(frame.position)).unwrap_or(BLOCK_BYTES);
                 file.write(&vec![0; remaining.min(BLOCK_BYTES)], frame.position)?;
             } else if frame.header.last > self.synced
-                && let Some(bytes) = self.read_frame(index)?
+                && let Some(bytes) = self.read_frame(frame)?
             {
                 file.write(&bytes, frame.position)?;
             }
@@ -336,26 +357,27 @@ fn scan_file(file: &JournalFile, mut on_header: impl FnMut(u64, Header)) -> Resu
     let mut window = Vec::new();
     let mut window_start = 0;
     while position < len {
-        let window_end = window_start + u64::try_from(window.len()).unwrap_or(0);
+        let window_end = window_start + window.len() as u64;
         if position >= window_end {
             let remaining = usize::try_from(len - position).unwrap_or(usize::MAX);
             window = file.read(position, remaining.min(WINDOW_BYTES))?;
             window_start = position;
         }
-        let offset = usize::try_from(position - window_start).unwrap_or(usize::MAX);
-        let block = window.get(offset..).unwrap_or_default();
-        let step = match Header::probe(block.get(..HEADER_BYTES).unwrap_or_default(), file.sequence) {
+        let offset = usize::try_from(position - window_start).expect("the position is in the window");
+        let (_, block) = window.split_at(offset);
+        let step = match Header::probe(block, file.sequence) {
             HeaderProbe::Absent => BLOCK_BYTES,
             HeaderProbe::Header(header) => {
                 on_header(position, header);
                 header.frame_bytes()
             }
             HeaderProbe::NewerFormat(version) => {
-                let (file, supported) = (file.path.clone(), frame::VERSION);
+                let file = file.path.clone();
+                let supported = frame::VERSION;
                 return Err(JournalError::NewerFormat { file, offset: position, version, supported });
             }
         };
-        position = position.saturating_add(u64::try_from(step).unwrap_or(u64::MAX));
+        position = position.saturating_add(step as u64);
     }
     Ok(())
 }

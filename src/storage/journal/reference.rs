@@ -45,24 +45,42 @@ pub(super) fn unsynced_references(entry: &Entry) -> impl Iterator<Item = &Refere
 
 /// The range of entries that may refer to batches that are not durable yet.
 #[derive(Debug, Default)]
-pub(super) struct UnconfirmedEntries(Option<(Lsn, Lsn)>);
+pub(super) struct UnconfirmedEntries(Option<Unconfirmed>);
+
+#[derive(Debug)]
+struct Unconfirmed {
+    first: Lsn,
+    last: Lsn,
+}
 
 impl UnconfirmedEntries {
     /// Tracks an entry of the group commit that starts at `first_of_commit`. Recovery discards whole frames, so the
     /// earlier entries of that group commit are unconfirmed too.
     pub(super) fn track(&mut self, entry: &Entry, first_of_commit: Lsn) {
-        if unsynced_references(entry).next().is_some() {
-            self.0 = Some((self.0.map_or(first_of_commit, |(first, _)| first), entry.lsn));
+        if unsynced_references(entry).next().is_none() {
+            return;
+        }
+        match &mut self.0 {
+            Some(range) => range.last = entry.lsn,
+            None => self.0 = Some(Unconfirmed { first: first_of_commit, last: entry.lsn }),
         }
     }
 
     /// Records that the batches of all entries up to `through`, the end of a group commit, are durable.
     pub(super) fn confirm(&mut self, through: Lsn) {
-        self.0 = self.0.filter(|(_, last)| *last > through).map(|(first, last)| (first.max(through.next()), last));
+        let Some(range) = &mut self.0 else { return };
+        if range.last <= through {
+            self.0 = None;
+        } else {
+            range.first = range.first.max(through.next());
+        }
     }
 
     /// Lowers `synced` to just below the first unconfirmed entry.
     pub(super) fn limit(&self, synced: Lsn) -> Lsn {
-        self.0.map_or(synced, |(first, _)| synced.min(Lsn(first.0 - 1)))
+        match &self.0 {
+            Some(range) => synced.min(Lsn(range.first.0 - 1)),
+            None => synced,
+        }
     }
 }

@@ -30,15 +30,17 @@ pub(super) struct SyncMarker {
 
 fn encode(synced: Lsn) -> [u8; MARKER_BYTES] {
     let mut out = [0; MARKER_BYTES];
-    let fields = TAG.into_iter().chain(synced.0.to_be_bytes());
-    out.iter_mut().zip(fields).for_each(|(slot, byte)| *slot = byte);
-    let crc = crc32c::crc32c(out.get(..MARKER_BYTES - 4).unwrap_or_default());
-    out.iter_mut().skip(MARKER_BYTES - 4).zip(crc.to_be_bytes()).for_each(|(slot, byte)| *slot = byte);
+    let (fields, crc) = out.split_at_mut(MARKER_BYTES - size_of::<u32>());
+    let (tag, lsn) = fields.split_at_mut(TAG.len());
+    tag.copy_from_slice(&TAG);
+    lsn.copy_from_slice(&synced.0.to_be_bytes());
+    crc.copy_from_slice(&crc32c::crc32c(fields).to_be_bytes());
     out
 }
 
 fn decode(bytes: [u8; MARKER_BYTES]) -> Option<Lsn> {
-    let synced = Lsn(u64::from_be_bytes(*bytes.get(TAG.len()..)?.first_chunk()?));
+    let after_tag = bytes.strip_prefix(&TAG)?;
+    let synced = Lsn(u64::from_be_bytes(*after_tag.first_chunk()?));
     (encode(synced) == bytes).then_some(synced)
 }
 

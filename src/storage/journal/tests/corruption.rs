@@ -86,7 +86,8 @@ fn discard_from(disk: &SimDisk, file: &Path, offset: u64) {
 
 #[test]
 fn corruption_fails_recovery_and_leaves_the_files_unchanged() {
-    let (mut detected, mut harmless) = (0, 0);
+    let mut detected = 0;
+    let mut harmless = 0;
     for seed in seeds(700) {
         let guard = SeedGuard(seed);
         let mut rng = Rng::from_seed(seed);
@@ -115,12 +116,14 @@ fn corruption_fails_recovery_and_leaves_the_files_unchanged() {
                 Err(JournalError::Missing { .. }) if offset == 0 => Vec::new(),
                 Err(error) => panic!("after following the error's instructions: {error}"),
             };
-            let (from, to) = (usize::try_from(checkpoint).unwrap(), usize::try_from(lsn.0 - 1).unwrap());
+            let from = usize::try_from(checkpoint).unwrap();
+            let to = usize::try_from(lsn.0 - 1).unwrap();
             assert_eq!(kept, written[from..to], "all entries before the corruption are kept");
             detected += 1;
         } else {
             let (_, recovered, entries) = opened.expect("corruption below the checkpoint is harmless");
-            let (from, to) = (usize::try_from(checkpoint).unwrap(), usize::try_from(recovered.last.0).unwrap());
+            let from = usize::try_from(checkpoint).unwrap();
+            let to = usize::try_from(recovered.last.0).unwrap();
             assert_eq!(entries, written[from..to]);
             harmless += 1;
         }
@@ -164,7 +167,8 @@ fn missing_file_is_corruption() {
 #[test]
 fn mutated_payload_is_rejected_or_decoded_completely() {
     use crate::storage::journal::frame::{Builder, Entries, HEADER_BYTES, Header, entry_bytes};
-    let (key, lsn) = (Bytes::from_static(b"key"), Lsn(1));
+    let key = Bytes::from_static(b"key");
+    let lsn = Lsn(1);
     let items = vec![
         Item::Put { key: key.clone(), value: key.clone() },
         multi_put(&key, &[&key, b""]),

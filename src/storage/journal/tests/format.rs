@@ -76,7 +76,9 @@ fn golden_bytes_of_a_frame() {
 fn golden_bytes_of_references() {
     for (is_synced, kind) in [(true, 5), (false, 6)] {
         let entries = [reference_entry(9, is_synced)];
-        let (partition, segment, position) = ([0, 0, 0, 2], [0, 0, 0, 0, 0, 0, 0, 3], [0, 0, 0, 9]);
+        let partition = [0, 0, 0, 2];
+        let segment = [0, 0, 0, 0, 0, 0, 0, 3];
+        let position = [0, 0, 0, 9];
         let expected = [&[0, 0, 0, 1, kind][..], &[0xaa; 16], &partition, &segment, &position, &[0xbb; 61]].concat();
         let frame = frame_of(&entries);
         assert_eq!(frame[56..][..frame::entry_bytes(&entries[0])], expected);

@@ -45,7 +45,8 @@ fn confirmed_references_are_not_checked() {
 
 #[test]
 fn sealed_or_recovered_references_are_not_checked_after_a_power_loss() {
-    let (sealed, recovered) = (new_disk(), new_disk());
+    let sealed = new_disk();
+    let recovered = new_disk();
     journal_with_references(&sealed, false).seal().unwrap();
     drop(journal_with_references(&recovered, false));
     open(&options(&recovered, FILE_BYTES), 0).unwrap();
