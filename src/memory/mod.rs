@@ -111,10 +111,14 @@ impl Budget {
         let request_percent: usize =
             Purpose::ALL.into_iter().filter(|purpose| purpose.holds_requests()).map(Purpose::percent).sum();
         let pools = Purpose::ALL.map(|purpose| {
-            let cap = request_bytes
-                .filter(|_| purpose.holds_requests())
-                .map_or(usize::MAX, |cap| (cap / request_percent).max(1));
-            Pool::new((bytes / 100).min(cap) * purpose.percent())
+            let mut bytes_per_percent = bytes / 100;
+            if purpose.holds_requests()
+                && let Some(request_bytes) = request_bytes
+            {
+                let bytes_per_percent_max = (request_bytes / request_percent).max(1);
+                bytes_per_percent = bytes_per_percent.min(bytes_per_percent_max);
+            }
+            Pool::new(bytes_per_percent * purpose.percent())
         });
         Self { pools, operation_bytes_max: limit / OPERATION_DIVISOR }
     }

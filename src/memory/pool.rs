@@ -4,9 +4,10 @@
 //! only after it has been allocated. New reservations then wait until the excess is released.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
@@ -77,7 +78,10 @@ impl Pool {
     /// Reserves `bytes` if that is possible without waiting and without overtaking a waiter.
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
         let mut state = self.lock();
-        (state.waiters.is_empty() && self.admits(state.used, bytes)).then(|| self.charge_locked(&mut state, bytes))
+        if !state.waiters.is_empty() || !self.admits(state.used, bytes) {
+            return None;
+        }
+        Some(self.charge_locked(&mut state, bytes))
     }
 
     /// Reserves `bytes`, waiting in order of arrival. Cancel safe.
@@ -129,7 +133,7 @@ impl Pool {
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.state.lock()
     }
 
     fn admits(&self, used: usize, bytes: usize) -> bool {
@@ -177,9 +181,14 @@ impl Ticket<'_> {
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut state = self.pool.lock();
-        let cancelled = state.waiters.remove(&self.number);
-        state.waited += cancelled.as_ref().map_or(Duration::ZERO, |waiter| waiter.since.elapsed());
-        self.pool.release_locked(&mut state, if cancelled.is_some() { 0 } else { self.bytes });
+        let granted_bytes = match state.waiters.remove(&self.number) {
+            Some(cancelled) => {
+                state.waited += cancelled.since.elapsed();
+                0
+            }
+            None => self.bytes,
+        };
+        self.pool.release_locked(&mut state, granted_bytes);
     }
 }
 
@@ -196,7 +205,8 @@ impl Reservation {
     pub(crate) fn resize(&mut self, bytes: usize) {
         let mut state = self.pool.lock();
         state.used = state.used.saturating_add(bytes);
-        self.pool.release_locked(&mut state, std::mem::replace(&mut self.bytes, bytes));
+        self.pool.release_locked(&mut state, self.bytes);
+        self.bytes = bytes;
     }
 
     /// Grows to `bytes` if the additional bytes fit in the pool and no reservation is waiting. Returns whether the
@@ -204,7 +214,8 @@ impl Reservation {
     pub(crate) fn try_grow(&mut self, bytes: usize) -> bool {
         let more = bytes.saturating_sub(self.bytes);
         let mut state = self.pool.lock();
-        let fits = more == 0 || state.waiters.is_empty() && state.used.saturating_add(more) <= self.pool.capacity();
+        let has_room = state.used.saturating_add(more) <= self.pool.capacity();
+        let fits = more == 0 || (state.waiters.is_empty() && has_room);
         if fits {
             state.used += more;
             self.bytes += more;
@@ -231,7 +242,8 @@ mod tests {
     fn reservations_are_granted_in_order_of_arrival() {
         let pool = Pool::new(100);
         let held = pool.try_reserve(60).unwrap();
-        let (mut large, mut small) = (Box::pin(pool.reserve(95)), Box::pin(pool.reserve(10)));
+        let mut large = Box::pin(pool.reserve(95));
+        let mut small = Box::pin(pool.reserve(10));
         assert!((&mut large).now_or_never().is_none());
         assert!((&mut small).now_or_never().is_none(), "the reservation fits, but must not overtake the earlier one");
         assert!(pool.try_reserve(1).is_none());
@@ -258,7 +270,8 @@ mod tests {
     fn a_cancelled_wait_holds_nothing_whether_or_not_it_was_granted() {
         let pool = Pool::new(100);
         let held = pool.try_reserve(60);
-        let (mut first, mut second) = (Box::pin(pool.reserve(90)), Box::pin(pool.reserve(10)));
+        let mut first = Box::pin(pool.reserve(90));
+        let mut second = Box::pin(pool.reserve(10));
         assert!((&mut first).now_or_never().is_none() && (&mut second).now_or_never().is_none());
         drop(first);
         assert_eq!(pool.usage().used, 70);
@@ -272,7 +285,8 @@ mod tests {
         let mut held = pool.charge(10);
         assert!(held.try_grow(100) && !held.try_grow(101));
         held.resize(150);
-        let (mut contended, mut waiting) = (Box::pin(pool.contended()), Box::pin(pool.reserve(10)));
+        let mut contended = Box::pin(pool.contended());
+        let mut waiting = Box::pin(pool.reserve(10));
         assert!((&mut contended).now_or_never().is_none() && (&mut waiting).now_or_never().is_none());
         assert!(contended.now_or_never().is_some());
         held.resize(90);

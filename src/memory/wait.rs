@@ -31,6 +31,7 @@ impl Pool {
         if let Some(reservation) = self.try_reserve(bytes) {
             return reservation;
         }
+
         let waker = Waker::from(Arc::new(Unpark(thread::current())));
         // The runtime's cooperative scheduling would defer the wake-up until this task yields.
         let mut waiting = pin!(tokio::task::unconstrained(self.reserve(bytes)));
@@ -38,21 +39,22 @@ impl Pool {
         if let Poll::Ready(reservation) = poll() {
             return reservation;
         }
+
         thread::park_timeout(HANDOVER_DELAY);
         if let Poll::Ready(reservation) = poll() {
             return reservation;
         }
+
         let mut wait = || loop {
             match poll() {
                 Poll::Ready(reservation) => return reservation,
                 Poll::Pending => thread::park(),
             }
         };
-        if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
-            tokio::task::block_in_place(wait)
-        } else {
-            wait()
-        }
+
+        let is_multi_threaded =
+            Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread);
+        if is_multi_threaded { tokio::task::block_in_place(wait) } else { wait() }
     }
 }
 

@@ -43,6 +43,7 @@ async fn listen_on_first(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
             return Err(error);
         }
     }
+
     let mut last_error = io::Error::new(ErrorKind::InvalidInput, "the host has no address");
     for &address in addresses {
         match net::listen_unchecked(address).await {
@@ -86,6 +87,7 @@ async fn is_overlapped(port: &impl Port, wanted: IpAddr) -> bool {
         IpAddr::V4(_) => &[(LOOPBACK_V4, &[ANY_V4, ANY_V6])],
         IpAddr::V6(_) => &[(LOOPBACK_V6, &[ANY_V6])],
     };
+
     for &(loopback, overlapping) in families {
         let target = if wanted.is_loopback() { wanted } else { loopback };
         if overlapping.iter().any(|&ip| port.is_taken(ip)) && port.is_served(target).await {

@@ -31,7 +31,8 @@ fn positioned_reads_and_writes_ignore_the_cursor() {
 #[test]
 fn an_open_file_can_be_renamed_and_removed_and_its_name_is_free_at_once() {
     let dir = tempfile::tempdir().unwrap();
-    let (first, second) = (dir.path().join("first"), dir.path().join("second"));
+    let first = dir.path().join("first");
+    let second = dir.path().join("second");
     let file = create(&first);
     fs::write_all_at(&file, b"old", 0).unwrap();
     fs::rename(&first, &second).unwrap();

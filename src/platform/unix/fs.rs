@@ -137,7 +137,11 @@ impl DirClaim {
         // Anyone can create a named pipe in the system's temporary directory, and opening a pipe would block.
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let file = File::from(rustix::fs::open(path, flags, Mode::empty()).ok()?);
-        (super::permissions::is_own(&file.metadata().ok()?) && file.try_lock().is_ok()).then(|| Self(file))
+        if !super::permissions::is_own(&file.metadata().ok()?) {
+            return None;
+        }
+        file.try_lock().ok()?;
+        Some(Self(file))
     }
 }
 

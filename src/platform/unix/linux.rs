@@ -17,21 +17,29 @@ use crate::platform::Usage;
 pub(super) const OPEN_FILES_MAX: u64 = u64::MAX;
 /// `/proc` reports times in hundredths of a second, regardless of the kernel's internal tick rate.
 const TICK_MS: u64 = 10;
+/// The indexes of times among the fields of `/proc/self/stat` that follow the process name.
+const USER_TIME_FIELD: usize = 11;
+const SYSTEM_TIME_FIELD: usize = 12;
+const START_TIME_FIELD: usize = 19;
 /// The bit of SIGHUP in the signal masks of `/proc/self/status`.
 const SIGHUP_BIT: u64 = 1;
 
 /// The mount point in `/etc/fstab` that the canonical path `dir` lies in, if nothing is mounted there or closer to `dir`.
 pub(crate) fn missing_mount(dir: &Path) -> Option<PathBuf> {
-    let innermost = |table: &str| {
-        let text = fs::read(table).ok()?;
-        let text = String::from_utf8_lossy(&text);
-        let entries = text.lines().filter(|line| !line.trim_start().starts_with('#'));
-        let points = entries.filter_map(|line| line.split_whitespace().nth(1)).filter(|point| point.starts_with('/'));
-        let points = points.map(|point| PathBuf::from(point.replace("\\040", " ")));
-        Some(points.filter(|point| dir.starts_with(point)).max().unwrap_or_else(|| PathBuf::from("/")))
-    };
-    let expected = innermost("/etc/fstab")?;
-    (!innermost("/proc/self/mounts")?.starts_with(&expected)).then_some(expected)
+    let expected = innermost_mount("/etc/fstab", dir)?;
+    let mounted = innermost_mount("/proc/self/mounts", dir)?;
+    if mounted.starts_with(&expected) { None } else { Some(expected) }
+}
+
+/// The deepest mount point that contains `dir`, according to the file `table`.
+fn innermost_mount(table: &str, dir: &Path) -> Option<PathBuf> {
+    let text = fs::read(table).ok()?;
+    let text = String::from_utf8_lossy(&text);
+    let entries = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let points = entries.filter_map(|line| line.split_whitespace().nth(1)).filter(|point| point.starts_with('/'));
+    let points = points.map(|point| PathBuf::from(point.replace("\\040", " ")));
+    let innermost = points.filter(|point| dir.starts_with(point)).max();
+    Some(innermost.unwrap_or_else(|| PathBuf::from("/")))
 }
 
 /// Whether `dir` is on NFS. There, the error that a write returns may belong to an earlier write, and is reported only
@@ -68,9 +76,13 @@ pub(crate) fn raise_open_file_limit() {
 /// If the allocator is glibc's, re-executes this binary with environment variables that tune it, and returns only
 /// on failure. The process id does not change.
 pub(crate) fn restart_with_glibc_variables(variables: Vec<(&str, String)>) -> Option<io::Error> {
+    if !cfg!(target_env = "gnu") {
+        return None;
+    }
     let mut arguments = std::env::args_os();
-    let (binary, invoked_as) = (std::env::current_exe().ok()?, arguments.next()?);
-    cfg!(target_env = "gnu").then(|| Command::new(binary).arg0(invoked_as).args(arguments).envs(variables).exec())
+    let binary = std::env::current_exe().ok()?;
+    let invoked_as = arguments.next()?;
+    Some(Command::new(binary).arg0(invoked_as).args(arguments).envs(variables).exec())
 }
 
 /// Has the kernel kill this process when its parent exits, even if this process is stopped.
@@ -80,8 +92,8 @@ pub(crate) fn exit_with_parent() {
 
 /// Whether a thread of the process is runnable or waiting for the disk. `false` if that is unknown.
 pub(crate) fn is_busy(pid: u32) -> bool {
-    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    let mut stats = threads.filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
+    let Ok(threads) = fs::read_dir(format!("/proc/{pid}/task")) else { return false };
+    let mut stats = threads.flatten().filter_map(|thread| fs::read_to_string(thread.path().join("stat")).ok());
     // The state follows the thread's name, which is in parentheses and may itself contain parentheses.
     stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with(['R', 'D'])))
 }
@@ -111,23 +123,25 @@ pub(crate) fn usage() -> Usage {
         let ticks: u64 = fields.split_ascii_whitespace().nth(index)?.parse().ok()?;
         Some(Duration::from_millis(ticks.saturating_mul(TICK_MS)))
     };
+
     let boot_time = number_after("/proc/stat", "btime ").map(Duration::from_secs);
     Usage {
-        cpu_time: time(11).zip(time(12)).map(|(user, system)| user.saturating_add(system)),
+        cpu_time: time(USER_TIME_FIELD).zip(time(SYSTEM_TIME_FIELD)).map(|(user, system)| user.saturating_add(system)),
         resident_bytes: bytes("VmRSS:"),
         virtual_bytes: bytes("VmSize:"),
         // Exclude the descriptor of the directory listing itself.
         open_files: fs::read_dir("/proc/self/fd").ok().map(|entries| (entries.count() as u64).saturating_sub(1)),
         open_files_max: number_after("/proc/self/limits", "Max open files"),
         threads: status("Threads:"),
-        start_time: boot_time.zip(time(19)).map(|(boot, start)| boot.saturating_add(start)),
+        start_time: boot_time.zip(time(START_TIME_FIELD)).map(|(boot, start)| boot.saturating_add(start)),
     }
 }
 
 /// The first word in the rest of the line of a file that begins with `name`.
 fn word_after(path: &str, name: &str) -> Option<String> {
     let text = fs::read_to_string(path).ok()?;
-    text.lines().find_map(|line| line.strip_prefix(name))?.split_ascii_whitespace().next().map(str::to_owned)
+    let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
+    rest.split_ascii_whitespace().next().map(str::to_owned)
 }
 
 fn number_after(path: &str, name: &str) -> Option<u64> {

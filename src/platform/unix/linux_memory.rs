@@ -7,17 +7,21 @@ use rustix::process::{Resource, getrlimit};
 /// The minimum of the host's memory, the cgroup limits, and `ulimit -d` and `-v`.
 pub(crate) fn memory_limit() -> Option<usize> {
     let rlimits = [Resource::Data, Resource::As].into_iter().filter_map(|resource| getrlimit(resource).current);
-    let limit = rlimits.chain(system_limit(&|path| std::fs::read_to_string(path).ok())).min()?;
+    let system = system_limit(&|path| std::fs::read_to_string(path).ok());
+    let limit = rlimits.chain(system).min()?;
     usize::try_from(limit).ok()
 }
 
 fn system_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
-    let host = read(Path::new("/proc/meminfo")).and_then(|text| {
-        let kib = text.lines().find_map(|line| line.strip_prefix("MemTotal:"))?.trim().strip_suffix(" kB")?;
-        kib.parse::<u64>().ok()?.checked_mul(1024)
-    });
+    let host = read(Path::new("/proc/meminfo")).and_then(|meminfo| host_memory(&meminfo));
     let cgroups = read(Path::new("/proc/self/cgroup")).unwrap_or_default();
     cgroups.lines().filter_map(|line| cgroup_limit(line, read)).chain(host).min()
+}
+
+fn host_memory(meminfo: &str) -> Option<u64> {
+    let total = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"))?;
+    let kib: u64 = total.trim().strip_suffix(" kB")?.parse().ok()?;
+    kib.checked_mul(1024)
 }
 
 /// The limit of the cgroup in one line of `/proc/self/cgroup`.
@@ -26,7 +30,8 @@ fn system_limit(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
 /// also covers a container without a cgroup namespace. There, `line` holds the host's path, which does not exist in the
 /// container's mount, and the container's limit is at the root of the mount.
 fn cgroup_limit(line: &str, read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
-    let (controllers, path) = line.split_once(':')?.1.split_once(':')?;
+    let (_hierarchy, rest) = line.split_once(':')?;
+    let (controllers, path) = rest.split_once(':')?;
     let (mount, files): (_, &[_]) = if controllers.is_empty() {
         ("/sys/fs/cgroup", &["memory.max", "memory.high"])
     } else if controllers.split(',').any(|controller| controller == "memory") {

@@ -61,7 +61,8 @@ pub(crate) fn check_writable(dir: &Path) -> io::Result<()> {
 /// If this process runs as root and `path` belongs to another user, the id of that user. That user could not read the
 /// private files that this process creates.
 pub(crate) fn owner_other_than_root(path: &Path) -> Option<u32> {
-    path.metadata().ok().map(|metadata| metadata.uid()).filter(|uid| *uid != 0 && geteuid().is_root())
+    let owner = path.metadata().ok()?.uid();
+    if owner != 0 && geteuid().is_root() { Some(owner) } else { None }
 }
 
 /// Gives root's files in and below the entries `names` of `dir` the owner and group of `model`. Continues after an
@@ -88,6 +89,7 @@ fn transfer_entry(parent: &File, name: &OsStr, model: &Metadata, depth: usize) -
         Err(Errno::LOOP) => return rejected("is a symbolic link"),
         opened => File::from(opened?),
     };
+
     let metadata = file.metadata()?;
     if metadata.uid() == 0 {
         if !metadata.is_dir() && metadata.nlink() > 1 {
@@ -101,6 +103,7 @@ fn transfer_entry(parent: &File, name: &OsStr, model: &Metadata, depth: usize) -
     if depth == DEPTH_MAX {
         return rejected("is nested too deeply");
     }
+
     let mut result = Ok(());
     for entry in Dir::read_from(&file)? {
         let entry = entry?;

@@ -66,8 +66,12 @@ impl Parent {
     /// Kills the parent, unless it has exited and its id may have been reused. PID 1 of a container cannot be killed
     /// from inside, so it is only resumed.
     pub(crate) fn kill(&self) -> io::Result<()> {
-        let Some(parent) = pid(self.0).filter(|_| !self.has_exited()) else { return Ok(()) };
-        Ok(kill_process(parent, if self.0 == 1 { Signal::CONT } else { Signal::KILL })?)
+        if self.has_exited() {
+            return Ok(());
+        }
+        let Some(parent) = pid(self.0) else { return Ok(()) };
+        let signal = if self.0 == 1 { Signal::CONT } else { Signal::KILL };
+        Ok(kill_process(parent, signal)?)
     }
 }
 

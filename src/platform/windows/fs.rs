@@ -83,7 +83,10 @@ pub(crate) fn open(options: &OpenOptions, path: &Path) -> io::Result<File> {
 pub(crate) fn read_exact_at(file: &File, mut buffer: &mut [u8], mut position: u64) -> io::Result<()> {
     while !buffer.is_empty() {
         let count = file.seek_read(buffer, position)?;
-        buffer = buffer.get_mut(count..).filter(|_| count > 0).ok_or(ErrorKind::UnexpectedEof)?;
+        if count == 0 {
+            return Err(ErrorKind::UnexpectedEof.into());
+        }
+        buffer = buffer.get_mut(count..).ok_or(ErrorKind::UnexpectedEof)?;
         position += count as u64;
     }
     Ok(())
@@ -92,7 +95,10 @@ pub(crate) fn read_exact_at(file: &File, mut buffer: &mut [u8], mut position: u6
 pub(crate) fn write_all_at(file: &File, mut bytes: &[u8], mut position: u64) -> io::Result<()> {
     while !bytes.is_empty() {
         let count = file.seek_write(bytes, position)?;
-        bytes = bytes.get(count..).filter(|_| count > 0).ok_or(ErrorKind::WriteZero)?;
+        if count == 0 {
+            return Err(ErrorKind::WriteZero.into());
+        }
+        bytes = bytes.get(count..).ok_or(ErrorKind::WriteZero)?;
         position += count as u64;
     }
     Ok(())
@@ -178,7 +184,8 @@ pub(crate) fn remove_dir_all(dir: &Path) -> io::Result<()> {
 /// Unlike `CopyFile`, this lets others write and delete the source meanwhile, and does not copy a read-only attribute.
 pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<u64> {
     let mut source = BufReader::with_capacity(COPY_BUFFER_BYTES, open(File::options().read(true), from)?);
-    io::copy(&mut source, &mut open(File::options().write(true).create(true).truncate(true), to)?)
+    let mut target = open(File::options().write(true).create(true).truncate(true), to)?;
+    io::copy(&mut source, &mut target)
 }
 
 /// Returns a path without the `\\?\` prefix where possible, because many programs do not understand it.
@@ -204,7 +211,8 @@ pub(crate) fn change_stamp(metadata: &Metadata) -> [u64; 4] {
 pub(crate) fn space(dir: &Path) -> io::Result<(u64, u64)> {
     // The path of a network share must end with a separator.
     let dir = std::path::absolute(dir)?.join("");
-    let (mut usable, mut total) = (0, 0);
+    let mut usable = 0;
+    let mut total = 0;
     winsafe::GetDiskFreeSpaceEx(Some(&dir.to_string_lossy()), Some(&mut usable), Some(&mut total), None)
         .map_err(super::os_error)?;
     Ok((total, usable))

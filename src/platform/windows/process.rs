@@ -2,8 +2,8 @@
 
 use std::io;
 use std::process::{ExitCode, ExitStatus};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::io::AsyncRead;
 use tokio::process::{Child, ChildStdout, Command};
 use winapi_util::sysinfo::{ComputerNameKind, get_computer_name};
@@ -63,7 +63,7 @@ impl Handle {
     }
 
     fn get(&self) -> MutexGuard<'_, CloseHandleGuard<HPROCESS>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn has_exited(&self) -> bool {

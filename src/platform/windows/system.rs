@@ -32,7 +32,8 @@ pub(crate) fn trusted_certificates() -> Vec<CertificateDer<'static>> {
 /// The open files are all handles, and the virtual memory is the committed memory.
 pub(crate) fn usage() -> Usage {
     let process = HPROCESS::GetCurrentProcess();
-    let (times, memory) = (process.GetProcessTimes().ok(), process.GetProcessMemoryInfo().ok());
+    let times = process.GetProcessTimes().ok();
+    let memory = process.GetProcessMemoryInfo().ok();
     // The unit is 100 ns.
     let duration = |time: FILETIME| Duration::from_micros(u64::from(time) / 10);
     Usage {

@@ -31,7 +31,7 @@ impl DescriptorBudget {
 
     /// The Kafka connections that remain beside those of the schema registry. The registry gets at most half.
     pub(crate) fn kafka_connections(self, has_registry: bool) -> usize {
-        self.connections - if has_registry { self.registry_connections() } else { 0 }
+        if has_registry { self.connections - self.registry_connections() } else { self.connections }
     }
 
     pub(crate) fn registry_connections(self) -> usize {

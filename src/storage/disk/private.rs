@@ -31,7 +31,8 @@ pub(crate) fn create_file(path: &Path) -> io::Result<File> {
 
 /// [`restrict`] for each entry of a directory.
 pub(crate) fn restrict_entries(dir: &Path) {
-    for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
+    let Ok(entries) = fs::read_dir(dir) else { return };
+    for entry in entries.flatten() {
         restrict(&entry.path());
     }
 }

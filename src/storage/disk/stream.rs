@@ -27,10 +27,9 @@ impl Read for Stream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let remaining = usize::try_from(self.file.len()?.saturating_sub(self.position)).unwrap_or(usize::MAX);
         let count = remaining.min(buffer.len());
-        if let Some(target) = buffer.get_mut(..count) {
-            self.file.read_exact_at(target, self.position)?;
-        }
-        self.position += u64::try_from(count).unwrap_or(u64::MAX);
+        let (target, _) = buffer.split_at_mut(count);
+        self.file.read_exact_at(target, self.position)?;
+        self.position += count as u64;
         Ok(count)
     }
 }
@@ -38,7 +37,7 @@ impl Read for Stream {
 impl Write for Stream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         self.file.write_all_at(bytes, self.position)?;
-        self.position += u64::try_from(bytes.len()).unwrap_or(u64::MAX);
+        self.position += bytes.len() as u64;
         Ok(bytes.len())
     }
 

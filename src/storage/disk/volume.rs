@@ -45,7 +45,8 @@ pub(crate) fn bytes_under(dir: &Path) -> io::Result<u64> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             metadata => metadata?,
         };
-        bytes = bytes.saturating_add(if metadata.is_dir() { bytes_under(&entry.path())? } else { metadata.len() });
+        let entry_bytes = if metadata.is_dir() { bytes_under(&entry.path())? } else { metadata.len() };
+        bytes = bytes.saturating_add(entry_bytes);
     }
     Ok(bytes)
 }

@@ -29,7 +29,9 @@ impl DirFaults {
     }
 
     fn check(&self, path: &Path, applies: impl Fn(i32) -> bool) -> io::Result<()> {
-        let fault = self.0.iter().find(|(dir, error)| path.starts_with(dir) && applies(*error));
-        fault.map_or(Ok(()), |(_, error)| Err(io::Error::from_raw_os_error(*error)))
+        match self.0.iter().find(|(dir, error)| path.starts_with(dir) && applies(*error)) {
+            Some((_, error)) => Err(io::Error::from_raw_os_error(*error)),
+            None => Ok(()),
+        }
     }
 }

@@ -1,7 +1,6 @@
 //! An open file of the simulated disk.
 
 use std::io;
-use std::sync::PoisonError;
 
 use super::namespace::NodeId;
 use super::{Fault, SimDisk};
@@ -33,13 +32,12 @@ impl DiskFile for SimFile {
         let live = state.file(self.node).live();
         let start = usize::try_from(position).unwrap_or(usize::MAX);
         if let Some((read_len, error)) = fault {
-            if let Some((buffer, live)) =
-                buffer.get_mut(..read_len).zip(live.get(start..start.saturating_add(read_len)))
-            {
-                buffer.copy_from_slice(live);
+            if let Some(bytes) = live.get(start..start.saturating_add(read_len)) {
+                buffer[..read_len].copy_from_slice(bytes);
             }
             return Err(error);
         }
+
         let end = start.saturating_add(buffer.len());
         let bytes = live.get(start..end).ok_or(io::ErrorKind::UnexpectedEof)?;
         buffer.copy_from_slice(bytes);
@@ -61,7 +59,7 @@ impl DiskFile for SimFile {
         self.check_writable()?;
         let mut state = self.disk.state();
         state.check_dir_fault(self.node)?;
-        state.count_change(&[Fault::Write]).map_err(|(error, _)| error)?;
+        state.count_change(&[Fault::Write]).map_err(|failed| failed.error)?;
         let growth = len.saturating_sub(state.file(self.node).len());
         if growth > state.free_bytes() {
             return Err(io::Error::from(io::ErrorKind::StorageFull));
@@ -72,12 +70,13 @@ impl DiskFile for SimFile {
 
     fn sync_data(&self) -> io::Result<()> {
         self.check_writable_on_windows()?;
-        let _sync_gate = self.disk.sync_gate.read().unwrap_or_else(PoisonError::into_inner);
+        let _sync_gate = self.disk.sync_gate.read();
         let mut state = self.disk.state();
         if let Err(error) = state.check_dir_fault(self.node) {
             state.file(self.node).fail_sync();
             return Err(error);
         }
+
         let outcome = state.count_change(&[Fault::Sync]);
         let has_died = state.dies_after == Some(0);
         match outcome {
@@ -85,7 +84,7 @@ impl DiskFile for SimFile {
             Err(_) if has_died => {}
             Err(_) => state.file(self.node).fail_sync(),
         }
-        outcome.map_err(|(error, _)| error)
+        outcome.map_err(|failed| failed.error)
     }
 
     fn modified(&self) -> io::Result<TimestampMs> {

@@ -26,7 +26,9 @@ mod windows;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockWriteGuard, Weak};
+use std::sync::{Arc, Weak};
+
+use parking_lot::{Mutex, MutexGuard, RwLock, RwLockWriteGuard};
 
 use crate::platform::Os;
 use crate::types::Rng;
@@ -97,6 +99,13 @@ struct OpenFile {
     file: Weak<SimFile>,
 }
 
+/// A change that must fail.
+struct FailedChange {
+    error: io::Error,
+    /// Whether a write stores the first half of its bytes.
+    is_half_written: bool,
+}
+
 impl Default for SimDisk {
     fn default() -> Self {
         Self::new()
@@ -142,7 +151,7 @@ impl SimDisk {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.shared.lock().unwrap_or_else(PoisonError::into_inner)
+        self.shared.lock()
     }
 
     /// Returns the disk as it would be after a power loss. Each unsynced change survives with a probability of
@@ -167,8 +176,13 @@ impl SimDisk {
     }
 
     fn without_faults(state: &State) -> State {
-        let (faults, open_files) = (Vec::new(), Vec::new());
-        State { faults, open_files, dir_faults: DirFaults::default(), dies_after: None, ..state.clone() }
+        State {
+            faults: Vec::new(),
+            open_files: Vec::new(),
+            dir_faults: DirFaults::default(),
+            dies_after: None,
+            ..state.clone()
+        }
     }
 
     /// Injects `fault` into the `nth` matching operation from now, where 1 is the next.
@@ -208,7 +222,7 @@ impl SimDisk {
 
     /// Blocks all file syncs until the returned guard is dropped.
     pub(crate) fn delay_syncs(&self) -> RwLockWriteGuard<'_, ()> {
-        self.sync_gate.write().unwrap_or_else(PoisonError::into_inner)
+        self.sync_gate.write()
     }
 
     /// Kills the simulated process during change number `changes`, where 1 is the next one. That change and all later
@@ -281,23 +295,22 @@ impl State {
         self.files.retain(|node, _| kept.contains(node));
     }
 
-    /// Counts a change and returns an error if it must fail. The flag in the error is `true` if half of the write takes
-    /// effect.
-    fn count_change(&mut self, kinds: &[Fault]) -> Result<(), (io::Error, bool)> {
+    /// Counts a change and returns an error if it must fail.
+    fn count_change(&mut self, kinds: &[Fault]) -> Result<(), FailedChange> {
         self.change_count += 1;
         if let Some(remaining) = &mut self.dies_after {
-            let Some(decremented) = remaining.checked_sub(1) else {
-                return Err((io::Error::other("the process is dead"), false));
-            };
-            *remaining = decremented;
-            if decremented == 0 {
-                return Err((io::Error::other("the process dies here"), true));
+            if *remaining == 0 {
+                return Err(FailedChange { error: io::Error::other("the process is dead"), is_half_written: false });
+            }
+            *remaining -= 1;
+            if *remaining == 0 {
+                return Err(FailedChange { error: io::Error::other("the process dies here"), is_half_written: true });
             }
         }
-        match self.take_due_fault(kinds) {
-            Some(fault) => Err((io::Error::other(format!("injected: {fault:?}")), fault == Fault::ShortWrite)),
-            None => Ok(()),
-        }
+
+        let Some(fault) = self.take_due_fault(kinds) else { return Ok(()) };
+        let error = io::Error::other(format!("injected: {fault:?}"));
+        Err(FailedChange { error, is_half_written: fault == Fault::ShortWrite })
     }
 
     /// Counts down the pending faults of these kinds and returns the first that is now due.
@@ -328,7 +341,7 @@ impl State {
 
     fn check_namespace_change(&mut self, path: &Path) -> io::Result<()> {
         self.dir_faults.check_change(path)?;
-        self.count_change(&[Fault::Namespace]).map_err(|(error, _)| error)
+        self.count_change(&[Fault::Namespace]).map_err(|failed| failed.error)
     }
 
     /// Fails if the file is under a directory with an injected fault.
@@ -336,8 +349,10 @@ impl State {
         if self.dir_faults.is_empty() {
             return Ok(());
         }
-        let path = self.namespace.file_paths().into_iter().find(|(_, other)| *other == node);
-        path.map_or(Ok(()), |(path, _)| self.dir_faults.check_change(Path::new(&path)))
+        match self.namespace.file_paths().into_iter().find(|(_, other)| *other == node) {
+            Some((path, _)) => self.dir_faults.check_change(Path::new(&path)),
+            None => Ok(()),
+        }
     }
 
     /// The free space. Unlinked files do not count as used.
@@ -354,20 +369,22 @@ impl State {
     }
 
     fn write(&mut self, node: NodeId, bytes: &[u8], position: u64) -> io::Result<()> {
-        if let Err((error, is_short_write)) = self.count_change(&[Fault::Write, Fault::ShortWrite]) {
-            let written = if is_short_write { bytes.len() / 2 } else { 0 };
-            self.file(node).write(bytes.get(..written).unwrap_or_default(), position);
-            return Err(error);
+        if let Err(failed) = self.count_change(&[Fault::Write, Fault::ShortWrite]) {
+            let written = if failed.is_half_written { bytes.len() / 2 } else { 0 };
+            self.file(node).write(&bytes[..written], position);
+            return Err(failed.error);
         }
-        let end = position.saturating_add(u64::try_from(bytes.len()).unwrap_or(u64::MAX));
+
+        let end = position.saturating_add(bytes.len() as u64);
         let len = self.file(node).len();
         let growth = end.saturating_sub(len);
         let free_bytes = self.free_bytes();
         if growth > free_bytes {
             let fitting_len = bytes.len().saturating_sub(usize::try_from(growth - free_bytes).unwrap_or(usize::MAX));
-            self.file(node).write(bytes.get(..fitting_len).unwrap_or_default(), position);
+            self.file(node).write(&bytes[..fitting_len], position);
             return Err(io::Error::from(io::ErrorKind::StorageFull));
         }
+
         self.file(node).write(bytes, position);
         self.modified.insert(node, self.time);
         Ok(())
@@ -388,6 +405,7 @@ impl Disk for SimDisk {
                 node
             }
         };
+
         let file = Arc::new(SimFile { disk: self.clone(), node, may_write: mode != OpenMode::Read });
         let dir = path.parent().and_then(|dir| state.namespace.find(dir)).unwrap_or_default();
         state.open_files.push(OpenFile { node, dir, file: Arc::downgrade(&file) });
@@ -444,7 +462,7 @@ impl Disk for SimDisk {
         let mut state = self.state();
         state.dir_faults.check_open(dir)?;
         state.dir_faults.check_change(dir)?;
-        state.count_change(&[Fault::SyncDir]).map_err(|(error, _)| error)?;
+        state.count_change(&[Fault::SyncDir]).map_err(|failed| failed.error)?;
         state.namespace.sync_dir(dir)?;
         state.free_files();
         Ok(())

@@ -75,13 +75,21 @@ impl Namespace {
 
     /// The name of the entry of `dir` that `name` refers to, or `name` itself if there is none.
     fn stored_name(&self, dir: NodeId, name: String) -> String {
-        let entries = self.live.get(&dir).filter(|entries| self.ignores_case && !entries.contains_key(&name));
-        let stored = entries.and_then(|entries| entries.keys().find(|stored| stored.eq_ignore_ascii_case(&name)));
+        let Some(entries) = self.live.get(&dir) else { return name };
+        if !self.ignores_case || entries.contains_key(&name) {
+            return name;
+        }
+        let stored = entries.keys().find(|stored| stored.eq_ignore_ascii_case(&name));
         stored.cloned().unwrap_or(name)
     }
 
     pub(super) fn find(&self, path: &Path) -> Option<NodeId> {
-        components(path).try_fold(ROOT, |node, name| self.live.get(&node)?.get(&self.stored_name(node, name)).copied())
+        let mut node = ROOT;
+        for name in components(path) {
+            let entries = self.live.get(&node)?;
+            node = *entries.get(&self.stored_name(node, name))?;
+        }
+        Some(node)
     }
 
     pub(super) fn find_file(&self, path: &Path) -> io::Result<NodeId> {
@@ -150,7 +158,8 @@ impl Namespace {
         if self.find_dir(to).is_ok() {
             return Err(io::Error::from(io::ErrorKind::AlreadyExists));
         }
-        let (removes, adds) = (self.link_at(from)?, self.link_at(to)?);
+        let removes = self.link_at(from)?;
+        let adds = self.link_at(to)?;
         self.apply_change(Some(removes), Some((adds, node)));
         Ok(())
     }

@@ -30,7 +30,7 @@ impl Pages {
     }
 
     pub(super) fn len(&self) -> u64 {
-        u64::try_from(self.live.len()).unwrap_or(u64::MAX)
+        self.live.len() as u64
     }
 
     pub(super) fn write(&mut self, bytes: &[u8], position: u64) {
@@ -38,11 +38,13 @@ impl Pages {
         if bytes.is_empty() {
             return;
         }
+
         let end = start + bytes.len();
         if end > self.live.len() {
             resize(&mut self.live, end);
             self.unsynced.push(UnsyncedChange::Len(end));
         }
+
         if let Some(target) = self.live.get_mut(start..end) {
             target.copy_from_slice(bytes);
         }

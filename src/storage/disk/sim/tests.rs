@@ -148,7 +148,8 @@ fn short_writes_bit_flips_and_directory_removal() {
 #[test]
 fn only_windows_restricts_open_files_and_names_and_only_linux_distinguishes_case() {
     for os in [Os::Linux, Os::Mac, Os::Windows] {
-        let (disk, path) = (SimDisk::of(os), Path::new);
+        let disk = SimDisk::of(os);
+        let path = Path::new;
         disk.create_dir_all(path("/dir/inner")).unwrap();
         drop(write(&disk, "/other", OpenMode::CreateNew, b"other"));
         drop(write(&disk, "/dir/inner/file", OpenMode::CreateNew, b"file"));

@@ -22,8 +22,11 @@ impl State {
         }
         let Ok(entries) = self.namespace.entries(dir) else { return false };
         let node = self.namespace.find(dir);
-        self.is_open(|_, parent| Some(parent) == node)
-            || entries.iter().any(|(name, node)| !self.files.contains_key(node) && self.is_dir_in_use(&dir.join(name)))
+        if self.is_open(|_, parent| Some(parent) == node) {
+            return true;
+        }
+        let mut subdirs = entries.iter().filter(|(_, node)| !self.files.contains_key(node));
+        subdirs.any(|(name, _)| self.is_dir_in_use(&dir.join(name)))
     }
 
     pub(super) fn check_rename(&self, from: &Path, to: &Path) -> io::Result<()> {
