@@ -3,7 +3,6 @@
 use std::sync::mpsc::{Receiver, sync_channel};
 
 use super::error::LogError;
-use super::segment::Segment;
 use super::write_buffer::BackgroundWrite;
 use super::writer::{Flush, LogWriter};
 use crate::storage::disk::OpenMode;
@@ -83,10 +82,5 @@ impl LogWriter {
             }
         }
         batches.write(&*file).map_err(|error| LogError::io("write", &segment.log_path(entry.log.dir()))(error))
-    }
-
-    pub(super) fn active_segment(&self, partition: TopicPartition) -> Option<&Segment> {
-        let active = self.partitions.get(&partition)?.active.as_ref()?;
-        Some(&active.segment)
     }
 }

@@ -131,7 +131,6 @@ impl LogChecker<'_> {
             Some(offsets) => files.required(dir, offsets),
             None => Ok(files.live()),
         };
-
         let needed = match needed {
             Err(LogError::Corrupt { path, reason, .. }) => {
                 self.report_corruption(&path, None, reason);

@@ -277,8 +277,8 @@ impl Segment {
         if let Some(entries) = self.read_index_file(location, &info) {
             return Ok(cache_index(location.shared, self.id, entries.into()));
         }
-        let path = self.index_path(location.dir);
 
+        let path = self.index_path(location.dir);
         // This is normal for a segment that was active across a restart.
         debug!(path = %path.display(), "building the index of a closed segment");
         let entries = self.build_index(location, ScanEnd { offset: info.next_offset, bytes: info.bytes })?;

@@ -123,7 +123,6 @@ impl PartitionLog {
             Ok(()) => vec![original.log_path(self.dir()), original.index_path(self.dir())],
             Err(_) => vec![temp_path, name.path(self.dir(), FileKind::Log), name.path(self.dir(), FileKind::Index)],
         };
-
         for path in obsolete {
             // Some of these files may not exist. Recovery removes any that cannot be removed now.
             let _ = self.location().shared.disk.remove_file(&path);

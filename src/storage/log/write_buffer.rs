@@ -120,8 +120,8 @@ impl Unwritten {
             }
             batches.push(batch.clone());
         }
-
         drop(buffered);
+
         // Join small batches into one write, but do not copy large ones.
         let is_small = |batch: &Bytes| (batch.len() as u64) < WRITEBACK_BYTES / 2;
         let mut bytes = 0;

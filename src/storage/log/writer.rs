@@ -116,6 +116,11 @@ impl LogWriter {
         self.files.set_disk(disk);
     }
 
+    pub(super) fn active_segment(&self, partition: TopicPartition) -> Option<&Segment> {
+        let active = self.partitions.get(&partition)?.active.as_ref()?;
+        Some(&active.segment)
+    }
+
     /// Closes a partition's active segment, if it still begins at `base_offset` and is not empty. The next append
     /// creates a new segment, so this never creates an empty one. The roll is not persisted: a restart before the next
     /// append reopens the segment.

@@ -84,9 +84,7 @@ impl DirtyFile {
 
 impl WriterFiles {
     pub(super) fn new(disk: Arc<dyn Disk>, open_max: usize) -> Self {
-        let files = BTreeMap::new();
-        let open_by_use = BTreeMap::new();
-        Self { disk, open_max: open_max.max(1), files, open_by_use, clock: 0 }
+        Self { disk, open_max: open_max.max(1), files: BTreeMap::new(), open_by_use: BTreeMap::new(), clock: 0 }
     }
 
     /// The disk that the writer and its checkpoints write to.

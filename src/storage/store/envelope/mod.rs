@@ -141,7 +141,6 @@ pub(crate) fn decode_as<'a>(
     if codec != BINCODE {
         return Err(newer("codec", u16::from(codec)));
     }
-
     if flags != 0 {
         return Err(newer("flags", u16::from(flags)));
     }
