@@ -7,6 +7,7 @@
 pub(super) mod admission;
 pub(super) mod composite;
 pub(super) mod inputs;
+mod machines;
 pub(super) mod offsets_topic;
 mod registry;
 pub(super) mod shares;
@@ -152,29 +153,12 @@ impl Engine {
         }
     }
 
-    /// Replays one stored record. Keys may be loaded in any order.
-    pub(crate) fn load(&mut self, lsn: Lsn, record: &persist::Record) {
-        self.last_lsn = self.last_lsn.max(lsn);
-        match record {
-            persist::Record::Coordinator(record) => self.coordinator.hard.replay(lsn, record),
-            persist::Record::Access(record) => self.access.hard.replay(lsn, record),
-            persist::Record::Registry(record) => self.registry.hard.replay(lsn, record),
-            persist::Record::Metadata(record) => self.metadata.hard.replay(lsn, record),
-            persist::Record::Partitions(record) => self.partitions.hard.replay(lsn, record),
-            persist::Record::SharePartitions(record) => self.share_partitions.hard.replay(lsn, record),
-            persist::Record::Transactions(record) => self.transactions.hard.replay(lsn, record),
-        }
-    }
-
     /// Finishes loading after everything up to `last_lsn` has been replayed. Rebuilds the soft state, including timers.
     pub(crate) fn finish_load(&mut self, last_lsn: Lsn, identity: &Identity) {
         self.last_lsn = self.last_lsn.max(last_lsn);
         self.metadata.hard.set_identity(identity.cluster_id.clone(), identity.node_id);
         self.refresh_env();
-        self.metadata.hard.on_loaded(&mut self.env);
-        self.coordinator.soft = self.coordinator.hard.on_loaded(&mut self.env);
-        self.partitions.soft = self.partitions.hard.on_loaded(&mut self.env);
-        self.transactions.soft = self.transactions.hard.on_loaded(&mut self.env);
+        self.rebuild_soft_state();
     }
 
     /// Reads the time for the next commit batch from `clock`.
@@ -228,32 +212,9 @@ impl Engine {
         &self.partitions.hard
     }
 
-    /// When the next timer expires.
-    pub(crate) fn next_deadline(&self) -> Option<TimestampMs> {
-        let deadlines = [
-            Coordinator::next_deadline(&self.coordinator.soft),
-            ClusterMetadata::next_deadline(&self.metadata.soft),
-            PartitionStates::next_deadline(&self.partitions.soft),
-            TransactionCoordinator::next_deadline(&self.transactions.soft),
-            SharePartitions::next_deadline(&self.share_partitions.soft),
-        ];
-        deadlines.into_iter().flatten().min()
-    }
-
     /// Whether a timer has expired.
     pub(crate) fn has_due_timer(&self) -> bool {
         self.next_deadline().is_some_and(|deadline| deadline <= self.env.now)
-    }
-
-    /// Removes one expired timer and returns its input.
-    pub(crate) fn pop_due(&mut self) -> Option<Input> {
-        let now = self.env.now;
-        Coordinator::pop_due(&mut self.coordinator.soft, now)
-            .map(Input::Coordinator)
-            .or_else(|| PartitionStates::pop_due(&mut self.partitions.soft, now).map(Input::Partitions))
-            .or_else(|| TransactionCoordinator::pop_due(&mut self.transactions.soft, now).map(Input::Transactions))
-            .or_else(|| SharePartitions::pop_due(&mut self.share_partitions.soft, now).map(Input::SharePartitions))
-            .or_else(|| ClusterMetadata::pop_due(&mut self.metadata.soft, now).map(Input::Metadata))
     }
 
     /// Processes one input. `caller` receives an error if admission control rejects the input or the state machine
