@@ -1,8 +1,8 @@
 //! The latest values from multi-puts. They get their complete keys and envelopes only when they are stored.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 
+use super::prefixes::remove_prefixed;
 use crate::storage::journal::MultiPut;
 use crate::storage::store::envelope;
 use crate::types::Lsn;
@@ -69,13 +69,9 @@ impl BareValues {
 
     /// Drops the values whose keys start with `deleted`, which must not reach into the suffix of any key.
     pub(super) fn remove_prefix(&mut self, deleted: &[u8]) {
-        let following = self.by_prefix.range::<[u8], _>((Bound::Included(deleted), Bound::Unbounded));
-        let matching: Vec<_> =
-            following.map(|(prefix, _)| prefix).take_while(|prefix| prefix.starts_with(deleted)).cloned().collect();
-        for prefix in matching {
-            let values = self.by_prefix.remove(&prefix).expect("the prefix was just found");
-            self.bytes -= values.values().map(|value| value.estimated_bytes(&prefix)).sum::<usize>();
-        }
+        self.bytes -= remove_prefixed(&mut self.by_prefix, deleted, |prefix, values| {
+            values.values().map(|value| value.estimated_bytes(prefix)).sum()
+        });
     }
 
     /// The approximate memory that the values need until they are stored.

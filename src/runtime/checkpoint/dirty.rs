@@ -7,6 +7,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::bare_values::BareValues;
+use super::prefixes::remove_prefixed;
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::persist;
 use crate::state::partitions::{self, PartitionStates};
@@ -72,12 +73,7 @@ impl DirtyState {
 
     fn delete_prefix(&mut self, prefix: &Bytes) {
         self.bare_values.remove_prefix(prefix);
-        let from_prefix = self.values.range::<[u8], _>((Bound::Included(&**prefix), Bound::Unbounded));
-        let matching_keys: Vec<_> =
-            from_prefix.map(|(key, _)| key).take_while(|key| key.starts_with(prefix)).cloned().collect();
-        for key in matching_keys {
-            self.bytes -= self.values.remove(&key).map_or(0, |value| estimated_bytes(&key, value.as_deref()));
-        }
+        self.bytes -= remove_prefixed(&mut self.values, prefix, |key, value| estimated_bytes(key, value.as_deref()));
         self.bytes += prefix.len() + KEY_OVERHEAD_BYTES;
         self.deleted_prefixes.insert(prefix.clone());
     }

@@ -8,6 +8,7 @@ mod bare_values;
 pub(super) mod dirty;
 pub(super) mod dumps;
 pub(super) mod policy;
+mod prefixes;
 pub(super) mod rewrite;
 
 use std::sync::Arc;
