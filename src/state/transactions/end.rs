@@ -22,6 +22,22 @@ pub(crate) struct CompletedTxn {
     pub(crate) partitions: Vec<TopicPartition>,
 }
 
+/// How a transaction ends.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Ending {
+    is_commit: bool,
+    bump_epoch: bool,
+}
+
+impl Ending {
+    /// An abort that the broker forces. The epoch bump fences the producer.
+    pub(super) const FORCED_ABORT: Self = Self { is_commit: false, bump_epoch: true };
+
+    const fn state(self) -> State {
+        if self.is_commit { State::CompleteCommit } else { State::CompleteAbort }
+    }
+}
+
 impl TransactionCoordinator {
     pub(super) fn end_txn(
         &self,
@@ -32,32 +48,34 @@ impl TransactionCoordinator {
         let request = &context.request;
         let id = TransactionalId::from(&*request.transactional_id);
         let producer = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
-        let bump_epoch = context.version >= FIRST_VERSION_WITH_EPOCH_BUMP;
+        let ending =
+            Ending { is_commit: request.committed, bump_epoch: context.version >= FIRST_VERSION_WITH_EPOCH_BUMP };
+
         let mut records = Vec::new();
-        let outcome =
-            self.check_end(&id, producer, context.version, request.committed).and_then(|action| match action {
-                EndAction::AlreadyEnded(producer) => Ok((producer, None)),
-                EndAction::Complete(txn) => {
-                    let (value, completed) =
-                        self.complete(soft, env, txn, request.committed, bump_epoch, &mut records)?;
+        let mut effects = Vec::new();
+        let outcome = match self.check_end(&id, producer, context.version, ending) {
+            Ok(EndAction::AlreadyEnded(producer)) => Ok(producer),
+            Ok(EndAction::Complete(txn)) => match self.complete(soft, env, txn, ending, &mut records) {
+                Ok((value, completed)) => {
                     records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
-                    Ok((value.producer, Some(completed)))
+                    effects = vec![completed];
+                    soft.timers.cancel(&TimerKey::TransactionTimeout(id));
+                    Ok(value.producer)
                 }
-            });
-        let (error, producer, completed) = match outcome {
-            Ok((producer, completed_txn)) => (ErrorCode::None, Some(producer), completed_txn),
-            Err(error) => (error, None, None),
+                Err(error) => Err(error),
+            },
+            Err(error) => Err(error),
         };
-        if completed.is_some() {
-            soft.timers.cancel(&TimerKey::TransactionTimeout(id));
-        }
-        let producer = producer.filter(|_| bump_epoch);
+
+        let reported = match outcome {
+            Ok(producer) if ending.bump_epoch => producer,
+            _ => Producer::NONE,
+        };
         let response = message!(EndTxnResponse {
-            error_code: error.code(),
-            producer_id: producer.map_or(-1, |producer| producer.id.0),
-            producer_epoch: producer.map_or(-1, |producer| producer.epoch.0),
+            error_code: outcome.err().unwrap_or(ErrorCode::None).code(),
+            producer_id: reported.id.0,
+            producer_epoch: reported.epoch.0,
         });
-        let effects = completed.into_iter().collect();
         Decision { records, effects, ..Decision::respond(context, response, self.lsn) }
     }
 
@@ -67,13 +85,13 @@ impl TransactionCoordinator {
         id: &TransactionalId,
         producer: Producer,
         version: i16,
-        is_commit: bool,
+        ending: Ending,
     ) -> Result<EndAction<'_>, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
-        let bump_epoch = version >= FIRST_VERSION_WITH_EPOCH_BUMP;
-        let target_state = if is_commit { State::CompleteCommit } else { State::CompleteAbort };
+        let Ending { is_commit, bump_epoch } = ending;
+        let target_state = ending.state();
         let txn = self.transactions.get(id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
         let has_ended = matches!(txn.state, State::CompleteCommit | State::CompleteAbort);
         if bump_epoch && has_ended && txn.previous == Some(producer) {
@@ -102,10 +120,10 @@ impl TransactionCoordinator {
         soft: &mut Soft,
         env: &Env,
         txn: &TransactionalIdValue,
-        is_commit: bool,
-        bump_epoch: bool,
+        ending: Ending,
         records: &mut Vec<Record>,
     ) -> Result<(TransactionalIdValue, CompletedTxn), ErrorCode> {
+        let Ending { is_commit, bump_epoch } = ending;
         let Producer { id: producer_id, epoch } = txn.producer;
         let added = self.partitions.get(&producer_id);
         if added.is_some() {
@@ -123,7 +141,7 @@ impl TransactionCoordinator {
         let value = TransactionalIdValue {
             producer,
             previous,
-            state: if is_commit { State::CompleteCommit } else { State::CompleteAbort },
+            state: ending.state(),
             started: if txn.state == State::Ongoing { txn.started } else { env.wall() },
             updated: env.wall(),
             ..*txn
@@ -137,7 +155,7 @@ impl TransactionCoordinator {
             return Decision::empty();
         };
         let mut records = Vec::new();
-        let Ok((value, completed)) = self.complete(soft, env, txn, false, true, &mut records) else {
+        let Ok((value, completed)) = self.complete(soft, env, txn, Ending::FORCED_ABORT, &mut records) else {
             // The producer cannot be fenced because producer ids are exhausted. Retry after another timeout.
             soft.timers.set(TimerKey::TransactionTimeout(id.clone()), env.now.plus_ms(i64::from(txn.timeout_ms)));
             return Decision::empty();

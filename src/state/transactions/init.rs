@@ -1,5 +1,6 @@
 //! `InitProducerId`: assigns a producer id and epoch, and fences any earlier producer with the same transactional id.
 
+use super::end::Ending;
 use super::records::{Producer, Record, State, TransactionalIdValue};
 use super::{CompletedTxn, Soft, TransactionCoordinator};
 use crate::protocol::message;
@@ -76,8 +77,9 @@ impl TransactionCoordinator {
                 if txn.state == State::Ongoing {
                     // Kafka starts an abort and returns `CONCURRENT_TRANSACTIONS`, so that the client retries. We abort
                     // in this decision and return the response that Kafka would give to the retry.
-                    let (aborted, completed) = self.complete(soft, env, &txn, false, true, &mut records)?;
-                    (txn, effects) = (aborted, vec![completed]);
+                    let (aborted, completed) = self.complete(soft, env, &txn, Ending::FORCED_ABORT, &mut records)?;
+                    txn = aborted;
+                    effects = vec![completed];
                 }
                 match request_producer {
                     // The epoch was already bumped, either by the first attempt of this request or by the abort above.
@@ -146,7 +148,7 @@ fn success_response(producer: Producer) -> InitProducerIdResponse {
 }
 
 fn error_response(error: ErrorCode) -> InitProducerIdResponse {
-    build_response(error, Producer { id: ProducerId(-1), epoch: ProducerEpoch(-1) })
+    build_response(error, Producer::NONE)
 }
 
 fn build_response(error: ErrorCode, producer: Producer) -> InitProducerIdResponse {

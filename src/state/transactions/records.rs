@@ -32,6 +32,11 @@ pub(crate) struct Producer {
     pub(crate) epoch: ProducerEpoch,
 }
 
+impl Producer {
+    /// Stands for no producer in requests and responses.
+    pub(super) const NONE: Self = Self { id: ProducerId(-1), epoch: ProducerEpoch(-1) };
+}
+
 /// The state of a transactional id's current or last transaction. There are no `Prepare*` states, because a transaction
 /// ends in one journal entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
