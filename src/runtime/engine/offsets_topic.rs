@@ -66,7 +66,8 @@ pub(crate) struct Subscription {
 
 impl Engine {
     pub(super) fn step_offsets_topic(&mut self, to: ReplyTo, input: Input, step: &mut Step) {
-        let (mut page, mut next) = (self.offsets_topic_page(), None);
+        let mut page = self.offsets_topic_page();
+        let mut next = None;
         match (input, &mut page) {
             (Input::Subscribe, _) => return self.subscribe(to, step),
             (Input::AppendTombstones { partition, keys }, Some(page)) => {
@@ -91,7 +92,10 @@ impl Engine {
         let previous = self.offsets_subscription.take().filter(|previous| Some(previous.topic) == topic);
         self.offsets_subscription = topic.map(|topic| Subscription { topic, expires, gap: None });
         // Nothing is known about the topic's contents at first.
-        let gap = previous.map_or(Some(Gap { since: Lsn(0), has_deletions: true }), |previous| previous.gap);
+        let gap = match previous {
+            Some(previous) => previous.gap,
+            None => Some(Gap { since: Lsn(0), has_deletions: true }),
+        };
         let mut required_lsn = Lsn(0);
         if gap.is_some() {
             let decision = self.metadata.hard.limit_offsets_topic_segments(&self.env);
@@ -126,7 +130,9 @@ impl Engine {
         self.coordinator.hard.replay_all(lsn, rest);
         if let Some(page) = page {
             self.append_page(page, items, step);
-        } else if let Some(subscription) = self.offsets_subscription.as_mut().filter(|_| !records.is_empty()) {
+        } else if let Some(subscription) = &mut self.offsets_subscription
+            && !records.is_empty()
+        {
             let gap = Gap { since: lsn, has_deletions: records.iter().any(Page::is_deletion) };
             subscription.gap = Some(gap.merge(subscription.gap));
         }

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
 
-use crate::protocol::batch::{self, BatchHeader, RecordIter};
+use crate::protocol::batch::{self, RecordIter};
 use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
 use crate::runtime::{Call, Handle};
 use crate::state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
@@ -45,7 +45,8 @@ impl Handle {
 
 /// Runs until it is cancelled.
 pub(crate) async fn run(handle: &Handle, mut queue: mpsc::Receiver<Reader>) {
-    let (mut readers, mut gap) = (Vec::new(), None);
+    let mut readers = Vec::new();
+    let mut gap = None;
     // A reader that arrives during a pass waits for the next one, because this one may miss the latest changes.
     while queue.recv_many(&mut readers, READERS_QUEUED_MAX).await > 0 {
         let result = catch_up(handle, &mut gap).await;
@@ -80,7 +81,8 @@ async fn catch_up(handle: &Handle, open_gap: &mut Option<Gap>) -> Result<(), Err
 }
 
 async fn append_tombstones(handle: &Handle, log: Arc<PartitionLog>) -> Result<(), ErrorCode> {
-    let (partition, bounds) = (log.partition().partition, log.bounds());
+    let partition = log.partition().partition;
+    let bounds = log.bounds();
     let mut next = bounds.log_start;
     while next < bounds.high_watermark {
         let log = Arc::clone(&log);
@@ -104,16 +106,12 @@ fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenK
             }
             ErrorCode::KafkaStorageError
         })?;
-        let mut batches = &read.bytes[..];
-        while let Ok(header) = BatchHeader::parse(batches)
-            && let Some((batch, rest)) = batches.split_at_checked(header.total_len())
-        {
+        for (header, batch) in batch::split(&read.bytes).map_while(Result::ok) {
             // Only a batch from an administrator's producer can be compressed, or have other keys.
             let records = batch::records(&header, batch, batch.len()).unwrap_or_default();
             for record in RecordIter::new(&header, &records).map_while(Result::ok) {
                 keys.add(record.key.unwrap_or_default(), record.value.is_none());
             }
-            batches = rest;
         }
         next = if read.next_offset > next { read.next_offset } else { end };
     }
