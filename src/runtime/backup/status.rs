@@ -1,7 +1,9 @@
 //! Tracks the outcomes of backups, for the metrics and for the next backup.
 
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::metrics::Metrics;
 use crate::runtime::Options;
@@ -31,10 +33,6 @@ impl BackupStatus {
         let (disk, metrics) = (options.durability.disk(), Arc::clone(&options.metrics));
         Self { disk, data_dir, metrics, last_success: Mutex::new(last_success) }
     }
-
-    fn lock(&self) -> MutexGuard<'_, Option<TimestampMs>> {
-        self.last_success.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// A backup in progress. It counts as failed if it is dropped before [`Attempt::succeed`].
@@ -48,7 +46,7 @@ pub(super) struct Attempt {
 impl Attempt {
     /// Blocks.
     pub(super) fn begin(status: Arc<BackupStatus>) -> Self {
-        let last_success = status.lock();
+        let last_success = status.last_success.lock();
         status.metrics.backup.set_enabled();
         // A full disk must not prevent a backup. Without the file, a restart forgets a failure.
         let _ = last_backup::write_incomplete(&status.data_dir);
@@ -60,7 +58,7 @@ impl Attempt {
     /// Blocks.
     pub(super) fn succeed(&mut self, began: TimestampMs, corrupt_files: u32) {
         self.has_succeeded = true;
-        let mut last_success = self.status.lock();
+        let mut last_success = self.status.last_success.lock();
         *last_success = Some(began);
         self.status.metrics.backup.record_success(began, corrupt_files);
         if let Err(error) = last_backup::write(&self.status.disk, &self.status.data_dir, began) {

@@ -2,8 +2,10 @@
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::{self, JoinHandle};
+
+use parking_lot::{Condvar, Mutex};
 
 use super::staged::{SYNCS_MAX, SyncJob};
 
@@ -40,7 +42,7 @@ impl SyncPool {
                 job.run();
                 continue;
             }
-            self.shared.lock().jobs.push_back(job);
+            self.shared.queue.lock().jobs.push_back(job);
             self.shared.changed.notify_one();
         }
     }
@@ -62,7 +64,7 @@ impl SyncPool {
 impl Drop for SyncPool {
     /// Discards the queued jobs and waits for the running ones, so that nothing is written after the committer has exited.
     fn drop(&mut self) {
-        *self.shared.lock() = Queue { jobs: VecDeque::new(), is_closed: true };
+        *self.shared.queue.lock() = Queue { jobs: VecDeque::new(), is_closed: true };
         self.shared.changed.notify_all();
         for thread in self.threads.drain(..) {
             let _ = thread.join();
@@ -71,14 +73,12 @@ impl Drop for SyncPool {
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Queue> {
-        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Waits for a job. Returns `None` once the pool is dropped.
     fn next_job(&self) -> Option<SyncJob> {
-        let is_waiting = |queue: &mut Queue| queue.jobs.is_empty() && !queue.is_closed;
-        let mut queue = self.changed.wait_while(self.lock(), is_waiting).unwrap_or_else(PoisonError::into_inner);
+        let mut queue = self.queue.lock();
+        while queue.jobs.is_empty() && !queue.is_closed {
+            self.changed.wait(&mut queue);
+        }
         queue.jobs.pop_front()
     }
 }

@@ -12,10 +12,11 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::metrics::Metrics;
@@ -209,7 +210,7 @@ impl DiskMonitor {
 
     fn update_and_poll(&self, change: impl FnOnce(&mut Floor)) {
         // Hold the lock while polling, so that an older reading never replaces a newer one.
-        let mut floor = self.floor.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut floor = self.floor.lock();
         change(&mut floor);
         self.written_bytes.store(0, Ordering::Relaxed);
         let volume = match self.disk.volume(&self.dir) {
