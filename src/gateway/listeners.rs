@@ -117,8 +117,8 @@ async fn connect_to_broker(gateway: &ActiveGateway, broker: Option<i32>) -> io::
     Err(last_error)
 }
 
-/// The address of `broker`. If it is `None`, the addresses of all brokers, starting with the next in turn, followed by the
-/// bootstrap servers.
+/// The address of `broker`. If it is `None`, the addresses of all brokers, starting with the next in turn, followed by
+/// the bootstrap servers.
 async fn addresses_to_try(gateway: &ActiveGateway, broker: Option<i32>) -> Vec<String> {
     let brokers = gateway.ports.brokers.lock().await;
     if let Some(id) = broker {

@@ -4,8 +4,8 @@
 //! another one has taken over. Killing the process closes its ports. The watchdog is a separate process because a
 //! thread would stop together with the gateway, for example on SIGSTOP.
 //!
-//! The gateway ([`supervise`]) writes one line of [`Instructions`] to the stdin of the watchdog ([`run`]), then one empty line per
-//! heartbeat. The watchdog exits when that pipe closes.
+//! The gateway ([`supervise`]) writes one line of [`Instructions`] to the stdin of the watchdog ([`run`]), then one
+//! empty line per heartbeat. The watchdog exits when that pipe closes.
 
 use std::convert::Infallible;
 use std::fs::File;
@@ -128,10 +128,11 @@ pub(crate) fn run() -> io::Result<()> {
     }
 }
 
-/// Reads the instructions and then the heartbeats. Returns the instructions if the gateway hangs, and `None` if it exits.
+/// Reads the instructions and then the heartbeats. Returns the instructions if the gateway hangs, and `None` if it
+/// exits.
 async fn watch() -> io::Result<Option<Instructions>> {
-    // Ignore these signals, which terminals and service managers send to the whole process group. The watchdog must keep
-    // running, because the gateway can also hang while it shuts down.
+    // Ignore these signals, which terminals and service managers send to the whole process group. The watchdog must
+    // keep running, because the gateway can also hang while it shuts down.
     let _ignored = [signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?, signal(SignalKind::hangup())?];
 
     let mut lines = BufReader::new(stdin_pipe()?).lines();
@@ -143,8 +144,8 @@ async fn watch() -> io::Result<Option<Instructions>> {
 
 /// Returns `true` when heartbeats have stopped, and `false` when the pipe closes or fails.
 ///
-/// It counts missed checks instead of measuring time. A pause of both processes (a suspended VM, `docker pause`) is then one
-/// missed check, however long it lasts.
+/// It counts missed checks instead of measuring time. A pause of both processes (a suspended VM, `docker pause`) is
+/// then one missed check, however long it lasts.
 async fn detect_hang(
     heartbeats: &mut Lines<impl AsyncBufRead + Unpin>,
     limit: Duration,

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
-use super::handlers::share::ShareConnection;
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
+use super::share_connection::ShareConnection;
 use super::{Endpoint, Shared};
 use crate::protocol::StrBytes;
 use crate::runtime::Handle;

@@ -7,7 +7,6 @@ use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 
-use super::context::Context;
 use crate::protocol::messages::MetadataResponse;
 use crate::protocol::shortened;
 use crate::state::coordinator::members::findings::Findings;
@@ -36,30 +35,20 @@ pub(crate) struct LastLookup(Mutex<Option<Arc<Lookup>>>);
 #[derive(Debug, Default)]
 pub(crate) struct Lookups(Mutex<Vec<Weak<Lookup>>>);
 
-/// Records the missing topics of a response.
-pub(super) fn record(context: &Context, response: &MetadataResponse) {
-    let names = |codes: &[ErrorCode]| {
-        let topics = response.topics.iter().filter(|topic| codes.iter().any(|code| code.code() == topic.error_code));
-        let names = topics.filter(|topic| !topic.is_internal).filter_map(|topic| topic.name.as_deref());
-        names.take(TOPICS_MAX).map(|name| shortened(name.to_owned())).collect::<Vec<_>>()
-    };
-    let missing = names(&[ErrorCode::UnknownTopicOrPartition, ErrorCode::InvalidTopicException]);
-    if missing.is_empty() {
-        return;
-    }
-    let client = (shortened(context.client_id.to_string()), context.client_host.to_string());
-    let has_invalid_name = !names(&[ErrorCode::InvalidTopicException]).is_empty();
-    let lookup = Arc::new(Lookup { client, missing, existing: names(&[ErrorCode::None]), has_invalid_name });
-    let weak = Arc::downgrade(&lookup);
-    *context.last_lookup.0.lock() = Some(lookup);
-    let mut lookups = context.shared.registry.lookups.0.lock();
-    lookups.retain(|lookup| lookup.strong_count() > 0);
-    if lookups.len() < LOOKUPS_MAX {
-        lookups.push(weak);
-    }
-}
-
 impl Lookups {
+    /// Records a connection's lookup, in place of its `last` one.
+    pub(super) fn record(&self, lookup: Lookup, last: &LastLookup) {
+        let lookup = Arc::new(lookup);
+        let weak = Arc::downgrade(&lookup);
+        *last.0.lock() = Some(lookup);
+
+        let mut lookups = self.0.lock();
+        lookups.retain(|lookup| lookup.strong_count() > 0);
+        if lookups.len() < LOOKUPS_MAX {
+            lookups.push(weak);
+        }
+    }
+
     /// The lookups of open connections, oldest first.
     pub(crate) fn all(&self) -> Vec<Arc<Lookup>> {
         self.0.lock().iter().filter_map(Weak::upgrade).collect()
@@ -67,6 +56,21 @@ impl Lookups {
 }
 
 impl Lookup {
+    /// The lookup that `response` answers, or `None` if no topic is missing.
+    pub(super) fn of(response: &MetadataResponse, client_id: &str, client_host: &str) -> Option<Self> {
+        let missing = topics_with(response, &[ErrorCode::UnknownTopicOrPartition, ErrorCode::InvalidTopicException]);
+        if missing.is_empty() {
+            return None;
+        }
+
+        Some(Self {
+            client: (shortened(client_id.to_owned()), client_host.to_owned()),
+            missing,
+            existing: topics_with(response, &[ErrorCode::None]),
+            has_invalid_name: !topics_with(response, &[ErrorCode::InvalidTopicException]).is_empty(),
+        })
+    }
+
     /// The requested topics that are still missing.
     pub(crate) fn missing<'a>(&'a self, image: &'a MetadataImage) -> impl Iterator<Item = &'a str> {
         self.missing.iter().map(String::as_str).filter(|name| image.topic(name).is_none())
@@ -76,6 +80,14 @@ impl Lookup {
     pub(crate) fn prevents_join(&self) -> bool {
         self.existing.is_empty() || self.has_invalid_name
     }
+}
+
+/// The names of the first non-internal topics that have one of these error codes.
+fn topics_with(response: &MetadataResponse, codes: &[ErrorCode]) -> Vec<String> {
+    let is_wanted = |error_code: i16| codes.iter().any(|code| code.code() == error_code);
+    let topics = response.topics.iter().filter(|topic| is_wanted(topic.error_code) && !topic.is_internal);
+    let names = topics.filter_map(|topic| topic.name.as_deref());
+    names.take(TOPICS_MAX).map(|name| shortened(name.to_owned())).collect()
 }
 
 /// Adds to `findings` the missing topics that the members of a classic group have looked up. A lookup counts only if

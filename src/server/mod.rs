@@ -30,6 +30,7 @@ pub(crate) mod recent_fetches;
 mod recent_producers;
 mod registry;
 mod rejection_log;
+mod share_connection;
 #[cfg(test)]
 pub(crate) mod testing;
 mod throttle;

@@ -8,7 +8,8 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::blocking::ReadPool;
-use super::connection::{CloseReason, Connection};
+use super::close_reason::CloseReason;
+use super::connection::Connection;
 use super::context::Context;
 use super::handlers::fetch::FetchSessionCache;
 use super::handlers::produce::RulesCache;
@@ -165,9 +166,12 @@ impl Fixture {
 
     /// Creates a topic, or updates the configs and partition count of an existing one.
     pub(super) fn topic(&mut self, name: &str, partition_count: i32, configs: &[(&str, &str)]) -> TopicId {
-        self.last_topic_number += u8::from(self.image.topic(name).is_none());
-        let number = self.last_topic_number;
-        let id = self.image.topic(name).map_or(TopicId::from_bytes([number; 16]), |topic| topic.id);
+        let id = if let Some(existing) = self.image.topic(name) {
+            existing.id
+        } else {
+            self.last_topic_number += 1;
+            TopicId::from_bytes([self.last_topic_number; 16])
+        };
         let configs = configs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect();
         let topic = TopicImage { id, name: name.into(), partition_count, configs: Arc::new(configs) };
         self.image.insert_topic(topic);
@@ -249,7 +253,8 @@ impl Fixture {
     /// Opens a connection.
     pub(super) fn connect(&self) -> (Client<DuplexStream>, JoinHandle<CloseReason>) {
         let (client_end, server_end) = tokio::io::duplex(PIPE_BYTES);
-        let (shared, stop) = (Arc::clone(&self.shared), self.stop.child_token());
+        let shared = Arc::clone(&self.shared);
+        let stop = self.stop.child_token();
         let connection = Connection::new(server_end, shared, endpoint(), "/127.0.0.1".into(), stop);
         (Client::over(client_end), tokio::spawn(connection.run()))
     }

@@ -30,7 +30,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use self::output::Output;
 use super::admission::{Admission, Blocked, MemoryCost, PRODUCE_COPIES, RequestMemory, ReserveMode};
 use super::authentication::SaslSession;
-pub(super) use super::close_reason::CloseReason;
+use super::close_reason::CloseReason;
 use super::context::Context;
 use super::faults::{Handling, InjectedFault};
 use super::frames::{FrameBuffer, FramePrefix};

@@ -8,7 +8,7 @@ use crate::protocol::messages::{
 use crate::runtime::Input;
 use crate::server::authorization::RequestAuthorizer;
 use crate::server::context::Context;
-use crate::server::lookups;
+use crate::server::lookups::Lookup;
 use crate::server::work::{Outcome, Work};
 use crate::state::metadata;
 use crate::types::{ErrorCode, TopicName};
@@ -52,7 +52,8 @@ fn with_auto_create<R: Into<Response> + 'static>(
             // A topic that could not be created is reported as unknown, and the client retries.
             let _ = slot.submit(|to| Input::Metadata(metadata::Input::AutoCreateTopics { to, topics })).await;
         }
-        Outcome::Response(build(&context).0)
+        let (response, _) = build(&context);
+        Outcome::Response(response)
     })
 }
 
@@ -61,13 +62,17 @@ pub(in crate::server) fn build_response(
     context: &Context,
     request: &MetadataRequest,
 ) -> (MetadataResponse, Vec<TopicName>) {
-    let (handle, address) = (context.handle(), (&*context.endpoint.host, context.endpoint.port));
+    let handle = context.handle();
+    let address = (&*context.endpoint.host, context.endpoint.port);
     let (mut response, mut to_create) =
         metadata::metadata(&handle.image(), handle.config(), address, request, context.version);
     if let Some(authorizer) = RequestAuthorizer::of(context) {
         authorizer.filter_metadata(request, &mut response, &mut to_create);
     }
-    lookups::record(context, &response);
+
+    if let Some(lookup) = Lookup::of(&response, &context.client_id, &context.client_host) {
+        context.shared.registry.lookups.record(lookup, &context.last_lookup);
+    }
     (response, to_create)
 }
 

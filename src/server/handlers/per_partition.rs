@@ -25,9 +25,12 @@ impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> Partit
 
     /// Adds a topic with its partitions.
     pub(super) fn add_topic(&mut self, name: StrBytes, partitions: impl Iterator<Item = (i32, Result<F, ErrorCode>)>) {
-        let partitions = partitions.map(|(index, input)| {
-            let error = input.map(|input| self.inputs.push(input)).err();
-            (index, error)
+        let partitions = partitions.map(|(index, input)| match input {
+            Ok(input) => {
+                self.inputs.push(input);
+                (index, None)
+            }
+            Err(error) => (index, Some(error)),
         });
         let partitions = partitions.collect();
         self.topics.push((name, partitions));
@@ -44,9 +47,10 @@ impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> Partit
         Work::running(async move {
             let mut outcomes = Pending::all(pending).await.into_iter();
             let by_topic = topics.into_iter().map(|(name, partitions)| {
-                let partitions = partitions
-                    .into_iter()
-                    .map(|(index, error)| (index, error.map_or_else(|| partition_result(outcomes.next()), Err)));
+                let partitions = partitions.into_iter().map(|(index, rejection)| match rejection {
+                    Some(error) => (index, Err(error)),
+                    None => (index, partition_result(outcomes.next())),
+                });
                 (name, partitions.collect())
             });
             let results = by_topic.collect();

@@ -27,7 +27,6 @@ pub(in crate::server) fn describe_producers(
     request: DescribeProducersRequest,
     slot: Slot,
 ) -> Work<DescribeProducersResponse> {
-    let input = |partition: TopicPartition| move |to: ReplyTo| Call::describe_producers(to, partition);
     let image = context.handle().image();
     let mut inputs = PartitionInputs::new();
     for topic in request.topics {
@@ -35,7 +34,7 @@ pub(in crate::server) fn describe_producers(
             topics::find(&image, TopicRef::Name(&topic.name)).map_err(|_| metadata::missing_topic_error(&topic.name));
         let partitions = topic.partition_indexes.iter().map(|index| {
             let partition = topic_lookup.and_then(|topic| topics::partition_of(topic, *index));
-            (*index, partition.map(input))
+            (*index, partition.map(describe_input))
         });
         inputs.add_topic(topic.name, partitions);
     }
@@ -43,30 +42,45 @@ pub(in crate::server) fn describe_producers(
     inputs.submit(slot, |results| describe_response(results, meter))
 }
 
+fn describe_input(
+    partition: TopicPartition,
+) -> impl FnOnce(ReplyTo) -> Call<Result<Vec<partitions::ProducerDescription>, ErrorCode>> {
+    move |to| Call::describe_producers(to, partition)
+}
+
 fn describe_response(
     results: PartitionResults<Vec<partitions::ProducerDescription>>,
     mut meter: ResponseMeter,
 ) -> DescribeProducersResponse {
     let topics = results.into_iter().map(|(name, partitions)| {
-        let partitions = partitions.into_iter().map(|(index, outcome)| {
-            let (producers, error, text) = match outcome {
-                Ok(producers) => match meter.collect(producers.iter().map(producer_state)) {
-                    Ok(producers) => (producers, ErrorCode::None, None),
-                    Err(TooLarge) => (Vec::new(), TooLarge::CODE, meter.message()),
-                },
-                Err(error @ ErrorCode::UnknownTopicOrPartition) => (Vec::new(), error, Some(NO_SUCH_PARTITION.into())),
-                Err(error) => (Vec::new(), error, None),
-            };
-            message!(PartitionResponse {
-                partition_index: index,
-                error_code: error.code(),
-                error_message: text,
-                active_producers: producers,
-            })
-        });
+        let partitions = partitions.into_iter().map(|(index, outcome)| describe_partition(index, outcome, &mut meter));
         message!(TopicResponse { name: name, partitions: partitions.collect() })
     });
     message!(DescribeProducersResponse { topics: topics.collect() })
+}
+
+fn describe_partition(
+    index: i32,
+    outcome: Result<Vec<partitions::ProducerDescription>, ErrorCode>,
+    meter: &mut ResponseMeter,
+) -> PartitionResponse {
+    let mut response = message!(PartitionResponse { partition_index: index, error_message: None });
+    match outcome {
+        Ok(producers) => match meter.collect(producers.iter().map(producer_state)) {
+            Ok(producers) => response.active_producers = producers,
+            Err(TooLarge) => {
+                response.error_code = TooLarge::CODE.code();
+                response.error_message = meter.message();
+            }
+        },
+        Err(error) => {
+            response.error_code = error.code();
+            if error == ErrorCode::UnknownTopicOrPartition {
+                response.error_message = Some(NO_SUCH_PARTITION.into());
+            }
+        }
+    }
+    response
 }
 
 fn producer_state(producer: &partitions::ProducerDescription) -> ProducerState {

@@ -97,7 +97,8 @@ async fn interleaved_frames_larger_than_every_pool_all_finish() {
     for bytes in [produce(500 * KB), join(500 * KB)] {
         let mut fixture = small_fixture();
         let clients = [(); 5].map(|()| {
-            let (bytes, (mut client, _)) = (bytes.clone(), connect(&fixture));
+            let bytes = bytes.clone();
+            let (mut client, _) = connect(&fixture);
             tokio::spawn(async move {
                 for piece in bytes.chunks(32 * KB) {
                     client.send_raw(piece).await.unwrap();
@@ -258,7 +259,8 @@ async fn unread_responses_block_further_listings_until_their_client_is_disconnec
 async fn large_long_poll_completes_early_only_under_memory_contention() {
     let fixture = small_fixture();
     let Request::Fetch(mut fetch) = samples::request(ApiKey::Fetch, 12) else { panic!() };
-    (fetch.max_wait_ms, fetch.rack_id) = (600_000, "r".repeat(30 * KB).into());
+    fetch.max_wait_ms = 600_000;
+    fetch.rack_id = "r".repeat(30 * KB).into();
     let mut bytes = frame(*fetch, 12);
     // Stray bytes after the request make its frame large.
     bytes.resize(100 * KB + 4, 0);

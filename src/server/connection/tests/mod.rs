@@ -118,9 +118,9 @@ async fn trailing_bytes_in_a_frame_are_ignored() {
 #[tokio::test]
 async fn unsupported_api_or_version_closes_the_connection_except_for_api_versions() {
     let fixture = Fixture::new();
-    for (api_key, version) in [(0x7fff, 0), (3, 99), (1, 3), (4, 0), (88, 2), (-1, 0), (0, 2)] {
+    let unsupported: [(i16, i16); 7] = [(0x7fff, 0), (3, 99), (1, 3), (4, 0), (88, 2), (-1, 0), (0, 2)];
+    for (api_key, version) in unsupported {
         let (mut client, task) = fixture.connect();
-        let (api_key, version): (i16, i16) = (api_key, version);
         let body = [&api_key.to_be_bytes()[..], &version.to_be_bytes()[..], &[0, 0, 0, 9, 0xff, 0xff]].concat();
         client.send_raw(&[&[0, 0, 0, 10][..], &body].concat()).await.unwrap();
         assert!(is_closed(&mut client).await, "{api_key} v{version}");

@@ -18,7 +18,9 @@ async fn responses_are_sent_in_request_order() {
     for _ in 0..3 {
         submissions.extend(fixture.inbox.next().await);
     }
-    let (first, second, third) = (submissions.remove(0), submissions.remove(0), submissions.remove(0));
+    let first = submissions.remove(0);
+    let second = submissions.remove(0);
+    let third = submissions.remove(0);
     reply_to_heartbeat(third);
     reply_to_heartbeat(second);
     settle().await;

@@ -214,8 +214,7 @@ impl FetchParams {
     fn resolve(&self, context: &Context, requested: &[(PartitionKey, PartitionParams)]) -> Vec<Partition> {
         let image = context.handle().image();
         let authorizer = RequestAuthorizer::of(context);
-        let mut partitions = Vec::with_capacity(requested.len());
-        for (key, params) in requested {
+        let partitions = requested.iter().map(|(key, params)| {
             let authorization = match (&authorizer, &key.topic) {
                 (None, _) => Ok(()),
                 (Some(authorizer), TopicKey::Id(id)) => authorizer.topic_by_id(Operation::Read, *id),
@@ -226,9 +225,9 @@ impl FetchParams {
                 Ok(partition) => Ok(context.handle().logs().get_or_empty(partition)),
                 Err(error) => Err(NoLog::Unknown(error)),
             };
-            partitions.push(Partition { key: key.clone(), params: *params, log });
-        }
-        partitions
+            Partition { key: key.clone(), params: *params, log }
+        });
+        partitions.collect()
     }
 
     /// If the fetch reads `__consumer_offsets`, brings that topic up to date or else fails its partitions.

@@ -8,6 +8,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::partition::{LogSnapshot, Partition, PartitionKey, PartitionParams, TopicKey};
 use super::session::{FetchSession, PartitionStatus, ReadConditions};
+use crate::server::handlers::log_changes::any_change;
 use crate::storage::log::Watcher;
 use crate::types::{ErrorCode, Rng, TimestampMs, topic_names};
 
@@ -242,10 +243,8 @@ impl FetchSessionCache {
             }
             Kind::Incremental(used) => {
                 let mut session = used.lock().ok_or(ErrorCode::InvalidFetchSessionEpoch)?;
-                let mut included = Vec::with_capacity(statuses.len());
-                for ((key, _), status) in fetch.partitions.iter().zip(statuses) {
-                    included.push(session.record_result(key, status));
-                }
+                let results = fetch.partitions.iter().zip(statuses);
+                let included = results.map(|((key, _), status)| session.record_result(key, status)).collect();
                 Ok((used.id, included))
             }
         }
@@ -321,10 +320,4 @@ impl Cache {
         self.entries.insert(id, Entry { session: Arc::new(Mutex::new(session)), size, created: now, last_used: now });
         id
     }
-}
-
-/// Waits until `watcher` has a token to take.
-pub(super) async fn any_change(watcher: &Watcher) {
-    let mut tokens = watcher.subscribe();
-    tokens.wait_for(|tokens| !tokens.is_empty()).await.map(drop).expect("the watcher keeps the channel open");
 }

@@ -2,8 +2,9 @@
 //! `DelayedFetch`.
 
 use super::partition::{LogSnapshot, Partition};
-use super::session_cache::{FetchContext, any_change};
+use super::session_cache::FetchContext;
 use crate::server::context::Context;
+use crate::server::handlers::log_changes::any_change;
 use crate::storage::log::{Bounds, PartitionLog, ReadLimit, Watch, Watcher};
 use crate::types::TimestampMs;
 

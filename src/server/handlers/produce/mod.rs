@@ -12,6 +12,7 @@ mod rules;
 
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -56,6 +57,9 @@ const FRAME_SLACK_DIVISOR: usize = 32;
 /// The maximum number of invalid records that a response lists, over all its partitions.
 const RECORD_ERRORS_MAX: usize = 1_000;
 
+/// What a response has in place of an offset that it does not tell.
+const NO_OFFSET: i64 = -1;
+
 /// A batch that has passed validation.
 struct ValidBatch {
     partition: TopicPartition,
@@ -87,7 +91,7 @@ struct BatchError {
 
 impl From<ErrorCode> for BatchError {
     fn from(error: ErrorCode) -> Self {
-        Self { error, log_start: -1, message: None, record_errors: Vec::new() }
+        Self { error, log_start: NO_OFFSET, message: None, record_errors: Vec::new() }
     }
 }
 
@@ -96,6 +100,7 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     if partitions().any(|partition| partition.records.is_none()) {
         return Work::Done(Outcome::Close("a partition in a Produce request has null records"));
     }
+
     let bytes: usize = partitions().filter_map(|partition| partition.records.as_ref()).map(Bytes::len).sum();
     let mut effort = Effort::unlimited();
     if offload::is_on_worker() {
@@ -104,6 +109,7 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
         }
         effort = Effort::up_to(LONG_COST);
     }
+
     let (plan, validated) = validate_all(context, request, &mut effort);
     if effort.is_exhausted() {
         return Work::Long;
@@ -112,9 +118,14 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     if validated.is_empty() {
         return Work::Done(plan.complete(&[]));
     }
+
     record_producer(context, &validated);
-    let growth = validated.iter().map(|valid| valid.batch.len()).sum::<usize>().saturating_sub(bytes);
-    let slot = slot.holding((growth > 0).then(|| produce_pool(context).charge(growth).into()));
+
+    let validated_bytes: usize = validated.iter().map(|valid| valid.batch.len()).sum();
+    let growth = validated_bytes.saturating_sub(bytes);
+    let memory = if growth > 0 { Some(produce_pool(context).charge(growth).into()) } else { None };
+    let slot = slot.holding(memory);
+
     let transactional_id = TransactionalId::from(request.transactional_id.as_deref().unwrap_or_default());
     let version = context.version;
     let pending = slot.call_all(validated.into_iter().map(|valid| append(valid, &transactional_id, version)));
@@ -125,12 +136,18 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
 fn needs_codec(context: &Context, request: &ProduceRequest) -> bool {
     let image = context.handle().image();
     request.topic_data.iter().any(|topic| {
-        let mut headers =
-            topic.partition_data.iter().filter_map(|data| BatchHeader::parse(data.records.as_deref()?).ok());
+        let mut headers = topic.partition_data.iter().filter_map(header_of);
+        if headers.any(|header| header.attributes.compression() != Ok(Compression::None)) {
+            return true;
+        }
         let topic = topic_ref(context, &topic.name, topic_id(topic.topic_id));
-        headers.any(|header| header.attributes.compression() != Ok(Compression::None))
-            || rules_of(context, &image, topic).is_ok_and(|rules| rules.has_compression_type())
+        rules_of(context, &image, topic).is_ok_and(|rules| rules.has_compression_type())
     })
+}
+
+/// The header of a partition's batch, if it has a valid one.
+fn header_of(data: &produce_request::PartitionProduceData) -> Option<BatchHeader> {
+    BatchHeader::parse(data.records.as_deref()?).ok()
 }
 
 fn topic_ref<'a>(context: &Context, name: &'a str, id: TopicId) -> TopicRef<'a> {
@@ -174,11 +191,13 @@ fn append(
 
 fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort) -> (ResponsePlan, Vec<ValidBatch>) {
     let image = context.handle().image();
-    let (mut validated, mut record_errors_left) = (Vec::new(), RECORD_ERRORS_MAX);
+    let mut validated = Vec::new();
+    let mut record_errors_left = RECORD_ERRORS_MAX;
     // Recompression to a topic's `compression.type` can make batches far larger than the request. Once they have grown
     // by this much in total, the remaining batches get a retriable error.
     let mut growth_allowance = produce_pool(context).capacity() / 2;
     let mut plan = ResponsePlan { acks: request.acks, topics: Vec::with_capacity(request.topic_data.len()) };
+
     let topics = request.topic_data.iter().map(|topic| {
         let partitions = topic.partition_data.iter().map(|partition| (partition.index, partition));
         ((topic.name.as_str(), topic_id(topic.topic_id)), partitions)
@@ -195,7 +214,8 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
             match outcome {
                 Ok(valid) => {
                     let request_bytes = partition.records.as_ref().map_or(0, Bytes::len);
-                    growth_allowance = growth_allowance.saturating_sub(valid.batch.len().saturating_sub(request_bytes));
+                    let growth = valid.batch.len().saturating_sub(request_bytes);
+                    growth_allowance = growth_allowance.saturating_sub(growth);
                     validated.push(valid);
                     (index, None)
                 }
@@ -210,6 +230,7 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
         let partitions = partitions.collect();
         plan.topics.push(PlannedTopic { name: name.into(), id, partitions });
     }
+
     if let Some(error) = transaction_error(request) {
         plan.reject_all(error);
         validated.clear();
@@ -221,21 +242,20 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
 /// to the whole request.
 fn transaction_error(request: &ProduceRequest) -> Option<ErrorCode> {
     let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-    let headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_deref()?).ok());
+    let headers = partitions.filter_map(header_of);
     let transactional = headers.filter(|header| header.attributes.is_transactional());
     let mut producers = transactional.map(|header| (header.producer_id, header.producer_epoch));
     let producer = producers.next()?;
     if request.transactional_id.is_none() {
         return Some(ErrorCode::TransactionalIdAuthorizationFailed);
     }
-    producers.any(|other| other != producer).then_some(ErrorCode::InvalidProducerIdMapping)
+    if producers.any(|other| other != producer) {
+        return Some(ErrorCode::InvalidProducerIdMapping);
+    }
+    None
 }
 
-fn rules_of(
-    context: &Context,
-    image: &MetadataImage,
-    topic_ref: TopicRef<'_>,
-) -> Result<std::sync::Arc<TopicRules>, ErrorCode> {
+fn rules_of(context: &Context, image: &MetadataImage, topic_ref: TopicRef<'_>) -> Result<Arc<TopicRules>, ErrorCode> {
     let topic = topics::find(image, topic_ref)?;
     Ok(context.shared.produce_rules.of(context.handle().config(), image, topic))
 }
@@ -245,7 +265,7 @@ struct Validator<'a> {
     context: &'a Context,
     image: &'a MetadataImage,
     acks: i16,
-    rules: Result<std::sync::Arc<TopicRules>, ErrorCode>,
+    rules: Result<Arc<TopicRules>, ErrorCode>,
 }
 
 impl Validator<'_> {
@@ -264,6 +284,7 @@ impl Validator<'_> {
             let message = Some(format!("{} is an internal topic; clients cannot write to it.", topic.name));
             return Err(BatchError { message, ..ErrorCode::InvalidTopicException.into() });
         }
+
         let records = data.records.as_ref().expect("a request with null records has been rejected");
         let rules = rules.of_partition(data.index, self.context.handle().wall(), self.context.version);
         match batch::validate_with_effort(records, &rules, self.context.handle().memory(), effort) {
@@ -291,7 +312,7 @@ impl Validator<'_> {
         let log_start = || self.context.handle().logs().get(partition).map_or(0, |log| log.bounds().log_start.0);
         BatchError {
             error: invalid.error,
-            log_start: if invalid.tells_log_start { log_start() } else { -1 },
+            log_start: if invalid.tells_log_start { log_start() } else { NO_OFFSET },
             message: invalid.message,
             record_errors: invalid.record_errors,
         }
@@ -300,8 +321,11 @@ impl Validator<'_> {
 
 impl ResponsePlan {
     fn reject_all(&mut self, error: ErrorCode) {
-        let partitions = self.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
-        partitions.for_each(|(_, rejection)| *rejection = Some(error.into()));
+        for topic in &mut self.topics {
+            for (_, rejection) in &mut topic.partitions {
+                *rejection = Some(error.into());
+            }
+        }
     }
 
     /// Completes the response with the runtime's replies, which are in submission order.
@@ -323,6 +347,7 @@ impl ResponsePlan {
         if self.acks != 0 {
             return Outcome::Response(response);
         }
+
         // With `acks=0`, closing the connection is the only way to make the producer refresh its metadata.
         let mut partitions = response.responses.iter().flat_map(|topic| &topic.partition_responses);
         if partitions.any(|partition| partition.error_code != 0) {
@@ -342,7 +367,7 @@ fn error_response(index: i32, rejection: BatchError) -> PartitionProduceResponse
     message!(PartitionProduceResponse {
         index: index,
         error_code: rejection.error.code(),
-        base_offset: -1,
+        base_offset: NO_OFFSET,
         log_start_offset: rejection.log_start,
         record_errors: records.collect(),
         error_message: rejection.message.map(StrBytes::from),

@@ -1,7 +1,9 @@
 //! The topic configs that batches are validated against, cached across requests.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use crate::config::{Config, TopicConfig};
 use crate::protocol::batch::{Compression, Rules, TimestampType};
@@ -87,19 +89,20 @@ struct Cached {
 
 impl RulesCache {
     pub(super) fn of(&self, broker: &Config, image: &MetadataImage, topic: &TopicImage) -> Arc<TopicRules> {
-        // Poisoning is ignored: every critical section leaves the map consistent, even if it panics.
-        let mut by_topic = self.by_topic.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut by_topic = self.by_topic.lock();
         if let Some(cached) = by_topic.get(&topic.id)
             && Arc::ptr_eq(&cached.topic_configs, &topic.configs)
             && Arc::ptr_eq(&cached.broker_configs, &image.broker_configs)
         {
             return Arc::clone(&cached.rules);
         }
+
         // Prune only when more than half of the entries belong to deleted topics, so that the scan costs amortized O(1)
         // per entry.
         if by_topic.len() > 2 * image.topics.len() {
             by_topic.retain(|id, _| image.topics_by_id.contains_key(id));
         }
+
         let rules = Arc::new(TopicRules::new(broker, image, topic));
         let cached = Cached {
             topic_configs: Arc::clone(&topic.configs),

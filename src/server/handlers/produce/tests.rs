@@ -179,10 +179,9 @@ async fn empty_request_gets_an_empty_response_and_null_records_close_the_connect
 async fn a_transactional_batch_needs_a_transactional_id() {
     let mut fixture = Fixture::new();
     fixture.topic("orders", 1, &[]);
-    let transactional = batch::BatchBuilder::new()
+    let mut builder = batch::BatchBuilder::new()
         .producer(crate::types::ProducerId(1), crate::types::ProducerEpoch(0), 0)
         .transactional();
-    let mut builder = transactional;
     builder.push(&batch::NewRecord { timestamp: START, ..batch::NewRecord::default() }).unwrap();
     let records = builder.build().unwrap().freeze();
     for acks in [-1, 7] {
@@ -198,7 +197,8 @@ async fn transactional_batches_in_a_request_must_have_the_same_producer() {
     let mut fixture = Fixture::new();
     fixture.topic("orders", 3, &[]);
     let batch_of = |producer_id, epoch| {
-        let (id, epoch) = (crate::types::ProducerId(producer_id), crate::types::ProducerEpoch(epoch));
+        let id = crate::types::ProducerId(producer_id);
+        let epoch = crate::types::ProducerEpoch(epoch);
         let mut builder = batch::BatchBuilder::new().producer(id, epoch, 0).transactional();
         builder.push(&batch::NewRecord { timestamp: START, ..batch::NewRecord::default() }).unwrap();
         builder.build().unwrap().freeze()
@@ -256,7 +256,9 @@ async fn a_response_lists_a_bounded_number_of_invalid_records() {
     let mut fixture = Fixture::new();
     fixture.topic("keyed", 3, &[("cleanup.policy", "compact")]);
     let mut builder = batch::BatchBuilder::new();
-    (0..600).for_each(|_| builder.push(&batch::NewRecord { timestamp: START, ..Default::default() }).unwrap());
+    for _ in 0..600 {
+        builder.push(&batch::NewRecord { timestamp: START, ..Default::default() }).unwrap();
+    }
     let records = builder.build().unwrap().freeze();
     let work = start(&fixture, 9, -1, vec![topic("keyed", &[0, 1, 2].map(|index| (index, records.clone())))]).await;
     let error_counts: Vec<_> =

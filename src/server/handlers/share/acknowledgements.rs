@@ -40,10 +40,12 @@ fn add_ranges(
     if first < min_first_offset || last < first || last == i64::MAX {
         return Err("Acknowledgement batches must be in order of offset.");
     }
+
     let is_per_offset = types.len() as u64 == last.abs_diff(first) + 1;
     if !is_per_offset && types.len() != 1 {
         return Err("An acknowledgement batch must have either one acknowledge type or one per offset.");
     }
+
     for (start, code) in (first..=last).zip(types) {
         let kind = match code {
             0 => AcknowledgeType::Gap,

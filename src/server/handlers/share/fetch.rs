@@ -8,8 +8,6 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use tokio::sync::{Mutex, MutexGuard};
 
 use super::config_of;
@@ -18,17 +16,21 @@ use crate::memory::Reservation;
 use crate::protocol::messages::ShareFetchRequest;
 use crate::runtime::{Call, Pending, Unavailable};
 use crate::server::context::Context;
+use crate::server::handlers::log_changes::any_change;
 use crate::server::{cost, offload, throttle};
 use crate::state::ReplyTo;
 use crate::state::share_partitions::{
     self, AcquireLimits, AcquiredRecords, Available, FetchedBatch, Reply, SessionId, SessionUpdate,
 };
-use crate::storage::log::{PartitionLog, ReadError, ShareBatch, ShareRead};
-use crate::types::{ErrorCode, TimestampMs, TopicPartition};
+use crate::storage::log::{Bounds, PartitionLog, ReadError, ShareBatch, ShareRead, Watcher};
+use crate::types::{ErrorCode, Offset, TimestampMs, TopicPartition};
 
 const BATCH_OPTIMIZED: i8 = 0;
 const RECORD_LIMIT: i8 = 1;
 const LOCK_COUNT: u64 = 256;
+/// The number of attempts allowed after the deadline, so that a fetch with no wait time can still initialize start
+/// offsets or get past skipped records.
+const LATE_ATTEMPTS_MAX: usize = 4;
 
 /// Striped locks that make members with the same partitions fetch one at a time. Without the locks, all these members
 /// would read records that only one of them can acquire. The locks only save work and are not needed for correctness.
@@ -68,9 +70,23 @@ pub(super) struct ShareFetch {
 /// The acquired records and the partition errors of a fetch.
 #[derive(Default)]
 pub(super) struct Fetched {
-    pub(super) records: Vec<(TopicPartition, Bytes, Vec<AcquiredRecords>)>,
+    pub(super) records: Vec<FetchedRecords>,
     pub(super) failed: Vec<(TopicPartition, ErrorCode)>,
     pub(super) memory: Option<Reservation>,
+}
+
+/// The batches to send for one partition, and which of their records were acquired.
+pub(super) struct FetchedRecords {
+    pub(super) partition: TopicPartition,
+    pub(super) records: Bytes,
+    pub(super) acquired: Vec<AcquiredRecords>,
+}
+
+/// What the state machine does if no offsets are available.
+#[derive(Clone, Copy, PartialEq)]
+enum IfUnavailable {
+    Reply,
+    Wait,
 }
 
 /// The result of one fetch attempt.
@@ -87,21 +103,27 @@ impl ShareFetch {
     /// Returns `None` if the request is invalid.
     pub(super) fn of(context: &Context, session: SessionId, request: &ShareFetchRequest) -> Option<Self> {
         let fetch_limits = [request.max_bytes, request.min_bytes, request.max_records, request.max_wait_ms];
-        let mode = request.share_acquire_mode;
-        if request.is_renew_ack && fetch_limits != [0; 4] || !matches!(mode, BATCH_OPTIMIZED | RECORD_LIMIT) {
+        if request.is_renew_ack && fetch_limits != [0; 4] {
             return None;
         }
+        let is_strict = match request.share_acquire_mode {
+            BATCH_OPTIMIZED => false,
+            RECORD_LIMIT => true,
+            _ => return None,
+        };
+
         let config = config_of(context, &session);
         let size = |number: i32| usize::try_from(number).unwrap_or(0);
-        let max_bytes = size(request.max_bytes.min(context.handle().config().fetch_max_bytes))
-            .min(throttle::fetch_bytes_max(context));
-        let (max_records, batch_size) = (request.max_records.into(), request.batch_size.into());
+        let requested_bytes = size(request.max_bytes.min(context.handle().config().fetch_max_bytes));
+        let max_bytes = requested_bytes.min(throttle::fetch_bytes_max(context));
+        let max_records = request.max_records.into();
+        let batch_size = request.batch_size.into();
         Some(Self {
             session,
             is_read_committed: config.share_isolation_level == "read_committed",
             config,
             context: context.clone(),
-            limits: AcquireLimits { max_records, batch_size, is_strict: mode == RECORD_LIMIT },
+            limits: AcquireLimits { max_records, batch_size, is_strict },
             max_bytes,
             min_bytes: size(request.min_bytes).min(max_bytes),
             deadline: context.fetch_deadline(request.max_wait_ms),
@@ -119,23 +141,28 @@ impl ShareFetch {
         if logs.is_empty() || self.max_bytes == 0 || self.limits.max_records <= 0 {
             return fetched;
         }
+
         let first = update.fetch_count % logs.len();
         logs.rotate_left(first);
-        // Allow a few attempts after the deadline, so that a fetch with no wait time can still initialize start offsets
-        // or get past skipped records.
-        let mut late_attempts = 0..4;
+
+        let mut late_attempts = 0;
         loop {
             logs.retain(|(partition, _)| fetched.failed.iter().all(|(failed, _)| failed != partition));
             let is_over = self.context.handle().now() >= self.deadline;
-            let readable =
-                logs.iter().map(|(partition, log)| (*partition, self.readable_range(log))).collect::<Vec<_>>();
-            if self.context.long_poll_end().is_cancelled() || is_over && late_attempts.next().is_none() {
+            if is_over {
+                late_attempts += 1;
+            }
+            if self.context.long_poll_end().is_cancelled() || late_attempts > LATE_ATTEMPTS_MAX {
                 return fetched;
             }
+
+            let readable: Vec<_> =
+                logs.iter().map(|(partition, log)| (*partition, self.readable_range(log.bounds()))).collect();
             match self.try_once(&logs, readable.clone(), is_over, &mut fetched).await {
                 Ok(Attempt::Retry) => {}
                 Ok(Attempt::NoRecords) if !is_over => {
-                    self.wait(&logs, &readable, self.find_available(readable.clone(), true)).await;
+                    let available = self.find_available(readable.clone(), IfUnavailable::Wait);
+                    self.wait(&logs, &readable, available).await;
                 }
                 Ok(Attempt::BelowMinBytes) => self.wait(&logs, &readable, std::future::pending::<()>()).await,
                 Ok(Attempt::Done | Attempt::NoRecords) | Err(_) => return fetched,
@@ -151,13 +178,17 @@ impl ShareFetch {
         fetched: &mut Fetched,
     ) -> Result<Attempt, Unavailable> {
         let guard = self.context.shared.share_fetch_locks.lock(&self.session.group, logs).await;
-        let available = match self.find_available(readable, false).await? {
+        let available = match self.find_available(readable, IfUnavailable::Reply).await? {
             Reply::Available(available) if available.is_empty() => return Ok(Attempt::NoRecords),
             Reply::Available(available) => available,
             Reply::Changed => return Ok(Attempt::Retry),
             _ => return Ok(Attempt::Done),
         };
-        let (mut ranges_to_read, mut without_start_offset, mut logs) = (Vec::new(), Vec::new(), logs.iter());
+
+        let mut ranges_to_read = Vec::new();
+        let mut without_start_offset = Vec::new();
+        // The reply lists its partitions in the order of `logs`.
+        let mut logs = logs.iter();
         for (partition, available) in available {
             let Some(log) = logs.find(|(key, _)| *key == partition).cloned() else { break };
             match available {
@@ -167,26 +198,30 @@ impl ShareFetch {
         }
         if !without_start_offset.is_empty() {
             drop(guard);
-            return self.init_start_offsets(without_start_offset, fetched).await.map(|()| Attempt::Retry);
+            self.init_start_offsets(without_start_offset, fetched).await?;
+            return Ok(Attempt::Retry);
         }
+
         let (read, memory) = self.read(ranges_to_read.into()).await?;
         fetched.failed.extend(read.failed);
-        if !is_over && !read.has_more && read.bytes < self.min_bytes && read.record_count < self.limits.max_records {
+        let has_enough = read.bytes >= self.min_bytes || read.record_count >= self.limits.max_records;
+        if !is_over && !read.has_more && !has_enough {
             return Ok(Attempt::BelowMinBytes);
         }
-        let batch =
-            |batch: &ShareBatch| FetchedBatch { offsets: batch.offsets.clone(), is_skipped: batch.bytes.is_none() };
-        let batches =
-            read.batches.iter().map(|(partition, list)| (*partition, list.iter().map(batch).collect())).collect();
-        let (session, limits) = (self.session.clone(), self.limits);
+
+        let batches = read.batches.iter().map(|(partition, batches)| (*partition, fetched_batches(batches))).collect();
+        let session = self.session.clone();
+        let limits = self.limits;
         let pending = self.submit(|to| share_partitions::Input::Acquire { to, session, batches, limits }).await?;
         drop(guard);
         let Reply::Acquired(Some(acquired)) = pending.await? else { return Ok(Attempt::Done) };
+
         offload::prepare(cost::of_bytes(read.bytes)).await;
-        for ((partition, batches), acquired) in
-            read.batches.into_iter().zip(acquired).filter(|(_, acquired_ranges)| !acquired_ranges.is_empty())
-        {
-            fetched.records.push((partition, records_of(batches, &acquired), acquired));
+        for ((partition, batches), acquired) in read.batches.into_iter().zip(acquired) {
+            if !acquired.is_empty() {
+                let records = records_of(batches, &acquired);
+                fetched.records.push(FetchedRecords { partition, records, acquired });
+            }
         }
         if fetched.records.is_empty() {
             return Ok(Attempt::Retry);
@@ -199,38 +234,45 @@ impl ShareFetch {
         &self,
         input: impl FnOnce(ReplyTo) -> share_partitions::Input,
     ) -> Result<Pending<Reply>, Unavailable> {
-        Ok(self.context.handle().reserve().await?.call(|to| Call::share_partitions(input(to))))
+        let slot = self.context.handle().reserve().await?;
+        Ok(slot.call(|to| Call::share_partitions(input(to))))
     }
 
     async fn find_available(
         &self,
         logs: Vec<(TopicPartition, Range<i64>)>,
-        may_wait: bool,
+        if_unavailable: IfUnavailable,
     ) -> Result<Reply, Unavailable> {
-        let (session, max_records) = (self.session.clone(), self.limits.max_records);
-        self.submit(|to| share_partitions::Input::FindAvailable { to, session, logs, max_records, may_wait })
-            .await?
-            .await
+        let session = self.session.clone();
+        let max_records = self.limits.max_records;
+        let may_wait = if_unavailable == IfUnavailable::Wait;
+        let input = |to| share_partitions::Input::FindAvailable { to, session, logs, max_records, may_wait };
+        let pending = self.submit(input).await?;
+        pending.await
     }
 
-    fn readable_range(&self, log: &PartitionLog) -> Range<i64> {
-        let bounds = log.bounds();
+    fn readable_range(&self, bounds: Bounds) -> Range<i64> {
         bounds.log_start.0..bounds.readable_end(self.is_read_committed).0
     }
 
     /// Returns when a log's readable range differs from `readable`, `wake` completes, the deadline passes or the long
     /// poll is interrupted.
     async fn wait(&self, logs: &[Log], readable: &[(TopicPartition, Range<i64>)], wake: impl Future) {
-        let mut changes = FuturesUnordered::new();
-        for ((_, log), (_, before)) in logs.iter().zip(readable) {
-            let mut bounds = log.subscribe();
-            if self.readable_range(log) != *before {
+        let watcher = Watcher::default();
+        let mut watches = Vec::with_capacity(logs.len());
+        for (index, ((_, log), (_, before))) in logs.iter().zip(readable).enumerate() {
+            let bounds = log.bounds();
+            if self.readable_range(bounds) != *before {
                 return;
             }
-            changes.push(async move { bounds.changed().await });
+            // A deleted log changes no more, but a watch on it would end every wait at once.
+            if !log.is_deleted() {
+                watches.push(log.watch(bounds, &watcher, index));
+            }
         }
+
         tokio::select! {
-            Some(_) = changes.next() => {}
+            () = any_change(&watcher) => {}
             _ = wake => {}
             () = self.wait_for_deadline() => {}
         }
@@ -243,22 +285,11 @@ impl ShareFetch {
 
     /// Initializes the partitions' start offsets according to `share.auto.offset.reset`.
     async fn init_start_offsets(&self, logs: Vec<Log>, fetched: &mut Fetched) -> Result<(), Unavailable> {
-        let (reset, wall) = (OffsetReset::parse(&self.config.share_auto_offset_reset), self.context.handle().wall());
-        let start_of = move |(partition, log): Log| {
-            let (bounds, end) = (log.bounds(), log.bounds().high_watermark);
-            let start = match reset {
-                Some(OffsetReset::Earliest) => Ok(bounds.log_start),
-                Some(OffsetReset::Latest) | None => Ok(end),
-                Some(OffsetReset::ByDuration(ms)) => {
-                    let search_result = log.offset_for_timestamp(wall.plus_ms(-ms).max(TimestampMs(0)), end);
-                    search_result
-                        .map(|maybe_record| maybe_record.map_or(end, |record| record.offset))
-                        .map_err(|error| log.error_code_for(&error))
-                }
-            };
-            (partition, start)
-        };
+        let reset = OffsetReset::parse(&self.config.share_auto_offset_reset);
+        let wall = self.context.handle().wall();
+        let start_of = move |(partition, log): Log| (partition, start_offset(&log, reset, wall));
         let lookups = self.context.shared.read_pool.run(move || logs.into_iter().map(start_of).collect::<Vec<_>>());
+
         let mut starts = Vec::new();
         for (partition, start) in lookups.await.ok_or(Unavailable::Panicked)? {
             match start {
@@ -266,8 +297,10 @@ impl ShareFetch {
                 Err(code) => fetched.failed.push((partition, code)),
             }
         }
+
         let group = self.session.group.clone();
-        self.submit(|to| share_partitions::Input::InitStartOffsets { to, group, starts }).await?.await.map(drop)
+        let pending = self.submit(|to| share_partitions::Input::InitStartOffsets { to, group, starts }).await?;
+        pending.await.map(drop)
     }
 
     async fn read(&self, ranges_to_read: Arc<[(Log, Vec<Range<i64>>)]>) -> Result<(Read, Reservation), Unavailable> {
@@ -292,6 +325,24 @@ impl ShareFetch {
                 return Ok((read, memory));
             }
             at_least_one = true;
+        }
+    }
+}
+
+/// The offset at which a share group starts to read `log`.
+fn start_offset(log: &PartitionLog, reset: Option<OffsetReset>, wall: TimestampMs) -> Result<Offset, ErrorCode> {
+    let bounds = log.bounds();
+    let end = bounds.high_watermark;
+    match reset {
+        Some(OffsetReset::Earliest) => Ok(bounds.log_start),
+        Some(OffsetReset::Latest) | None => Ok(end),
+        Some(OffsetReset::ByDuration(ms)) => {
+            let since = wall.plus_ms(-ms).max(TimestampMs(0));
+            match log.offset_for_timestamp(since, end) {
+                Ok(Some(record)) => Ok(record.offset),
+                Ok(None) => Ok(end),
+                Err(error) => Err(log.error_code_for(&error)),
+            }
         }
     }
 }
@@ -332,8 +383,11 @@ impl Read {
             if !options.at_least_one && read.bytes == 0 && batches.is_empty() {
                 return Some(Self { is_first_batch_too_large: true, ..read });
             }
+
             let end = log.bounds().readable_end(options.is_read_committed).0;
-            read.has_more |= batches.last().is_none_or(|last| last.offsets.end < end || last.bytes.is_none());
+            let is_delivered_to_end =
+                batches.last().is_some_and(|last| last.offsets.end >= end && last.bytes.is_some());
+            read.has_more |= !is_delivered_to_end;
             read.bytes += batches.iter().flat_map(|batch| &batch.bytes).map(Bytes::len).sum::<usize>();
             read.record_count += offsets.iter().map(|offsets| offsets.end - offsets.start).sum::<i64>();
             read.batches.push((*partition, batches));
@@ -342,15 +396,26 @@ impl Read {
     }
 }
 
+/// Describes the batches for the state machine.
+fn fetched_batches(batches: &[ShareBatch]) -> Vec<FetchedBatch> {
+    let describe =
+        |batch: &ShareBatch| FetchedBatch { offsets: batch.offsets.clone(), is_skipped: batch.bytes.is_none() };
+    batches.iter().map(describe).collect()
+}
+
 /// Concatenates the batches that contain acquired records. Batches are sent whole, and clients skip the records they
 /// did not acquire.
 fn records_of(batches: Vec<ShareBatch>, acquired: &[AcquiredRecords]) -> Bytes {
-    let is_needed = |batch: &ShareBatch| {
-        let first = acquired.get(acquired.partition_point(|acquired| acquired.offsets.end <= batch.offsets.start));
-        first.is_some_and(|first| first.offsets.start < batch.offsets.end)
-    };
-    match &batches.into_iter().filter(is_needed).filter_map(|batch| batch.bytes).collect::<Vec<_>>()[..] {
+    let needed = batches.into_iter().filter(|batch| overlaps(acquired, &batch.offsets));
+    let needed: Vec<Bytes> = needed.filter_map(|batch| batch.bytes).collect();
+    match needed.as_slice() {
         [batch] => batch.clone(),
         batches => batches.concat().into(),
     }
+}
+
+/// Whether any of `offsets` is in `acquired`, which is sorted.
+fn overlaps(acquired: &[AcquiredRecords], offsets: &Range<i64>) -> bool {
+    let index = acquired.partition_point(|earlier| earlier.offsets.end <= offsets.start);
+    acquired.get(index).is_some_and(|first| first.offsets.start < offsets.end)
 }

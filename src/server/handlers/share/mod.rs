@@ -2,14 +2,12 @@
 //! machine, and its replies into responses.
 
 mod acknowledgements;
-mod connection;
 mod fetch;
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-pub(in crate::server) use connection::ShareConnection;
 pub(in crate::server) use fetch::ShareFetchLocks;
 
 use crate::config::GroupConfig;
@@ -29,7 +27,7 @@ use crate::state::share_partitions::{
 };
 use crate::types::{ErrorCode, TopicId, TopicPartition};
 use acknowledgements::Acknowledgements;
-use fetch::{Fetched, ShareFetch};
+use fetch::{Fetched, FetchedRecords, ShareFetch};
 
 /// The maximum length of a group id, which is that of any string in the Kafka protocol.
 const GROUP_ID_BYTES_MAX: usize = i16::MAX as usize;
@@ -40,9 +38,9 @@ macro_rules! acknowledgements_of {
     ($request:expr) => {{
         let mut all = Acknowledgements::new($request.is_renew_ack);
         for topic in &$request.topics {
-            for of in &topic.partitions {
-                let partition = TopicPartition { topic_id: topic_id(topic.topic_id), partition: of.partition_index };
-                for batch in &of.acknowledgement_batches {
+            for data in &topic.partitions {
+                let partition = TopicPartition { topic_id: topic_id(topic.topic_id), partition: data.partition_index };
+                for batch in &data.acknowledgement_batches {
                     all.add(partition, batch.first_offset..=batch.last_offset, &batch.acknowledge_types);
                 }
             }
@@ -64,6 +62,7 @@ pub(in crate::server) fn acknowledge(
     if request.share_session_epoch == OPEN_EPOCH {
         return Work::Done(error_outcome(ErrorCode::InvalidShareSessionEpoch));
     }
+
     let lock_ms = config_of(context, &session).share_record_lock_duration_ms;
     let submitted = submit(
         slot,
@@ -71,13 +70,14 @@ pub(in crate::server) fn acknowledge(
             authorizer: context.authorizer(),
             session,
             epoch: request.share_session_epoch,
-            connection: context.share_connection.id(context),
+            connection: context.share_connection.id(context.handle(), &context.stop),
             is_fetch: false,
             added: Vec::new(),
             forgotten: Vec::new(),
             acknowledgements: acknowledgements_of!(request),
         },
     );
+
     run_fallible(async move {
         let acknowledged = match submitted.await? {
             Ok(update) => update.acknowledged,
@@ -105,27 +105,20 @@ pub(in crate::server) fn fetch(context: &Context, request: &ShareFetchRequest, s
     let Some(fetch) = session.and_then(|session| ShareFetch::of(context, session, request)) else {
         return Work::Done(error_outcome(ErrorCode::InvalidRequest));
     };
-    let to_partition = |topic, partition| TopicPartition { topic_id: topic_id(topic), partition };
-    let (topics, forgotten) = (request.topics.iter(), request.forgotten_topics_data.iter());
     let submitted = submit(
         slot,
         ShareRequest {
             authorizer: context.authorizer(),
             session: fetch.session.clone(),
             epoch: request.share_session_epoch,
-            connection: context.share_connection.id(context),
+            connection: context.share_connection.id(context.handle(), &context.stop),
             is_fetch: !request.is_renew_ack && request.share_session_epoch != CLOSE_EPOCH,
-            added: topics
-                .flat_map(|topic| {
-                    topic.partitions.iter().map(|partition| to_partition(topic.topic_id, partition.partition_index))
-                })
-                .collect(),
-            forgotten: forgotten
-                .flat_map(|topic| topic.partitions.iter().map(|index| to_partition(topic.topic_id, *index)))
-                .collect(),
+            added: added_partitions(request),
+            forgotten: forgotten_partitions(request),
             acknowledgements: acknowledgements_of!(request),
         },
     );
+
     run_fallible(async move {
         match submitted.await? {
             Ok(update) => {
@@ -148,20 +141,34 @@ pub(in crate::server) fn fetch(context: &Context, request: &ShareFetchRequest, s
     })
 }
 
+fn added_partitions(request: &ShareFetchRequest) -> Vec<TopicPartition> {
+    let mut added = Vec::new();
+    for topic in &request.topics {
+        let topic_id = topic_id(topic.topic_id);
+        added.extend(topic.partitions.iter().map(|data| TopicPartition { topic_id, partition: data.partition_index }));
+    }
+    added
+}
+
+fn forgotten_partitions(request: &ShareFetchRequest) -> Vec<TopicPartition> {
+    let mut forgotten = Vec::new();
+    for topic in &request.forgotten_topics_data {
+        let topic_id = topic_id(topic.topic_id);
+        forgotten.extend(topic.partitions.iter().map(|&partition| TopicPartition { topic_id, partition }));
+    }
+    forgotten
+}
+
 /// Builds the response. It includes the session's partitions that are new or that have records, errors or
 /// acknowledgement results.
 fn fetch_response(update: SessionUpdate, fetched: Fetched, lock_ms: i32) -> Outcome<ShareFetchResponse> {
-    fn entry(
-        partitions: &mut BTreeMap<TopicPartition, PartitionData>,
-        partition: TopicPartition,
-    ) -> &mut PartitionData {
-        let empty = || message!(PartitionData { partition_index: partition.partition, records: Bytes::new() });
-        partitions.entry(partition).or_insert_with(empty)
-    }
-    let (mut partitions, mut error_messages) = (BTreeMap::new(), ErrorMessages::new());
+    let mut partitions = BTreeMap::new();
+    let mut error_messages = ErrorMessages::new();
     for (partition, lookup) in update.partitions {
-        if lookup.is_err() || update.added.contains(&partition) {
-            entry(&mut partitions, partition).error_code = lookup.err().unwrap_or(ErrorCode::None).code();
+        if let Err(code) = lookup {
+            entry(&mut partitions, partition).error_code = code.code();
+        } else if update.added.contains(&partition) {
+            entry(&mut partitions, partition).error_code = ErrorCode::None.code();
         }
     }
     for (partition, outcome) in update.acknowledged {
@@ -171,7 +178,7 @@ fn fetch_response(update: SessionUpdate, fetched: Fetched, lock_ms: i32) -> Outc
     for (partition, code) in fetched.failed {
         entry(&mut partitions, partition).error_code = code.code();
     }
-    for (partition, records, acquired) in fetched.records {
+    for FetchedRecords { partition, records, acquired } in fetched.records {
         let data = entry(&mut partitions, partition);
         data.records = records;
         data.acquired_records.extend(acquired.into_iter().map(|acquired| {
@@ -182,6 +189,7 @@ fn fetch_response(update: SessionUpdate, fetched: Fetched, lock_ms: i32) -> Outc
             })
         }));
     }
+
     let topics = by_topic(partitions).map(|(topic, partitions)| {
         message!(ShareFetchableTopicResponse { topic_id: wire_uuid(topic), partitions: partitions })
     });
@@ -192,8 +200,15 @@ fn fetch_response(update: SessionUpdate, fetched: Fetched, lock_ms: i32) -> Outc
     }
 }
 
+/// A partition's part of the response, which is added if it is not there yet.
+fn entry(partitions: &mut BTreeMap<TopicPartition, PartitionData>, partition: TopicPartition) -> &mut PartitionData {
+    let empty = || message!(PartitionData { partition_index: partition.partition, records: Bytes::new() });
+    partitions.entry(partition).or_insert_with(empty)
+}
+
 fn session_id(group: Option<&StrBytes>, member: Option<&StrBytes>) -> Option<SessionId> {
-    let (group, member) = (group?.as_str(), member?.as_str());
+    let group = group?.as_str();
+    let member = member?.as_str();
     let is_valid = group.len() <= GROUP_ID_BYTES_MAX && is_share_member_id(member);
     is_valid.then(|| SessionId { group: group.into(), member: member.into() })
 }

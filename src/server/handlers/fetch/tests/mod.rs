@@ -47,12 +47,11 @@ pub(super) fn errors_of(response: &FetchResponse) -> Vec<(i32, i16)> {
 
 /// The base offsets of a partition's complete batches. A partial batch may follow them.
 pub(super) fn batches_of(data: &PartitionData) -> Vec<i64> {
-    let mut bytes = data.records.as_deref().expect("records are never null");
+    let bytes = data.records.as_deref().expect("records are never null");
     let mut offsets = Vec::new();
-    while let Some(header) = BatchHeader::parse(bytes).ok().filter(|header| header.total_len() <= bytes.len()) {
-        header.check_crc(bytes).unwrap();
+    for (header, batch) in crate::protocol::batch::split(bytes).map_while(Result::ok) {
+        header.check_crc(batch).unwrap();
         offsets.push(header.base_offset.0);
-        bytes = &bytes[header.total_len()..];
     }
     offsets
 }

@@ -7,29 +7,43 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::{Handle, Input};
-use crate::server::context::Context;
 use crate::state::share_partitions::{self, ConnectionId};
 
 /// A connection's share session state, dropped when the connection closes. Empty until the connection first uses a
 /// share session.
 #[derive(Default)]
-pub(in crate::server) struct ShareConnection(OnceLock<(ConnectionId, Handle, CancellationToken)>);
+pub(super) struct ShareConnection(OnceLock<InUse>);
+
+/// What it takes to tell the runtime that the connection has closed.
+struct InUse {
+    id: ConnectionId,
+    handle: Handle,
+    /// Cancelled when the server stops.
+    stop: CancellationToken,
+}
 
 impl ShareConnection {
     /// The connection's id. After the first call, the runtime is notified when the connection closes.
-    pub(super) fn id(&self, context: &Context) -> ConnectionId {
+    pub(super) fn id(&self, handle: &Handle, stop: &CancellationToken) -> ConnectionId {
         static NEXT: AtomicU64 = AtomicU64::new(0);
-        let new =
-            || (ConnectionId(NEXT.fetch_add(1, Ordering::Relaxed)), context.handle().clone(), context.stop.clone());
-        self.0.get_or_init(new).0
+        let in_use = self.0.get_or_init(|| InUse {
+            id: ConnectionId(NEXT.fetch_add(1, Ordering::Relaxed)),
+            handle: handle.clone(),
+            stop: stop.clone(),
+        });
+        in_use.id
     }
 }
 
 impl Drop for ShareConnection {
     fn drop(&mut self) {
+        let Some(InUse { id, handle, stop }) = self.0.take() else { return };
         // On server shutdown the runtime is not notified, because a shutdown must not count as a failed delivery of the
         // acquired records.
-        let Some((id, handle, stop)) = self.0.take().filter(|(.., stop)| !stop.is_cancelled()) else { return };
+        if stop.is_cancelled() {
+            return;
+        }
+
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(stop.run_until_cancelled_owned(async move {
             if let Ok(slot) = handle.reserve().await {

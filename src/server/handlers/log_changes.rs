@@ -1,0 +1,9 @@
+//! Waits for watched logs to change, for the long polls of Fetch and `ShareFetch`.
+
+use crate::storage::log::Watcher;
+
+/// Waits until `watcher` has a token to take.
+pub(super) async fn any_change(watcher: &Watcher) {
+    let mut tokens = watcher.subscribe();
+    tokens.wait_for(|tokens| !tokens.is_empty()).await.map(drop).expect("the watcher keeps the channel open");
+}
