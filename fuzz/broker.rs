@@ -109,7 +109,8 @@ struct Client<'a> {
 impl<'a> Client<'a> {
     async fn new(server: &'a Server, input_index: u8, max_wait: Duration) -> Self {
         let stream = server::connect(server.bootstrap()).await;
-        let (substitutions, errors) = (Vec::new(), Vec::new());
+        let substitutions = Vec::new();
+        let errors = Vec::new();
         let mut client =
             Self { server, stream, max_wait, substitutions, errors, is_locked_out: false, has_acls: false };
         let name = [b'A' + input_index / 16, b'A' + input_index % 16];
@@ -128,9 +129,12 @@ impl<'a> Client<'a> {
 
     /// Sends a frame and checks the response. Returns `None` if the frame does not decode.
     async fn send(&mut self, frame: &[u8]) -> Option<()> {
-        let fill =
-            |frame: Vec<u8>, (placeholder, value): &(Vec<u8>, Vec<u8>)| server::replace(&frame, placeholder, value);
-        let mut frame = Bytes::from(self.substitutions.iter().fold(frame.to_vec(), fill));
+        let mut frame = frame.to_vec();
+        for (placeholder, value) in &self.substitutions {
+            frame = server::replace(&frame, placeholder, value);
+        }
+        let mut frame = Bytes::from(frame);
+
         let (Header { api, version, correlation_id, .. }, body) = Header::decode(&frame, Numbering::default()).ok()?;
         let api = api?;
         let mut request = Request::decode(api, version, body).ok()?;
@@ -148,7 +152,8 @@ impl<'a> Client<'a> {
             }
             _ => (matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup), false),
         };
-        match timeout(if may_wait { self.max_wait } else { HANG_TIMEOUT }, exchange(&mut self.stream, &frame)).await {
+        let max_wait = if may_wait { self.max_wait } else { HANG_TIMEOUT };
+        match timeout(max_wait, exchange(&mut self.stream, &frame)).await {
             Ok(Some(response)) => {
                 let (id, response) = Response::decode(api, version, response.into()).expect("the response decodes");
                 assert_eq!(id, correlation_id);
@@ -168,9 +173,10 @@ impl<'a> Client<'a> {
         let epoch = match response {
             Response::Metadata(metadata) => {
                 let orders = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some("orders"));
-                return orders
-                    .into_iter()
-                    .for_each(|topic| self.set_placeholder(&TOPIC_ID, &topic.topic_id.to_bytes()));
+                if let Some(topic) = orders {
+                    self.set_placeholder(&TOPIC_ID, &topic.topic_id.to_bytes());
+                }
+                return;
             }
             Response::InitProducerId(init) => {
                 return self.set_placeholder(&PRODUCER_ID.to_be_bytes(), &init.producer_id.to_be_bytes());

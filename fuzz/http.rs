@@ -43,7 +43,7 @@ impl Http {
             };
             let lower = input.to_ascii_lowercase();
             let can_park =
-                ["/wait", "down_ms", "\\u", "transfer-encoding", "content-length"].map(|it| contains(&lower, it));
+                ["/wait", "down_ms", "\\u", "transfer-encoding", "content-length"].map(|word| contains(&lower, word));
             let max_wait = if can_park.contains(&true) { PARKED_TIMEOUT } else { HANG_TIMEOUT };
             let status = timeout(max_wait, send(&server, input)).await;
             assert!(status.is_ok() || max_wait != HANG_TIMEOUT, "no response");

@@ -1,4 +1,4 @@
-//! Invariants that must hold for arbitrary input, shared by the fuzz targets and `tests/parsers.rs`. Each function
+//! Invariants that must hold for arbitrary input, shared by the fuzz targets and `tests/parsers`. Each function
 //! returns whether the input was accepted.
 
 pub mod broker;
@@ -25,7 +25,8 @@ pub fn request(frame: &[u8]) -> bool {
 fn repaired_batch(bytes: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
     if bytes.len() >= BatchHeader::LEN {
-        let (length, crc) = (u32::try_from(bytes.len() - 12).unwrap_or(0), crc32c::crc32c(&bytes[21..]));
+        let length = u32::try_from(bytes.len() - 12).unwrap_or(0);
+        let crc = crc32c::crc32c(&bytes[21..]);
         bytes[8..12].copy_from_slice(&length.to_be_bytes());
         bytes[17..21].copy_from_slice(&crc.to_be_bytes());
     }

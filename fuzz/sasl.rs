@@ -31,6 +31,13 @@ pub struct Sasl {
     runtime: Runtime,
 }
 
+/// How far a connection has come.
+struct Progress {
+    is_authenticated: bool,
+    /// Whether it has received a SCRAM challenge.
+    is_challenged: bool,
+}
+
 fn key_pair() -> Ed25519KeyPair {
     Ed25519KeyPair::from_seed_unchecked(&[7; 32]).expect("a key")
 }
@@ -85,7 +92,7 @@ impl Sasl {
         let max_wait = if has_credentials && frames.len() > 3 { PARKED_TIMEOUT } else { HANG_TIMEOUT };
         let outcome =
             server::without_panic(&self.runtime, async { timeout(max_wait, self.send_frames(&frames)).await });
-        let Ok((is_authenticated, is_challenged)) = outcome else {
+        let Ok(Progress { is_authenticated, is_challenged }) = outcome else {
             assert!(max_wait != HANG_TIMEOUT, "no response");
             return true;
         };
@@ -101,7 +108,7 @@ impl Sasl {
         let frames = [&b"\0\x11\0\0\0\0\0\x01\0\0\0\x0bOAUTHBEARER"[..], message.as_bytes()];
         let outcome =
             server::without_panic(&self.runtime, async { timeout(HANG_TIMEOUT, self.send_frames(&frames)).await });
-        let (is_authenticated, _) = outcome.expect("a response");
+        let is_authenticated = outcome.expect("a response").is_authenticated;
         if is_authenticated {
             let claims: Value = serde_json::from_slice(claims).expect("accepted claims are JSON");
             let is_current = claims["exp"].as_f64().is_some_and(|expiry| expiry > 1.7e9);
@@ -110,19 +117,19 @@ impl Sasl {
         is_authenticated
     }
 
-    /// Sends the frames. Returns whether the connection is then authenticated and whether it received a SCRAM
-    /// challenge.
-    async fn send_frames(&self, frames: &[&[u8]]) -> (bool, bool) {
+    /// Sends the frames on a new connection.
+    async fn send_frames(&self, frames: &[&[u8]]) -> Progress {
         let mut stream = server::connect(self.server.bootstrap()).await;
         let mut nonce = Vec::new();
         for frame in frames {
             let Some(response) = exchange(&mut stream, &server::replace(frame, NONCE.as_bytes(), &nonce)).await else {
-                return (false, !nonce.is_empty());
+                return Progress { is_authenticated: false, is_challenged: !nonce.is_empty() };
             };
             if let Some(challenge) = response.strip_prefix(b"r=") {
                 nonce = server::split(challenge, b",")[0].to_vec();
             }
         }
-        (exchange(&mut stream, PROBE).await.is_some_and(|response| response.starts_with(b"open")), !nonce.is_empty())
+        let is_authenticated = exchange(&mut stream, PROBE).await.is_some_and(|response| response.starts_with(b"open"));
+        Progress { is_authenticated, is_challenged: !nonce.is_empty() }
     }
 }

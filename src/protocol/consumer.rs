@@ -8,17 +8,33 @@ use kafka_wire::{ConsumerProtocolAssignment, ConsumerProtocolSubscription, Kafka
 use kafka_wire_core::ApiVersion;
 
 use super::apis::decoder;
-use super::shape::{self, Layout, Shaped};
+use super::shape::{self, Layout, Shaped, shapes};
 
 /// The latest known version. Later versions only append fields, so they are decoded as this one.
 const VERSION_MAX: i16 = 3;
 
+shapes! { consumer_protocol_subscription:
+    ConsumerProtocolSubscription {
+        topics, user_data, owned_partitions.since(1), generation_id.since(2), rack_id.since(3),
+    }
+    TopicPartition { topic, partitions }
+}
+
+shapes! { consumer_protocol_assignment:
+    ConsumerProtocolAssignment { assigned_partitions, user_data }
+    TopicPartition { topic, partitions }
+}
+
 /// Decodes a version number and the message after it, within the same decode budget as a request.
 fn decode<M: KafkaMessage + Shaped>(bytes: &[u8], version_max: i16) -> Option<M> {
     let (version, body) = bytes.split_first_chunk()?;
-    let version = Some(i16::from_be_bytes(*version).min(version_max)).filter(|version| *version >= 0)?;
+    let version = i16::from_be_bytes(*version).min(version_max);
+    if version < 0 {
+        return None;
+    }
     shape::measure(Layout { name: M::NAME, shape: &M::SHAPE, version, is_flexible: false }, body).ok()?;
-    M::decode(&mut decoder(Bytes::copy_from_slice(body)).ok()?, ApiVersion::new(version)).ok()
+    let mut decoder = decoder(Bytes::copy_from_slice(body)).ok()?;
+    M::decode(&mut decoder, ApiVersion::new(version)).ok()
 }
 
 /// Decodes a member's assignment into partitions by topic. Returns `None` if it is malformed.
@@ -75,8 +91,8 @@ pub fn subscription(bytes: &[u8]) -> Option<Subscription> {
 /// Whether an assignment has user data, which only the client-side assignor can interpret.
 #[must_use]
 pub fn has_user_data(assignment: &Bytes) -> bool {
-    let assignment: Option<ConsumerProtocolAssignment> = decode(assignment, VERSION_MAX);
-    assignment.and_then(|assignment| assignment.user_data).is_some_and(|data| !data.is_empty())
+    let Some(assignment) = decode::<ConsumerProtocolAssignment>(assignment, VERSION_MAX) else { return false };
+    assignment.user_data.is_some_and(|data| !data.is_empty())
 }
 
 /// Encodes an assignment with the same version as the member's `subscription`. All versions have the same layout.

@@ -63,6 +63,7 @@ fn frame_bytes(response: &FetchResponse, version: i16) -> Option<i32> {
     writer.write_empty_tags(&mut scratch);
     writer.write_empty_tags(&mut scratch);
     writer.write_count(&mut scratch, response.responses.len());
+
     let mut total = scratch.len();
     for topic in &response.responses {
         if !writer.supports_topic(topic) {
@@ -73,7 +74,8 @@ fn frame_bytes(response: &FetchResponse, version: i16) -> Option<i32> {
         writer.write_empty_tags(&mut scratch);
         total = total.checked_add(scratch.len())?;
         for partition in &topic.partitions {
-            if !supports_partition(partition) || (partition.diverging_epoch.epoch >= 0 && !writer.is_flexible()) {
+            let needs_tags = partition.diverging_epoch.epoch >= 0;
+            if !supports_partition(partition) || (needs_tags && !writer.is_flexible()) {
                 return None;
             }
             scratch.clear();
@@ -114,9 +116,8 @@ impl FrameWriter {
     fn supports_topic(self, topic: &FetchableTopicResponse) -> bool {
         let by_id = self.version >= TOPIC_IDS_SINCE;
         let name_fits = self.is_flexible() || i16::try_from(topic.topic.len()).is_ok();
-        topic.unknown_tagged_fields.is_empty()
-            && name_fits
-            && if by_id { topic.topic.is_empty() } else { topic.topic_id.is_zero() }
+        let has_one_identifier = if by_id { topic.topic.is_empty() } else { topic.topic_id.is_zero() };
+        topic.unknown_tagged_fields.is_empty() && name_fits && has_one_identifier
     }
 
     fn write_topic_head(self, out: &mut BytesMut, topic: &FetchableTopicResponse) {

@@ -6,10 +6,10 @@
 pub mod apis;
 pub mod batch;
 pub mod consumer;
+pub(crate) mod coordinator_key;
 mod error_messages;
 #[doc(hidden)]
 pub mod errors;
-mod exchange;
 mod fetch_frame;
 pub(crate) mod member_epoch;
 pub mod messages;
@@ -17,19 +17,21 @@ pub mod messages;
 pub(crate) mod mutations;
 mod normalize;
 pub(crate) mod re2;
-mod response_entries;
 mod response_meter;
 #[cfg(test)]
 pub(crate) mod samples;
 mod segments;
 mod shape;
+pub(crate) mod versions;
 
+pub use apis::exchange::Exchange;
 pub use apis::{ApiKey, Numbering, Request, Response, WireError};
 pub(crate) use error_messages::{ErrorMessages, shortened};
-pub use exchange::Exchange;
 pub use kafka_wire_core::StrBytes;
 pub(crate) use response_meter::{ResponseMeter, TooLarge};
 pub use segments::Segments;
+
+use crate::types::TopicId;
 
 /// Builds a message from the given fields, with defaults for the rest. The message structs are non-exhaustive, so they
 /// cannot be written as struct literals.
@@ -57,8 +59,6 @@ macro_rules! any_of {
     };
 }
 pub(crate) use any_of;
-
-use crate::types::TopicId;
 
 /// Converts a topic id to its wire representation.
 #[must_use]

@@ -67,7 +67,7 @@ impl ResponseMeter {
 
     /// Fails if the limit has been exceeded.
     pub(crate) fn check(&self) -> Result<(), TooLarge> {
-        self.bytes_left.map(drop).ok_or(TooLarge)
+        if self.bytes_left.is_some() { Ok(()) } else { Err(TooLarge) }
     }
 
     /// The error message for an item that does not fit. Only the first few hundred items get one.
@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn nothing_is_built_after_the_first_item_that_does_not_fit() {
-        let (mut meter, mut build_count) = (ResponseMeter::new(3500), 0);
+        let mut meter = ResponseMeter::new(3500);
+        let mut build_count = 0;
         assert_eq!(meter.collect(std::iter::repeat_with(|| text(1000)).inspect(|_| build_count += 1)), Err(TooLarge));
         assert_eq!(build_count, 4);
         assert_eq!(meter.add(|| -> StrBytes { panic!("built") }), Err(TooLarge));

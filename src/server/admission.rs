@@ -59,12 +59,14 @@ pub(super) struct MemoryCost {
 impl MemoryCost {
     pub(super) fn of(api: ApiKey, frame_bytes: usize, decoded_bytes: usize, elements: usize) -> Self {
         let decoded_bytes = decoded_bytes.max(elements.saturating_mul(ELEMENT_BYTES_MIN));
-        let (produce, request) = if api == ApiKey::Produce {
-            (frame_bytes.saturating_mul(PRODUCE_COPIES), decoded_bytes.saturating_mul(PRODUCE_WORKING_FACTOR))
-        } else {
-            (0, decoded_bytes.saturating_mul(WORKING_FACTOR).saturating_add(frame_bytes))
-        };
-        Self { produce, request, is_listing: api.payload() == Payload::Listing }
+        let is_listing = api.payload() == Payload::Listing;
+        if api == ApiKey::Produce {
+            let produce = frame_bytes.saturating_mul(PRODUCE_COPIES);
+            let request = decoded_bytes.saturating_mul(PRODUCE_WORKING_FACTOR);
+            return Self { produce, request, is_listing };
+        }
+        let request = decoded_bytes.saturating_mul(WORKING_FACTOR).saturating_add(frame_bytes);
+        Self { produce: 0, request, is_listing }
     }
 
     /// The larger of the two reservations.
@@ -141,6 +143,7 @@ impl Admission {
         if !has_reservation && buffered >= WHOLE_FRAME_AFTER_BYTES && mode != ReserveMode::AfterParked {
             self.receive = self.try_reserve_whole(frame);
         }
+
         let partial_limit = self.receive.as_ref().map_or(UNRESERVED_FRAME_BYTES, Reservation::bytes);
         let mut allowed_bytes = if is_fully_reserved { frame.len } else { partial_limit.min(frame.len) };
         if buffered >= allowed_bytes {
@@ -171,9 +174,11 @@ impl Admission {
         let receive = self.receive.get_or_insert_with(|| pool.charge(0));
         // Produce requests may fill only three quarters of the receive pool. The rest is left for other requests.
         let is_within_share = !is_produce || pool.usage().used + target - receive.bytes() <= pool.capacity() / 4 * 3;
-        if mode != ReserveMode::AfterParked && is_within_share && receive.try_grow(target) {
+        let may_grow = mode != ReserveMode::AfterParked && is_within_share;
+        if may_grow && receive.try_grow(target) {
             return Ok(target);
         }
+
         self.receive.take_if(|receive| receive.bytes() == 0);
         // Time spent waiting for memory must not count against the client's progress deadline.
         self.progress = None;
@@ -196,8 +201,12 @@ impl Admission {
             self.produce = Some(self.reserve(Purpose::Produce, cost.produce, mode).await?);
             self.receive = None;
         }
-        let listing = || LISTING_BYTES.min(self.budget.pool(Purpose::Request).capacity() / 4);
-        let bytes = if cost.is_listing { cost.request.saturating_add(listing()) } else { cost.request };
+
+        let mut bytes = cost.request;
+        if cost.is_listing {
+            let listing_bytes = LISTING_BYTES.min(self.budget.pool(Purpose::Request).capacity() / 4);
+            bytes = bytes.saturating_add(listing_bytes);
+        }
         let mut memory = RequestMemory::default();
         if let Some(mut request) = self.request.take() {
             request.resize(bytes);
@@ -229,7 +238,8 @@ impl Admission {
 
     /// Drops the connection's reference to a request's memory.
     pub(super) fn release(&mut self, memory: &mut RequestMemory) {
-        self.unreserved_bytes = self.unreserved_bytes.saturating_sub(std::mem::take(memory).unreserved_bytes);
+        let released = std::mem::take(memory);
+        self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
     }
 
     /// The pools in which the next request holds memory that other connections may be waiting for.

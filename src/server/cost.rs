@@ -53,9 +53,11 @@ pub(super) fn of_state(context: &Context, request: &Request) -> usize {
         Request::Fetch(request) => fetch::session_partition_count(context, request),
         // The first lists only what the request names, and the second is built in the read pool.
         Request::ElectLeaders(_) | Request::DescribeLogDirs(_) => 0,
-        // A listing without an estimate may be of any size.
-        other if other.api().payload() == Payload::Listing => ITEMS_MAX,
-        _ => 0,
+        other => match other.api().payload() {
+            // A listing without an estimate may be of any size.
+            Payload::Listing => ITEMS_MAX,
+            Payload::Records | Payload::Plain => 0,
+        },
     })
 }
 

@@ -54,14 +54,14 @@ fn fuzz(target: &str, valid: &[Vec<u8>], count: u64, mut read: impl FnMut(&[u8])
         assert!(read(valid), "{} is valid", valid.escape_ascii());
         if let Ok(corpus) = std::env::var("STREAMKEEPER_CORPUS") {
             let dir = Path::new(&corpus).join(target);
-            std::fs::create_dir_all(&dir)
-                .and_then(|()| std::fs::write(dir.join(index.to_string()), valid))
-                .expect("a file");
+            std::fs::create_dir_all(&dir).expect("a directory");
+            std::fs::write(dir.join(index.to_string()), valid).expect("a file");
         }
         let seed = seed << 32 | index;
         sources.push(mutations::of(valid, seed).zip(with_extreme_values(valid, seed)).flat_map(<[_; 2]>::from));
     }
-    let (mut fed, mut accepted) = (0, 0);
+    let mut fed = 0;
+    let mut accepted = 0;
     while deadline.map_or(fed < count, |deadline| Instant::now() < deadline) {
         for bytes in sources.iter_mut().filter_map(Iterator::next) {
             let outcome = catch_unwind(AssertUnwindSafe(|| read(&bytes)));
@@ -84,7 +84,8 @@ fn with_extreme_values(valid: &[u8], seed: u64) -> impl Iterator<Item = Vec<u8>>
     let mut rng = Xoshiro256PlusPlus::seed_from_u64(seed);
     std::iter::repeat_with(move || {
         let mut below = |bound| rng.next_u32() as usize % bound;
-        let (at, mut bytes) = (below(valid.len()), valid.to_vec());
+        let at = below(valid.len());
+        let mut bytes = valid.to_vec();
         if is_text {
             let start = at - valid[..at].iter().rev().take_while(|byte| byte.is_ascii_alphanumeric()).count();
             let end = at + valid[at..].iter().take_while(|byte| byte.is_ascii_alphanumeric()).count();

@@ -49,12 +49,16 @@ fn produce(mut batch: BatchBuilder, transactional_id: Option<&str>) -> Vec<u8> {
 }
 
 fn commit(member_id: &str) -> Vec<u8> {
-    frame!(OffsetCommit, |commit| (commit.member_id, commit.generation_id_or_member_epoch) = (member_id.into(), EPOCH))
+    frame!(OffsetCommit, |commit| {
+        commit.member_id = member_id.into();
+        commit.generation_id_or_member_epoch = EPOCH;
+    })
 }
 
 fn consumer_heartbeat(epoch: i32) -> Vec<u8> {
     frame!(ConsumerGroupHeartbeat, |heartbeat| {
-        (heartbeat.member_epoch, heartbeat.rebalance_timeout_ms) = (epoch, 20_000);
+        heartbeat.member_epoch = epoch;
+        heartbeat.rebalance_timeout_ms = 20_000;
         heartbeat.topic_partitions = Some(Vec::new());
     })
 }
@@ -65,12 +69,16 @@ fn classic() -> Vec<Vec<u8>> {
     vec![
         frame!(JoinGroup v 3, |join| join.protocols[0].metadata = subscription[..].into()),
         frame!(SyncGroup, |sync| {
-            (sync.member_id, sync.generation_id) = (MEMBER_ID.into(), EPOCH);
+            sync.member_id = MEMBER_ID.into();
+            sync.generation_id = EPOCH;
             sync.assignments[0].member_id = MEMBER_ID.into();
             let partitions = BTreeMap::from([("orders", vec![0, 1])]);
             sync.assignments[0].assignment = consumer::assignment_for(subscription, &partitions).into();
         }),
-        frame!(Heartbeat, |heartbeat| (heartbeat.member_id, heartbeat.generation_id) = (MEMBER_ID.into(), EPOCH)),
+        frame!(Heartbeat, |heartbeat| {
+            heartbeat.member_id = MEMBER_ID.into();
+            heartbeat.generation_id = EPOCH;
+        }),
         commit(MEMBER_ID),
         TICK.into(),
         frame!(DescribeGroups, |describe| describe.groups.truncate(1)),
@@ -102,8 +110,10 @@ fn consumer() -> Vec<Vec<u8>> {
 fn streams() -> Vec<Vec<u8>> {
     let heartbeat = |epoch| {
         frame!(StreamsGroupHeartbeat, |heartbeat| {
-            (heartbeat.member_epoch, heartbeat.rebalance_timeout_ms) = (epoch, 20_000);
-            (heartbeat.standby_tasks, heartbeat.warmup_tasks) = (Some(Vec::new()), Some(Vec::new()));
+            heartbeat.member_epoch = epoch;
+            heartbeat.rebalance_timeout_ms = 20_000;
+            heartbeat.standby_tasks = Some(Vec::new());
+            heartbeat.warmup_tasks = Some(Vec::new());
             if epoch == 0 {
                 heartbeat.active_tasks = Some(Vec::new());
             } else {
@@ -125,9 +135,11 @@ fn streams() -> Vec<Vec<u8>> {
 fn draft_streams() -> Vec<Vec<u8>> {
     let heartbeat = |epoch| {
         frame!(DraftStreamsGroupHeartbeat, |heartbeat| {
-            (heartbeat.member_id, heartbeat.member_epoch) = ("m1".into(), epoch);
+            heartbeat.member_id = "m1".into();
+            heartbeat.member_epoch = epoch;
             heartbeat.rebalance_timeout_ms = 20_000;
-            (heartbeat.standby_tasks, heartbeat.warmup_tasks) = (Some(Vec::new()), Some(Vec::new()));
+            heartbeat.standby_tasks = Some(Vec::new());
+            heartbeat.warmup_tasks = Some(Vec::new());
             heartbeat.active_tasks = Some(Vec::new());
         })
     };
@@ -145,7 +157,9 @@ fn share() -> Vec<Vec<u8>> {
     let heartbeat = |epoch| frame!(ShareGroupHeartbeat, |heartbeat| heartbeat.member_epoch = epoch);
     let fetch = |epoch| {
         frame!(ShareFetch, |fetch| {
-            (fetch.share_session_epoch, fetch.max_bytes, fetch.batch_size) = (epoch, 10_000, 10);
+            fetch.share_session_epoch = epoch;
+            fetch.max_bytes = 10_000;
+            fetch.batch_size = 10;
             fetch.topics[0].partitions[0].acknowledgement_batches.clear();
             fetch.forgotten_topics_data.clear();
         })
@@ -168,7 +182,10 @@ fn share() -> Vec<Vec<u8>> {
 fn transaction() -> Vec<Vec<u8>> {
     let batch = BatchBuilder::new().producer(ProducerId(PRODUCER_ID), ProducerEpoch(0), 0).transactional();
     vec![
-        frame!(InitProducerId, |init| (init.transactional_id, init.transaction_timeout_ms) = (Some("t1".into()), 9000)),
+        frame!(InitProducerId, |init| {
+            init.transactional_id = Some("t1".into());
+            init.transaction_timeout_ms = 9000;
+        }),
         frame!(AddPartitionsToTxn v 3, |add| add.v3_and_below_producer_id = PRODUCER_ID),
         produce(batch, Some("t1")),
         frame!(AddOffsetsToTxn, |add| add.producer_id = PRODUCER_ID),

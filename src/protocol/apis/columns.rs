@@ -1,5 +1,7 @@
 //! The column types of the API table.
 
+use bytes::Bytes;
+
 /// The kind of error that an API returns while the broker is stopping, has failed or has a full disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outage {
@@ -34,6 +36,64 @@ pub(crate) enum Payload {
     /// Any other response. It is small or proportional to the request.
     Plain,
 }
+
+/// The coordinators to which clients send requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CoordinatorType {
+    /// The coordinator of a group.
+    Group,
+    /// The coordinator of a transactional id.
+    Transaction,
+}
+
+/// What a request is to a running application. Chaos mode chooses its faults by this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Traffic {
+    Read,
+    Write,
+    PeriodicRead,
+    PeriodicWrite,
+}
+
+impl Traffic {
+    /// Whether a request can change state, so that a lost response differs from a disconnect.
+    pub(crate) const fn is_write(self) -> bool {
+        matches!(self, Self::Write | Self::PeriodicWrite)
+    }
+
+    /// Whether even idle clients send these requests often.
+    pub(crate) const fn is_periodic(self) -> bool {
+        matches!(self, Self::PeriodicRead | Self::PeriodicWrite)
+    }
+}
+
+/// A field with record batches, nullable or not.
+pub(super) trait RecordsField {
+    fn byte_count(&self) -> usize;
+}
+
+impl RecordsField for Bytes {
+    fn byte_count(&self) -> usize {
+        self.len()
+    }
+}
+
+impl RecordsField for Option<Bytes> {
+    fn byte_count(&self) -> usize {
+        self.as_ref().map_or(0, Bytes::len)
+    }
+}
+
+/// The value of a column that may be empty.
+macro_rules! optional {
+    () => {
+        None
+    };
+    ($value:expr) => {
+        Some($value)
+    };
+}
+pub(super) use optional;
 
 /// Calls `visit` with a reference to each field at a path such as `body.topics.partitions.error_code`.
 macro_rules! for_each_field {

@@ -46,7 +46,8 @@ fn large_and_small_records(codec: Compression) -> BytesMut {
 #[test]
 fn record_larger_than_memory_limit_is_streamed() {
     for codec in [Compression::Gzip, Compression::Snappy, Compression::Lz4] {
-        let (batch, budget) = (large_and_small_records(codec), small_budget());
+        let batch = large_and_small_records(codec);
+        let budget = small_budget();
         let header = BatchHeader::parse(&batch).unwrap();
         let allocated = allocation_counter::measure(|| {
             validate_within(&batch, &RULES, &budget).unwrap();

@@ -169,6 +169,7 @@ impl BatchBuilder {
             .record_count
             .checked_add(1)
             .ok_or(BatchError::Unrepresentable("more than 2147483647 records"))?;
+
         // A delete horizon is stored in the base timestamp field, in place of the first record's timestamp.
         let sets_base = self.header.record_count == 0 && !self.header.attributes.has_delete_horizon();
         let base_timestamp = if sets_base { record.timestamp } else { self.header.base_timestamp };
@@ -180,6 +181,7 @@ impl BatchBuilder {
             headers: record.headers,
         };
         record::write(&fields, &mut self.scratch, &mut self.records)?;
+
         self.header.base_timestamp = base_timestamp;
         self.header.record_count = record_count;
         self.header.last_offset_delta = self.header.last_offset_delta.max(offset_delta);

@@ -1,4 +1,4 @@
-//! Compression codecs for record batches.
+//! Compresses and decompresses the records of a batch.
 //!
 //! Decompression is streamed: a decoder holds one window or block, and the caller limits the total output. zstd windows
 //! are limited to 128 MiB, the window size of the highest compression level.
@@ -6,23 +6,7 @@
 use std::borrow::Cow;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 
-use super::{BatchError, lz4, snappy, zstd_frames};
-
-/// The compression codec of a record batch.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Compression {
-    /// No compression.
-    #[default]
-    None,
-    /// gzip.
-    Gzip,
-    /// snappy. Written with snappy-java's framing, and read with or without it.
-    Snappy,
-    /// The lz4 frame format with independent blocks.
-    Lz4,
-    /// zstd.
-    Zstd,
-}
+use super::{BatchError, Compression, lz4, snappy, zstd_frames};
 
 const KIB: usize = 1024;
 /// Maximum decompressed size of a snappy block, which is held in memory as a whole. The limit is raised to four times
@@ -30,54 +14,6 @@ const KIB: usize = 1024;
 const SNAPPY_BLOCK_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 impl Compression {
-    /// All codecs, ordered by id.
-    pub const ALL: [Self; 5] = [Self::None, Self::Gzip, Self::Snappy, Self::Lz4, Self::Zstd];
-
-    /// The codec's id in the batch attributes.
-    #[must_use]
-    pub const fn id(self) -> i16 {
-        match self {
-            Self::None => 0,
-            Self::Gzip => 1,
-            Self::Snappy => 2,
-            Self::Lz4 => 3,
-            Self::Zstd => 4,
-        }
-    }
-
-    /// Looks up a codec by its id.
-    #[must_use]
-    pub fn from_id(id: i16) -> Option<Self> {
-        Self::ALL.into_iter().find(|codec| codec.id() == id)
-    }
-
-    /// The codec's name in client settings.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::None => "none",
-            Self::Gzip => "gzip",
-            Self::Snappy => "snappy",
-            Self::Lz4 => "lz4",
-            Self::Zstd => "zstd",
-        }
-    }
-
-    /// Parses a topic's `compression.type`. Returns `None` for `producer`, which keeps each batch's original codec.
-    #[must_use]
-    pub fn of_topic(compression_type: &str) -> Option<Self> {
-        if compression_type == "uncompressed" {
-            return Some(Self::None);
-        }
-        Self::ALL.into_iter().find(|codec| !codec.is_none() && codec.name() == compression_type)
-    }
-
-    /// Whether the records are uncompressed.
-    #[must_use]
-    pub const fn is_none(self) -> bool {
-        matches!(self, Self::None)
-    }
-
     /// Decompresses `payload`, allocating as output is produced. Fails if the output exceeds `max` bytes. An
     /// uncompressed payload is returned as is, whatever its size.
     pub(super) fn decompress(self, payload: &[u8], max: usize) -> Result<Cow<'_, [u8]>, BatchError> {
@@ -86,7 +22,8 @@ impl Compression {
         }
         let mut records = Vec::new();
         let limit = u64::try_from(max).unwrap_or(u64::MAX).saturating_add(1);
-        self.reader(payload, max)?.take(limit).read_to_end(&mut records).map_err(|error| self.error(&error, max))?;
+        let mut reader = self.reader(payload, max)?.take(limit);
+        reader.read_to_end(&mut records).map_err(|error| self.error(&error, max))?;
         if records.len() > max {
             return Err(BatchError::DecompressedTooLarge { max });
         }
@@ -233,14 +170,5 @@ mod tests {
             let payload = encoder.finish().unwrap();
             assert_eq!(Compression::Zstd.decompress(&payload, 10).is_ok(), is_accepted, "2^{window_log} bytes");
         }
-    }
-
-    #[test]
-    fn ids_and_names_match_kafka() {
-        let names: Vec<_> = (0..8).map(|id| Compression::from_id(id).map(Compression::name)).collect();
-        assert_eq!(names, [Some("none"), Some("gzip"), Some("snappy"), Some("lz4"), Some("zstd"), None, None, None]);
-        assert_eq!(Compression::of_topic("producer"), None);
-        assert_eq!(Compression::of_topic("uncompressed"), Some(Compression::None));
-        assert_eq!(Compression::of_topic("zstd"), Some(Compression::Zstd));
     }
 }

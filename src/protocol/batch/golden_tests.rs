@@ -138,7 +138,9 @@ fn reads_and_writes_a_java_batch_header() {
     assert_eq!(header, expected);
     let mut builder = BatchBuilder::new().producer(ProducerId(4000), ProducerEpoch(7), 42);
     let headers: [(&[u8], Option<&[u8]>); 2] = [(b"trace", Some(b"x")), (b"none", None)];
-    let (a, b, empty) = (Some(&b"a"[..]), Some(&b"b"[..]), Some(&b""[..]));
+    let a = Some(&b"a"[..]);
+    let b = Some(&b"b"[..]);
+    let empty = Some(&b""[..]);
     let inputs = [(0, a, Some(&b"1"[..])), (5, None, Some(b"2")), (-3, b, None), (10, empty, empty)];
     for (delta, key, value) in inputs {
         let headers = if delta == 0 { &headers[..] } else { &[] };

@@ -18,6 +18,9 @@ const CONTENT_SIZE: u8 = 0b0000_1000;
 const CONTENT_CHECKSUM: u8 = 0b0000_0100;
 const DICTIONARY: u8 = 0b0000_0001;
 const NOT_COMPRESSED: u32 = 0x8000_0000;
+const CONTENT_SIZE_BYTES: usize = 8;
+const HEADER_CHECKSUM_BYTES: usize = 1;
+const CHECKSUM_BYTES: usize = 4;
 
 /// Decompresses one block at a time. A block is at most 4 MiB.
 pub(super) struct Reader<'a> {
@@ -39,7 +42,8 @@ pub(super) fn decoder_bytes(payload: &[u8]) -> usize {
     const BLOCK_SIZE_AT: usize = 5;
     // Ids 4 to 7 mean 64 KiB, 256 KiB, 1 MiB and 4 MiB.
     let size_id = payload.get(BLOCK_SIZE_AT).map_or(0, |descriptor| (descriptor >> 4) & 7);
-    2 << (8 + 2 * size_id)
+    let block_bytes = 1 << (8 + 2 * size_id);
+    2 * block_bytes
 }
 
 /// Skips one frame using its block lengths. Returns `None` if the frame is truncated or unsupported.
@@ -49,20 +53,30 @@ fn skip_frame(rest: &mut &[u8]) -> Option<()> {
     }
     let flags = rest.try_get_u8().ok()?;
     let _block_size = rest.try_get_u8().ok()?;
-    if flags & VERSION_MASK != VERSION || flags & INDEPENDENT_BLOCKS == 0 || flags & DICTIONARY != 0 {
+    let has = |flag: u8| flags & flag != 0;
+    let is_supported = flags & VERSION_MASK == VERSION && has(INDEPENDENT_BLOCKS) && !has(DICTIONARY);
+    if !is_supported {
         return None;
     }
-    let header_checksum_len = 1;
-    skip(rest, if flags & CONTENT_SIZE == 0 { 0 } else { 8 } + header_checksum_len)?;
+    if has(CONTENT_SIZE) {
+        skip(rest, CONTENT_SIZE_BYTES)?;
+    }
+    skip(rest, HEADER_CHECKSUM_BYTES)?;
+
     loop {
         let len = rest.try_get_u32_le().ok()?;
         if len == 0 {
             break;
         }
         skip(rest, usize::try_from(len & !NOT_COMPRESSED).ok()?)?;
-        skip(rest, if flags & BLOCK_CHECKSUMS == 0 { 0 } else { 4 })?;
+        if has(BLOCK_CHECKSUMS) {
+            skip(rest, CHECKSUM_BYTES)?;
+        }
     }
-    skip(rest, if flags & CONTENT_CHECKSUM == 0 { 0 } else { 4 })
+    if has(CONTENT_CHECKSUM) {
+        skip(rest, CHECKSUM_BYTES)?;
+    }
+    Some(())
 }
 
 fn skip(rest: &mut &[u8], len: usize) -> Option<()> {

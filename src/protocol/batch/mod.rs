@@ -13,6 +13,7 @@
 //! - The broker itself uses `validate_within`, `RecordStream` and `retain`, which stay within its memory budget.
 
 mod builder;
+mod codec;
 mod compression;
 mod effort;
 mod error;
@@ -36,7 +37,7 @@ mod golden_tests;
 mod malformed_tests;
 
 pub use builder::{BatchBuilder, NewRecord};
-pub use compression::Compression;
+pub use codec::Compression;
 pub(crate) use effort::Effort;
 pub use error::BatchError;
 pub use header::{
@@ -47,6 +48,7 @@ pub use iter::{RecordIter, RecordShape, RecordShapes, records};
 pub use record::{Headers, Record};
 pub(crate) use retain::retain;
 pub(crate) use split::split;
-pub(crate) use stream::{Chunk, FieldKind, RecordInfo, RecordStream};
+pub(crate) use stream::{Chunk, RecordInfo, RecordStream};
 pub use validate::{Invalid, RecordError, Rules, Validated, decompressed_bytes_max, validate};
 pub(crate) use validate::{validate_with_effort, validate_within};
+pub(crate) use varint::FieldKind;

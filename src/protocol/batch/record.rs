@@ -70,6 +70,7 @@ pub(super) fn parse_record<I: ByteSource>(
     if size > record_bytes_max {
         return Err(BatchError::RecordTooLarge { size, max: record_bytes_max });
     }
+
     let mut body = RecordBody { input, remaining: size };
     // Record attributes are unused. As in Kafka, any value is accepted.
     let _attributes = body.byte()?;
@@ -77,6 +78,7 @@ pub(super) fn parse_record<I: ByteSource>(
     let offset_delta = read_varint(&mut body)?;
     let key = read_nullable(&mut body, FieldKind::Key)?;
     let value = read_nullable(&mut body, FieldKind::Value)?;
+
     let header_count = read_varint(&mut body)?;
     let header_count =
         u32::try_from(header_count).map_err(|_| BatchError::MalformedRecord("a negative number of headers"))?;
@@ -101,7 +103,8 @@ fn read_header<I: ByteSource>(input: &mut I) -> Result<(I::Bytes, Option<I::Byte
 /// Reads a length-prefixed field. As in Kafka, any negative length means null.
 fn read_nullable<I: ByteSource>(input: &mut I, kind: FieldKind) -> Result<Option<I::Bytes>, BatchError> {
     let len = read_varint(input)?;
-    usize::try_from(len).ok().map(|len| input.bytes(kind, len)).transpose()
+    let Ok(len) = usize::try_from(len) else { return Ok(None) };
+    input.bytes(kind, len).map(Some)
 }
 
 /// An input limited to one record. Reading past the declared length is an error.

@@ -20,16 +20,20 @@ pub(crate) fn retain(
     delete_horizon: Option<TimestampMs>,
     budget: &Budget,
 ) -> Result<Vec<u8>, BatchError> {
-    let (codec, payload) = (header.attributes.compression()?, header.payload(batch)?);
+    let codec = header.attributes.compression()?;
+    let payload = header.payload(batch)?;
     let _memory =
         if codec.is_none() { None } else { reserve(budget, codec, payload, codec.encoder_bytes() + batch.len())? };
+
     let mut new_header = BatchHeader { attributes: header.attributes.known(), record_count: 0, ..*header };
     if let Some(horizon) = delete_horizon {
-        (new_header.attributes, new_header.base_timestamp) = (new_header.attributes.with_delete_horizon(true), horizon);
+        new_header.attributes = new_header.attributes.with_delete_horizon(true);
+        new_header.base_timestamp = horizon;
     }
     if new_header.attributes.timestamp_type() == TimestampType::CreateTime {
         new_header.max_timestamp = TimestampMs(-1);
     }
+
     let stream = Stream::new(codec, payload, usize::MAX)?;
     let mut records = Retained {
         stream,
@@ -77,16 +81,19 @@ impl Retained<'_> {
         while i64::from(self.index) < i64::from(self.source_header.record_count) {
             let malformed = || BatchError::MalformedRecord("an invalid length");
             let len = usize::try_from(read_varint(&mut self.stream)?).map_err(|_| malformed())?;
+            let is_kept = (self.keep)(self.index);
             self.index += 1;
-            if !(self.keep)(self.index - 1) {
+            if !is_kept {
                 self.stream.chunks(len, |_| ())?;
                 continue;
             }
+
             let start = self.stream.bytes_read();
             let _attributes = self.stream.byte()?;
             let delta = read_varlong(&mut self.stream)?;
             self.rest_len = len.checked_sub(self.stream.bytes_read() - start).ok_or_else(malformed)?;
             let delta = self.count_record(delta);
+
             // The length depends on the size of the re-encoded fields, so append it last and rotate it to the front.
             self.prefix.push(0);
             write_varlong(&mut self.prefix, delta);
@@ -116,7 +123,15 @@ impl Retained<'_> {
 
     fn fill(&mut self, mut buffer: &mut [u8]) -> Result<usize, BatchError> {
         let capacity = buffer.len();
-        while !buffer.is_empty() && (!self.prefix.is_empty() || self.rest_len > 0 || self.advance()?) {
+        while !buffer.is_empty() {
+            let is_between_records = self.prefix.is_empty() && self.rest_len == 0;
+            if is_between_records {
+                let has_next = self.advance()?;
+                if !has_next {
+                    break;
+                }
+            }
+
             let mut put = |bytes: &[u8]| io::Write::write(&mut buffer, bytes).unwrap_or(0);
             if self.prefix.is_empty() {
                 let buffered = self.stream.fill()?;

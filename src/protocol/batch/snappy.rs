@@ -79,9 +79,12 @@ impl<'a> Reader<'a> {
 /// The memory that a [`Reader`] needs for `payload`: the size of its largest decompressed block.
 pub(super) fn decoder_bytes(payload: &[u8]) -> usize {
     let Ok(mut reader) = Reader::new(payload, 0) else { return 0 };
-    std::iter::from_fn(|| if reader.rest.is_empty() { None } else { Some(reader.take_block().ok()?.1) })
-        .max()
-        .unwrap_or(0)
+    let mut largest = 0;
+    while !reader.rest.is_empty() {
+        let Ok((_, decompressed_len)) = reader.take_block() else { break };
+        largest = largest.max(decompressed_len);
+    }
+    largest
 }
 
 impl BufRead for Reader<'_> {

@@ -3,19 +3,10 @@
 
 use super::iter::RecordCursor;
 use super::record::parse_record;
-use super::varint::{ByteSource, Stream};
+use super::varint::{ByteSource, FieldKind, Stream};
 use super::{BatchError, BatchHeader, Compression};
 use crate::memory::{Budget, Purpose, Reservation};
 use crate::types::{Offset, TimestampMs};
-
-/// The variable-length fields of a record, in storage order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FieldKind {
-    Key,
-    Value,
-    HeaderKey,
-    HeaderValue,
-}
 
 /// A part of a field. An empty field has one empty chunk, and a null field has none.
 #[derive(Clone, Copy, Debug)]
@@ -50,7 +41,8 @@ impl<'a> RecordStream<'a> {
     /// Starts streaming `batch`, a complete batch that starts with `header`. Blocks until the memory that the codec
     /// needs is available.
     pub(crate) fn new(header: &BatchHeader, batch: &'a [u8], budget: &Budget) -> Result<Self, BatchError> {
-        let (codec, payload) = (header.attributes.compression()?, header.payload(batch)?);
+        let codec = header.attributes.compression()?;
+        let payload = header.payload(batch)?;
         let memory = reserve(budget, codec, payload, 0)?;
         let stream = Stream::new(codec, payload, usize::MAX)?;
         Ok(Self { base_offset: header.base_offset, cursor: RecordCursor::new(header), stream, _memory: memory })
@@ -89,7 +81,10 @@ pub(super) fn reserve(
     extra: usize,
 ) -> Result<Option<Reservation>, BatchError> {
     let bytes = decoder_bytes_within(budget, codec, payload)?.saturating_add(extra);
-    Ok((bytes > 0).then(|| budget.pool(Purpose::Decompression).reserve_sync(bytes)))
+    if bytes == 0 {
+        return Ok(None);
+    }
+    Ok(Some(budget.pool(Purpose::Decompression).reserve_sync(bytes)))
 }
 
 /// The memory to decompress `payload`. Fails if it exceeds the per-operation limit.
@@ -120,7 +115,8 @@ impl<F: FnMut(Chunk<'_>)> ByteSource for VisitingInput<'_, '_, F> {
         }
         let mut is_first = true;
         self.stream.chunks(field_len, |bytes| {
-            (self.visit)(Chunk { kind, field_len, is_first: std::mem::take(&mut is_first), bytes });
+            (self.visit)(Chunk { kind, field_len, is_first, bytes });
+            is_first = false;
         })
     }
 

@@ -2,7 +2,16 @@
 
 use std::io::BufRead;
 
-use super::{BatchError, Compression, FieldKind};
+use super::{BatchError, Compression};
+
+/// The variable-length fields of a record, in storage order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FieldKind {
+    Key,
+    Value,
+    HeaderKey,
+    HeaderValue,
+}
 
 /// A source of record bytes: a slice or a decompressor.
 pub(super) trait ByteSource {
@@ -73,7 +82,8 @@ impl<'a> Stream<'a> {
     }
 
     pub(super) fn fill(&mut self) -> Result<&[u8], BatchError> {
-        let (codec, max) = (self.codec, self.max);
+        let codec = self.codec;
+        let max = self.max;
         self.reader.fill_buf().map_err(|error| codec.error(&error, max))
     }
 

@@ -14,6 +14,10 @@ const MAGIC: u32 = 0xfd2f_b528;
 const SKIPPABLE_MAGIC: u32 = 0x184d_2a50;
 const SINGLE_SEGMENT: u8 = 0b0010_0000;
 const CHECKSUM: u8 = 0b0000_0100;
+/// The type of a block that is stored uncompressed.
+const RAW_BLOCK: u64 = 0;
+/// The type of a block that repeats one byte.
+const RLE_BLOCK: u64 = 1;
 /// The combined size of the magic number, the frame header descriptor and the window descriptor.
 const START_LEN: usize = 6;
 const BLOCK_BYTES_MAX: u64 = 128 * 1024;
@@ -41,7 +45,11 @@ impl Frame {
             let len = rest.try_get_u32_le().ok()?;
             return skip(rest, len.into());
         }
-        let flags = rest.try_get_u8().ok().filter(|_| magic == MAGIC)?;
+        let flags = rest.try_get_u8().ok()?;
+        if magic != MAGIC {
+            return None;
+        }
+
         self.is_single_segment = flags & SINGLE_SEGMENT != 0;
         if !self.is_single_segment {
             let descriptor = rest.try_get_u8().ok()?;
@@ -50,17 +58,22 @@ impl Frame {
         }
         let dictionary_id_len = (1 << (flags & 3)) >> 1;
         skip(rest, dictionary_id_len)?;
-        let size_len = if flags >> 6 == 0 { usize::from(self.is_single_segment) } else { 1 << (flags >> 6) };
+        let size_flag = flags >> 6;
+        let size_len = if size_flag == 0 { usize::from(self.is_single_segment) } else { 1 << size_flag };
         let size = if size_len == 0 { 0 } else { rest.try_get_uint_le(size_len).ok()? };
         if self.is_single_segment {
+            // A size of two bytes is stored with an offset.
             self.window = if size_len == 2 { size + 256 } else { size };
         }
+
         loop {
             let header = rest.try_get_uint_le(3).ok()?;
-            let (is_last, kind, len) = (header & 1 == 1, (header >> 1) & 3, header >> 3);
+            let is_last = header & 1 == 1;
+            let kind = (header >> 1) & 3;
+            let len = header >> 3;
             let (stored_len, content_len) = match kind {
-                0 => (len, len),
-                1 => (1, len),
+                RAW_BLOCK => (len, len),
+                RLE_BLOCK => (1, len),
                 _ => (len, BLOCK_BYTES_MAX),
             };
             self.content_max += content_len;
@@ -86,12 +99,16 @@ fn skip(rest: &mut &[u8], len: u64) -> Option<()> {
 
 /// The memory that [`reader`] needs for `payload`.
 pub(super) fn decoder_bytes(payload: &[u8]) -> usize {
-    let (mut rest, mut largest_window) = (payload, 0);
+    let mut rest = payload;
+    let mut largest_window = 0;
     while !rest.is_empty() {
         let is_first = rest.len() == payload.len();
         let mut frame = Frame::default();
         let is_complete = frame.read(&mut rest).is_some();
-        let window = frame.smaller_window_log().filter(|_| is_first).map_or(frame.window, |log| 1 << log);
+        let window = match frame.smaller_window_log() {
+            Some(log) if is_first => 1 << log,
+            _ => frame.window,
+        };
         if window <= 1 << WINDOW_LOG_MAX {
             largest_window = largest_window.max(window);
         }
@@ -107,16 +124,16 @@ pub(super) fn reader(payload: &[u8]) -> io::Result<Box<dyn BufRead + '_>> {
     let mut first = Frame::default();
     // Ignore a malformed frame here, because the decoder reports it.
     let _ = first.read(&mut &*payload);
-    let descriptor = first.smaller_window_log().and_then(|log| u8::try_from((log - WINDOW_LOG_MIN) << 3).ok());
-    match descriptor.zip(payload.split_first_chunk::<START_LEN>()) {
-        Some((descriptor, (start, rest))) => {
-            let mut start = *start;
-            let [.., window] = &mut start;
-            *window = descriptor;
-            decoder(Read::chain(Cursor::new(start), rest))
-        }
-        None => decoder(payload),
+    if let Some(window_log) = first.smaller_window_log()
+        && let Ok(descriptor) = u8::try_from((window_log - WINDOW_LOG_MIN) << 3)
+        && let Some((start, rest)) = payload.split_first_chunk::<START_LEN>()
+    {
+        let mut start = *start;
+        let [.., window_descriptor] = &mut start;
+        *window_descriptor = descriptor;
+        return decoder(Read::chain(Cursor::new(start), rest));
     }
+    decoder(payload)
 }
 
 fn decoder<'a>(input: impl BufRead + 'a) -> io::Result<Box<dyn BufRead + 'a>> {

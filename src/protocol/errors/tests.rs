@@ -1,7 +1,8 @@
 //! Tests that error responses have the error code in the right fields, for every API and version.
 
 use super::*;
-use crate::protocol::{ApiKey, samples};
+use crate::protocol::messages::StreamsGroupHeartbeatResponse;
+use crate::protocol::{ApiKey, message, samples};
 
 /// Counts the `COORDINATOR_NOT_AVAILABLE` error codes in a response.
 fn error_count(response: &Response) -> usize {

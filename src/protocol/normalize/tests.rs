@@ -4,8 +4,10 @@ use super::*;
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use crate::protocol::messages::offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics};
-use crate::protocol::messages::{DescribeConfigsRequest, DescribeGroupsRequest, OffsetCommitRequest};
-use crate::protocol::{message, samples};
+use crate::protocol::messages::{
+    DescribeConfigsRequest, DescribeGroupsRequest, OffsetCommitRequest, OffsetFetchRequest,
+};
+use crate::protocol::{Request, message, samples};
 
 fn normalized(request: impl Into<Request>) -> Request {
     let mut request = request.into();

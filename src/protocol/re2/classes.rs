@@ -148,7 +148,8 @@ impl ClassParser {
             "xdigit" => &[('0', '9'), ('A', 'F'), ('a', 'f')],
             _ => return Err(RegexError::Class),
         };
-        Ok(Some(negated_if(is_negated, self.fold(class_of(ranges), ignores_case)?)))
+        let class = self.fold(class_of(ranges), ignores_case)?;
+        Ok(Some(negated_if(is_negated, class)))
     }
 
     /// Consumes a class such as `\d`, `\W`, `\pL` or `\p{^Greek}`, if one is next.
@@ -177,7 +178,8 @@ impl ClassParser {
             _ => return Ok(None),
         };
         *rest = after;
-        Ok(Some(negated_if(is_negated, self.fold(class, ignores_case)?)))
+        let class = self.fold(class, ignores_case)?;
+        Ok(Some(negated_if(is_negated, class)))
     }
 
     /// Drops the characters that cannot affect a match, and adds the other cases of the rest if case is ignored.

@@ -253,10 +253,12 @@ impl Parser<'_> {
             return Err(RegexError::GroupSyntax);
         }
         let name = take_while(&mut self.rest, |char| char.is_ascii_alphanumeric() || char == '_');
-        if name.is_empty() || !eat(&mut self.rest, ">") || !self.group_names.insert(name) {
+        let is_closed = eat(&mut self.rest, ">");
+        if name.is_empty() || !is_closed {
             return Err(RegexError::GroupName);
         }
-        Ok(())
+        let is_new = self.group_names.insert(name);
+        if is_new { Ok(()) } else { Err(RegexError::GroupName) }
     }
 
     fn close_group(&mut self) -> Result<(), RegexError> {
@@ -322,7 +324,8 @@ fn number(rest: &mut &str) -> Option<usize> {
 }
 
 fn take_while<'a>(rest: &mut &'a str, accepts: impl Fn(char) -> bool) -> &'a str {
-    let (taken, after) = rest.split_at(rest.find(|char| !accepts(char)).unwrap_or(rest.len()));
+    let end = rest.find(|char| !accepts(char)).unwrap_or(rest.len());
+    let (taken, after) = rest.split_at(end);
     *rest = after;
     taken
 }

@@ -1,6 +1,6 @@
 //! Sample requests for tests: one for every API and version, with their lists populated.
 
-// Explicit paths are needed because the integration tests include this file under another module name.
+// The integration tests include this module too, so it uses only the public API, through `super`.
 mod cluster;
 mod shares;
 
@@ -522,6 +522,7 @@ fn streams_group_topology_description_update() -> StreamsGroupTopologyDescriptio
         topology_description: message!(TopologyDescription { subtopologies: vec![subtopology] }),
     })
 }
+
 fn draft_streams_group_heartbeat() -> DraftStreamsGroupHeartbeatRequest {
     let tasks = message!(draft::TaskIds { subtopology: "0".into(), partitions: vec![0, 1] });
     message!(DraftStreamsGroupHeartbeatRequest {

@@ -4,7 +4,6 @@
 //! [`measure`] therefore first walks the bytes according to the message's [`Shape`], without allocating, and adds up
 //! what decoding would allocate.
 
-mod table;
 #[cfg(test)]
 mod tests;
 
@@ -57,9 +56,26 @@ pub(super) enum Shape {
 }
 
 /// A type that occurs in requests.
+#[diagnostic::on_unimplemented(note = "add the struct to a `shapes!` block in src/protocol/apis/specs/")]
 pub(super) trait Shaped {
     const SHAPE: Shape;
 }
+
+/// Defines the shapes of the structs in one module of `kafka-wire`: each struct's fields in wire order, with their
+/// versions and tags.
+///
+/// The compiler supplies each field's type and size. `tests.rs` compares every request with the real decoder in every
+/// version.
+macro_rules! shapes {
+    ($module:ident: $($name:ident { $($field:ident $(.$with:ident($value:literal))*),* $(,)? })+) => {$(
+        impl $crate::protocol::shape::Shaped for kafka_wire::$module::$name {
+            const SHAPE: $crate::protocol::shape::Shape = $crate::protocol::shape::Shape::Struct {
+                fields: &[$($crate::protocol::shape::Field::of(|message: &Self| &message.$field)$(.$with($value))*),*],
+            };
+        }
+    )+};
+}
+pub(super) use shapes;
 
 macro_rules! fixed {
     ($($ty:ty),+) => {$(
@@ -107,19 +123,19 @@ impl Field {
     }
 
     /// Like [`Field::new`], with the shape of the accessor's return type.
-    const fn of<S, T: Shaped>(_accessor: fn(&S) -> &T) -> Self {
+    pub(super) const fn of<S, T: Shaped>(_accessor: fn(&S) -> &T) -> Self {
         Self::new(T::SHAPE)
     }
 
-    const fn since(self, since: i16) -> Self {
+    pub(super) const fn since(self, since: i16) -> Self {
         Self { since, ..self }
     }
 
-    const fn until(self, until: i16) -> Self {
+    pub(super) const fn until(self, until: i16) -> Self {
         Self { until, ..self }
     }
 
-    const fn tag(self, tag: usize) -> Self {
+    pub(super) const fn tag(self, tag: usize) -> Self {
         Self { tag: Some(tag), ..self }
     }
 
@@ -227,13 +243,17 @@ impl<'a> Walk<'a> {
                     _ => (0..count).try_for_each(|_| self.value(element)),
                 }
             }
-            Shape::NullableStruct { .. } if i8::from_be_bytes(self.chunk()?) < 0 => Ok(()),
-            Shape::Struct { fields } | Shape::NullableStruct { fields } => self.fields(fields),
+            Shape::NullableStruct { fields } => {
+                let presence = i8::from_be_bytes(self.chunk()?);
+                if presence < 0 { Ok(()) } else { self.fields(fields) }
+            }
+            Shape::Struct { fields } => self.fields(fields),
         }
     }
 
     fn fields(&mut self, fields: &[Field]) -> Result<(), WalkError> {
-        let (elements_before, mut string_bytes) = (self.elements, 0);
+        let elements_before = self.elements;
+        let mut string_bytes = 0;
         for field in fields {
             if field.tag.is_none() && field.is_in_version(self.layout.version) {
                 // Most fields are of this kind, and need no call.
@@ -248,7 +268,9 @@ impl<'a> Walk<'a> {
                 }
             }
         }
-        self.string_work += string_bytes as u64 * (self.elements - elements_before) as u64;
+
+        let nested_elements = self.elements - elements_before;
+        self.string_work += string_bytes as u64 * nested_elements as u64;
         if self.string_work > STRING_WORK_MAX {
             return Err(WalkError::TooMuchStringWork);
         }
@@ -262,17 +284,20 @@ impl<'a> Walk<'a> {
             return Err(WalkError::TooManyElements);
         }
         for _ in 0..count {
-            let (tag, len) = (self.varint()?, self.varint()?);
+            let tag = self.varint()?;
+            let len = self.varint()?;
             let (payload, rest) = self.rest.split_at_checked(len).ok_or(WalkError::Truncated { needed: len })?;
             let end = self.end;
             match fields.iter().find(|field| field.tag == Some(tag) && field.is_in_version(self.layout.version)) {
                 Some(field) => {
-                    (self.rest, self.end) = (payload, end - rest.len());
+                    self.rest = payload;
+                    self.end = end - rest.len();
                     self.value(&field.shape)?;
                 }
                 None => unknown_count += 1,
             }
-            (self.rest, self.end) = (rest, end);
+            self.rest = rest;
+            self.end = end;
         }
         self.charge(unknown_count, size_of::<TaggedField>())
     }

@@ -187,8 +187,8 @@ fn list_over_the_budget_is_rejected_without_allocating_in_every_api() {
     let mut rejected_count = 0;
     for &api in ApiKey::ALL {
         // The request is rejected as soon as the list's length is read, so zero bytes can stand in for its elements.
-        let (empty, one_element) =
-            (body(api, latest_version(api), &[], false), body(api, latest_version(api), &[1], false));
+        let empty = body(api, latest_version(api), &[], false);
+        let one_element = body(api, latest_version(api), &[1], false);
         let Some(at) = empty.iter().zip(&one_element).position(|(empty, one_element)| empty != one_element) else {
             continue;
         };

@@ -14,7 +14,11 @@ impl Engine {
     /// Returns the input if it is admitted. Otherwise fails the caller's request with a retriable error and returns
     /// `None`.
     pub(crate) fn admit(&self, input: Input, caller: Option<ReplyTo>, step: &mut Step) -> Option<Input> {
-        let Some(low_space) = self.low_disk_space.filter(|_| grows_data(&input)) else { return Some(input) };
+        let Some(low_space) = self.low_disk_space else { return Some(input) };
+        if !grows_data(&input) {
+            return Some(input);
+        }
+
         if let Input::Metadata(metadata::Input::CreateInternalTopics { group, topics }) = input {
             // Report the failure to the group, which passes the reason on to its members and retries the creation
             // later.
@@ -22,9 +26,10 @@ impl Engine {
             let outcome = errors.collect();
             step.next.push(Input::Coordinator(Groups::InternalTopicsCreated { group, outcome }));
         }
-        let reject =
-            |to| OutgoingReply { to, outcome: Err(Unavailable::LowDiskSpace(low_space)), required_lsn: Lsn(0) };
-        step.replies.extend(caller.map(reject));
+        if let Some(to) = caller {
+            let outcome = Err(Unavailable::LowDiskSpace(low_space));
+            step.replies.push(OutgoingReply { to, outcome, required_lsn: Lsn(0) });
+        }
         None
     }
 }
@@ -120,7 +125,8 @@ mod tests {
     #[test]
     fn streams_group_receives_the_reason_its_internal_topics_were_not_created() {
         let rng = Rng::from_seed(1);
-        let (image, config) = (Arc::default(), Arc::default());
+        let image = Arc::default();
+        let config = Arc::default();
         let mut engine =
             Engine::new(Env { now: TimestampMs(0), wall_ahead_ms: 0, retention_hold_end: None, rng, image, config });
         engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20 }));

@@ -2,7 +2,8 @@
 //! distinct denial is logged at most once a minute.
 
 use std::collections::BTreeSet;
-use std::sync::{Mutex, PoisonError};
+
+use parking_lot::Mutex;
 
 use crate::server::context::Context;
 use crate::types::access::{Operation, ResourceType};
@@ -20,22 +21,35 @@ pub(in crate::server) struct DenialLog(Mutex<Period>);
 #[derive(Debug, Default)]
 struct Period {
     ends: TimestampMs,
-    logged: BTreeSet<(Principal, Operation, ResourceType, String)>,
+    logged: BTreeSet<Denial>,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Denial {
+    principal: Principal,
+    operation: Operation,
+    resource: ResourceType,
+    name: String,
 }
 
 impl DenialLog {
     pub(super) fn log(&self, context: &Context, operation: Operation, resource: ResourceType, name: &str) {
         let name = name.get(..name.floor_char_boundary(NAME_BYTES_MAX)).unwrap_or_default();
         let now = context.handle().now();
-        let mut period = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut period = self.0.lock();
         if now >= period.ends {
             *period = Period { ends: now.plus_ms(PERIOD_MS), logged: BTreeSet::new() };
         }
-        let logged = &mut period.logged;
-        if logged.len() < LOGGED_MAX && logged.insert((context.principal.clone(), operation, resource, name.to_owned()))
-        {
-            drop(period);
-            let (principal, host) = (context.principal.as_str(), context.client_host.trim_start_matches('/'));
+        if period.logged.len() >= LOGGED_MAX {
+            return;
+        }
+
+        let denial = Denial { principal: context.principal.clone(), operation, resource, name: name.to_owned() };
+        let is_new = period.logged.insert(denial);
+        drop(period);
+        if is_new {
+            let principal = context.principal.as_str();
+            let host = context.client_host.trim_start_matches('/');
             tracing::info!(principal, host, ?operation, ?resource, name, "denied");
         }
     }

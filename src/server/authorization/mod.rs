@@ -1,15 +1,16 @@
 //! ACL authorization. Every request passes through [`authorize`] before it reaches its handler.
 //!
-//! Kafka makes these checks in `KafkaApis` and `ControllerApis`. [`request_checks`] lists the permissions that each API
-//! requires and removes unauthorized items from a request. [`response_filter`] removes from a response whatever the
-//! client may not see. Checks that depend on group state (regex subscriptions, internal topics) are made by the
-//! coordinator, with the same [`AuthorizerConfig`].
+//! Kafka makes these checks in `KafkaApis` and `ControllerApis`. For each API, [`rules`] lists the permissions that it
+//! requires, removes unauthorized items from the request, and removes from the response whatever the client may not
+//! see. Checks that depend on group state (regex subscriptions, internal topics) are made by the coordinator, with the
+//! same [`AuthorizerConfig`].
 
 mod denial_log;
 mod errors;
 mod partial;
 mod request_checks;
 mod response_filter;
+mod rules;
 mod share_offsets;
 
 use std::cell::Cell;
@@ -43,6 +44,7 @@ pub(super) fn authorize(context: &Context, mut request: Request, serve: impl FnO
         }
         Err(error) => return Work::respond(errors::response(&request, context.version, error)),
     }
+
     let Some(authorizer) = RequestAuthorizer::of(context) else { return serve(request) };
     let (mut work, amend) = match authorizer.check_request(&mut request) {
         Ok(Verdict::Serve) => (serve(request), None),
@@ -54,6 +56,7 @@ pub(super) fn authorize(context: &Context, mut request: Request, serve: impl FnO
     if matches!(work, Work::Long) {
         return work;
     }
+
     Work::running(async move {
         let mut outcome = poll_fn(|task| work.poll_outcome(task)).await;
         match &mut outcome {
@@ -102,14 +105,19 @@ impl RequestAuthorizer {
     /// Returns `None` if the client is unrestricted: it is a super user, or no authorizer is configured.
     pub(super) fn of(context: &Context) -> Option<Self> {
         let authorizer = context.authorizer();
-        authorizer.acl_lsn().map(|_| Self { context: context.clone(), acls: authorizer, has_denied: Cell::new(false) })
+        let is_restricted = authorizer.acl_lsn().is_some();
+        if !is_restricted {
+            return None;
+        }
+        Some(Self { context: context.clone(), acls: authorizer, has_denied: Cell::new(false) })
     }
 
     fn require(&self, operation: Operation, resource: ResourceType, name: &str) -> AuthzResult {
         if self.acls.allows(operation, resource, name) {
             return Ok(());
         }
-        if !self.has_denied.replace(true) {
+        let is_first_denial = !self.has_denied.replace(true);
+        if is_first_denial {
             self.context.shared.denial_log.log(&self.context, operation, resource, name);
         }
         Err(match resource {
@@ -149,14 +157,3 @@ impl RequestAuthorizer {
         if self.acls.allows_on_cluster(on_cluster) { Ok(()) } else { self.topic(operation, name) }
     }
 }
-
-/// All topics named by the given subtopologies. This is a macro because each message has its own subtopology struct.
-macro_rules! topics_of {
-    ($subtopologies:expr, $sinks:ident) => {
-        $subtopologies.flat_map(|part| {
-            let internal = part.state_changelog_topics.iter().chain(&part.repartition_source_topics);
-            part.source_topics.iter().chain(&part.$sinks).chain(internal.map(|topic| &topic.name))
-        })
-    };
-}
-use topics_of;

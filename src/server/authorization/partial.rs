@@ -9,19 +9,20 @@ use crate::types::ErrorCode;
 /// Removes the items that fail a check from a request's list, and later appends their errors to the response's list.
 macro_rules! authorize_each {
     ($authorizer:ident, $api:ident, $request:ident.$items:ident => $results:ident, |$item:ident| $check:expr) => {{
-        let (allowed, denied) = split(std::mem::take(&mut $request.$items), |$item| $check);
-        let mut errors = Vec::new();
+        let items = std::mem::take(&mut $request.$items);
+        let (allowed, denied) = super::partial::split(items, |$item| $check);
+        let mut entries = Vec::new();
         for (error, items) in denied {
-            let mut denied = $request.clone();
-            denied.$items = items;
-            if let Response::$api(response) =
-                errors::response(&Request::$api(denied.into()), $authorizer.context.version, error)
+            let mut denied_part = $request.clone();
+            denied_part.$items = items;
+            let denied_part = crate::protocol::Request::$api(denied_part.into());
+            if let Response::$api(response) = super::errors::response(&denied_part, $authorizer.context.version, error)
             {
-                errors.extend(response.$results);
+                entries.extend(response.$results);
             }
         }
         $request.$items = allowed;
-        Ok(append_errors(errors, |response| match response {
+        Ok::<_, ErrorCode>(super::partial::append_errors(entries, |response| match response {
             Response::$api(response) => Some(&mut response.$results),
             _ => None,
         }))
@@ -45,7 +46,8 @@ impl Verdict {
 
 /// Splits items into those that pass the check and those that fail it, grouped by error code.
 pub(super) fn split<T>(items: Vec<T>, check: impl Fn(&T) -> AuthzResult) -> (Vec<T>, BTreeMap<ErrorCode, Vec<T>>) {
-    let (mut allowed, mut denied) = (Vec::with_capacity(items.len()), BTreeMap::<_, Vec<T>>::new());
+    let mut allowed = Vec::with_capacity(items.len());
+    let mut denied: BTreeMap<ErrorCode, Vec<T>> = BTreeMap::new();
     for item in items {
         match check(&item) {
             Ok(()) => allowed.push(item),

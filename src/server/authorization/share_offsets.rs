@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::partial::{append_errors, authorize_each, split};
+use super::partial::{append_errors, authorize_each};
 use super::{RequestAuthorizer, Verdict, errors};
 use crate::protocol::messages::alter_share_group_offsets_response::{
     AlterShareGroupOffsetsResponsePartition as AlteredPartition, AlterShareGroupOffsetsResponseTopic as AlteredTopic,
@@ -11,7 +11,7 @@ use crate::protocol::messages::delete_share_group_offsets_response::DeleteShareG
 use crate::protocol::messages::{
     AlterShareGroupOffsetsRequest, DeleteShareGroupOffsetsRequest, DescribeShareGroupOffsetsRequest,
 };
-use crate::protocol::{Request, Response, message, wire_uuid};
+use crate::protocol::{Response, message, wire_uuid};
 use crate::types::access::Operation::{Delete, Describe, Read};
 use crate::types::{ErrorCode, TopicId};
 
@@ -24,10 +24,11 @@ impl RequestAuthorizer {
     ) -> Result<Verdict, ErrorCode> {
         let all_topics_groups = request.groups.iter().filter(|group| group.topics.is_none());
         let all_topics_group_ids = all_topics_groups.map(|group| group.group_id.to_string()).collect();
-        authorize_each!(self, DescribeShareGroupOffsets, request.groups => groups, |group| self.group(Describe, &group.group_id))
-            .map(|verdict| {
-                verdict.amend_first(move |authorizer, response| authorizer.filter_share_offsets(response, &all_topics_group_ids))
-            })
+        let verdict = authorize_each!(self, DescribeShareGroupOffsets, request.groups => groups, |group| {
+            self.group(Describe, &group.group_id)
+        })?;
+        Ok(verdict
+            .amend_first(move |authorizer, response| authorizer.filter_share_offsets(response, &all_topics_group_ids)))
     }
 
     fn filter_share_offsets(&self, response: &mut Response, all_topics_group_ids: &BTreeSet<String>) {
@@ -40,8 +41,11 @@ impl RequestAuthorizer {
             for topic in group.topics.iter_mut().filter(|topic| self.topic(Describe, &topic.topic_name).is_err()) {
                 topic.topic_id = wire_uuid(TopicId::ZERO);
                 for partition in &mut topic.partitions {
-                    (partition.start_offset, partition.lag, partition.leader_epoch) = (-1, -1, 0);
-                    (partition.error_code, partition.error_message) = (DENIED.code(), text.clone());
+                    partition.start_offset = -1;
+                    partition.lag = -1;
+                    partition.leader_epoch = 0;
+                    partition.error_code = DENIED.code();
+                    partition.error_message.clone_from(&text);
                 }
             }
         }
@@ -53,7 +57,8 @@ impl RequestAuthorizer {
     ) -> Result<Verdict, ErrorCode> {
         self.group(Read, &request.group_id)?;
         let error = message!(AlteredPartition { error_code: DENIED.code(), error_message: errors::message(DENIED) });
-        let denied = request.topics.extract_if(.., |topic| self.topic(Read, &topic.topic_name).is_err()).map(|topic| {
+        let denied = request.topics.extract_if(.., |topic| self.topic(Read, &topic.topic_name).is_err());
+        let entries = denied.map(|topic| {
             let partitions = topic.partitions.iter().map(|partition| {
                 let mut error = error.clone();
                 error.partition_index = partition.partition_index;
@@ -61,7 +66,7 @@ impl RequestAuthorizer {
             });
             message!(AlteredTopic { topic_name: topic.topic_name, partitions: partitions.collect() })
         });
-        Ok(append_errors(denied.collect(), |response| match response {
+        Ok(append_errors(entries.collect(), |response| match response {
             Response::AlterShareGroupOffsets(response) if response.error_code == 0 => Some(&mut response.responses),
             _ => None,
         }))
@@ -73,14 +78,15 @@ impl RequestAuthorizer {
     ) -> Result<Verdict, ErrorCode> {
         self.group(Delete, &request.group_id)?;
         let text = errors::message(DENIED);
-        let denied = request.topics.extract_if(.., |topic| self.topic(Read, &topic.topic_name).is_err()).map(|topic| {
+        let denied = request.topics.extract_if(.., |topic| self.topic(Read, &topic.topic_name).is_err());
+        let entries = denied.map(|topic| {
             message!(DeletedTopic {
                 topic_name: topic.topic_name,
                 error_code: DENIED.code(),
                 error_message: text.clone()
             })
         });
-        Ok(append_errors(denied.collect(), |response| match response {
+        Ok(append_errors(entries.collect(), |response| match response {
             Response::DeleteShareGroupOffsets(response) if response.error_code == 0 => Some(&mut response.responses),
             _ => None,
         }))

@@ -2,10 +2,12 @@
 
 use std::time::Duration;
 
-use super::ChaosKind;
+use super::options::ChaosKind;
+use crate::protocol::apis::{Traffic, WorkloadRequest};
 use crate::protocol::batch::BatchHeader;
-use crate::protocol::messages::ProduceRequest;
-use crate::protocol::{ApiKey, Request, any_of};
+use crate::protocol::member_epoch::JOIN_EPOCH;
+use crate::protocol::messages::{FetchRequest, ProduceRequest};
+use crate::protocol::{ApiKey, Request};
 use crate::runtime::Expiry;
 use crate::server::{CoordinatorState, Fault};
 use crate::types::ErrorCode::{
@@ -37,33 +39,8 @@ pub(super) enum Effect {
     Expire(Expiry),
 }
 
-/// Whether chaos affects this API. It leaves out the APIs that tests use to set up, such as `CreateTopics`.
-pub(super) fn covers(api: ApiKey) -> bool {
-    is_write(api)
-        || matches!(
-            api,
-            any_of! { ApiKey: Metadata FindCoordinator Fetch ListOffsets OffsetForLeaderEpoch OffsetFetch Heartbeat }
-        )
-}
-
-/// Whether a request of this API can change state, so that a lost response differs from a disconnect.
-fn is_write(api: ApiKey) -> bool {
-    matches!(
-        api,
-        any_of! { ApiKey:
-            Produce OffsetCommit InitProducerId AddPartitionsToTxn AddOffsetsToTxn TxnOffsetCommit EndTxn JoinGroup
-            SyncGroup ConsumerGroupHeartbeat StreamsGroupHeartbeat ShareGroupHeartbeat ShareFetch ShareAcknowledge
-        }
-    )
-}
-
 /// The chance that a request is scheduled for a kind of fault at medium intensity.
 pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
-    // Even idle clients keep sending these, so they would use up the rate limits before a test's writes arrive.
-    let is_periodic = matches!(
-        api,
-        any_of! { ApiKey: Fetch ShareFetch ConsumerGroupHeartbeat StreamsGroupHeartbeat ShareGroupHeartbeat }
-    );
     let chance = match kind {
         ChaosKind::Error => 120,
         ChaosKind::Delay | ChaosKind::Abort => 60,
@@ -71,17 +48,18 @@ pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
         ChaosKind::Disconnect => 20,
         ChaosKind::Crash => 12,
     };
+    // Even idle clients keep sending periodic requests, which would use up the rate limits before a test's writes arrive.
+    let is_periodic = api.traffic().is_some_and(Traffic::is_periodic);
     if is_periodic { chance / 4 } else { chance }
 }
 
 /// Returns a fault of this kind for a request, or `None` if it has none. The random `choice` selects among several.
 pub(super) fn action(kind: ChaosKind, request: &Request, version: i16, choice: u64) -> Option<Action> {
-    if is_exempt(request) {
-        return None;
-    }
+    let (workload, traffic) = request.as_workload()?;
+    let exposure = Exposure::of(workload, request.api(), version)?;
     let fault = Fault::of(request.api());
     let (effect, detail) = match kind {
-        ChaosKind::Error => match pick(&errors(request, version), choice)? {
+        ChaosKind::Error => match pick(&exposure.errors, choice)? {
             Failure::Rejected(error) => (Effect::Inject(fault.error(error)), error.name().to_owned()),
             Failure::InDoubt(error) => {
                 let detail = format!("{} after the request was processed", error.name());
@@ -92,9 +70,9 @@ pub(super) fn action(kind: ChaosKind, request: &Request, version: i16, choice: u
             let ms = pick(&DELAYS_MS, choice)?;
             (Effect::Inject(fault.delay(Duration::from_millis(ms))), format!("delayed the response by {ms} ms"))
         }
-        ChaosKind::LostResponse if !is_write(request.api()) => return None,
+        ChaosKind::LostResponse if !traffic.is_write() => return None,
         ChaosKind::LostResponse => {
-            (Effect::Inject(fault.lost_answer()), "closed the connection after the request was processed".to_owned())
+            (Effect::Inject(fault.lost_response()), "closed the connection after the request was processed".to_owned())
         }
         ChaosKind::Disconnect => {
             (Effect::Inject(fault.disconnect()), "closed the connection before the request was processed".to_owned())
@@ -104,56 +82,17 @@ pub(super) fn action(kind: ChaosKind, request: &Request, version: i16, choice: u
             (Effect::Crash(Duration::from_millis(ms)), format!("crashed the broker, with {ms} ms of downtime"))
         }
         ChaosKind::Fence => {
-            let (group, member) = member_of(request)?;
+            let Member { group, member } = exposure.member?;
             let detail = format!("fenced member {} of group {}", quoted(member), quoted(group));
             (Effect::Expire(Expiry::Session(GroupId::from(group), MemberId::from(member))), detail)
         }
         ChaosKind::Abort => {
-            let id = ending_transaction(request, version)?;
+            let id = exposure.ending_transaction?;
             let detail = format!("aborted the transaction of {}", quoted(id));
             (Effect::Expire(Expiry::Transaction(TransactionalId::from(id))), detail)
         }
     };
     Some(Action { effect, detail })
-}
-
-/// Whether a fault would stall the group for a session timeout. Clients do not retry leaving, and a client that misses
-/// the member id that the broker assigned joins again as another member.
-fn is_exempt(request: &Request) -> bool {
-    match request {
-        Request::JoinGroup(request) => request.member_id.is_empty(),
-        Request::ConsumerGroupHeartbeat(request) => request.member_epoch < 0 || request.member_id.is_empty(),
-        Request::StreamsGroupHeartbeat(request) => request.member_epoch < 0,
-        Request::ShareGroupHeartbeat(request) => request.member_epoch < 0,
-        _ => false,
-    }
-}
-
-/// The group and member id of a heartbeat or an offset commit by a member.
-fn member_of(request: &Request) -> Option<(&str, &str)> {
-    let (group, member) = match request {
-        Request::Heartbeat(request) => (&request.group_id, &request.member_id),
-        Request::ConsumerGroupHeartbeat(request) if request.member_epoch > 0 => (&request.group_id, &request.member_id),
-        Request::StreamsGroupHeartbeat(request) if request.member_epoch > 0 => (&request.group_id, &request.member_id),
-        Request::ShareGroupHeartbeat(request) if request.member_epoch > 0 => (&request.group_id, &request.member_id),
-        Request::OffsetCommit(request) => (&request.group_id, &request.member_id),
-        Request::TxnOffsetCommit(request) => (&request.group_id, &request.member_id),
-        _ => return None,
-    };
-    (!member.is_empty()).then_some((group.as_str(), member.as_str()))
-}
-
-/// The transactional id of a request that occurs once in a transaction. If each Produce request could trigger an abort,
-/// a large transaction would never commit.
-fn ending_transaction(request: &Request, version: i16) -> Option<&str> {
-    match request {
-        Request::AddOffsetsToTxn(request) => Some(&request.transactional_id),
-        Request::TxnOffsetCommit(request) => Some(&request.transactional_id),
-        Request::EndTxn(request) if request.committed && version < FATAL_LATE_COMMIT_SINCE => {
-            Some(&request.transactional_id)
-        }
-        _ => None,
-    }
 }
 
 #[derive(Clone, Copy)]
@@ -164,35 +103,124 @@ enum Failure {
     InDoubt(ErrorCode),
 }
 
-/// The retriable errors that Kafka can return for a request.
-fn errors(request: &Request, version: i16) -> Vec<Failure> {
-    use Failure::{InDoubt, Rejected};
-    let api = request.api();
-    let coordinator = |others: &[Failure]| {
-        let states = [CoordinatorState::Moved, CoordinatorState::Loading].into_iter();
-        let errors = states.filter(|state| state.affects(api)).map(|state| state.error(api, version));
-        errors.chain([CoordinatorNotAvailable]).map(Rejected).chain(others.iter().copied()).collect()
-    };
-    match request {
-        Request::Produce(request) => produce_errors(request),
-        Request::Fetch(request) if request.session_epoch > 0 => vec![Rejected(FetchSessionIdNotFound)],
-        Request::Fetch(request) if request.topics.is_empty() => Vec::new(),
-        any_of! { Request: Fetch ListOffsets OffsetForLeaderEpoch } => vec![Rejected(NotLeaderOrFollower)],
-        Request::FindCoordinator(_) => vec![Rejected(CoordinatorNotAvailable)],
-        Request::InitProducerId(request) if request.transactional_id.is_none() => {
-            vec![Rejected(CoordinatorLoadInProgress)]
+/// The errors of a request that adds to a transaction, in addition to those of every coordinator.
+const TRANSACTION_ERRORS: &[Failure] = &[Failure::Rejected(ConcurrentTransactions)];
+/// The errors of a commit, in addition to those of every coordinator.
+const COMMIT_ERRORS: &[Failure] = &[Failure::InDoubt(CoordinatorNotAvailable), Failure::InDoubt(NotCoordinator)];
+
+struct Member<'a> {
+    group: &'a str,
+    member: &'a str,
+}
+
+/// The faults that depend on a request's API and content.
+#[derive(Default)]
+struct Exposure<'a> {
+    /// The retriable errors that Kafka can return.
+    errors: Vec<Failure>,
+    /// The member that can be fenced: the sender of a heartbeat or an offset commit.
+    member: Option<Member<'a>>,
+    /// The transaction that can be aborted. Only requests that occur once in a transaction have one. If each Produce
+    /// request could trigger an abort, a large transaction would never commit.
+    ending_transaction: Option<&'a str>,
+}
+
+impl<'a> Exposure<'a> {
+    /// Returns `None` if a fault would stall the group for a session timeout. Clients do not retry leaving, and a client
+    /// that misses the member id that the broker assigned joins again as another member.
+    fn of(request: WorkloadRequest<'a>, api: ApiKey, version: i16) -> Option<Self> {
+        use WorkloadRequest as Api;
+        let at_coordinator = |others| Self::with_errors(coordinator_errors(api, version, others));
+        let exposure = match request {
+            // `OffsetFetch` has no errors, because librdkafka never starts to fetch after a coordinator error there.
+            Api::Metadata(_) | Api::OffsetFetch(_) | Api::ShareFetch(_) | Api::ShareAcknowledge(_) => Self::default(),
+            Api::Produce(request) => Self::with_errors(produce_errors(request)),
+            Api::Fetch(request) => Self::with_errors(fetch_errors(request)),
+            Api::ListOffsets(_) | Api::OffsetForLeaderEpoch(_) => Self::rejected_with(NotLeaderOrFollower),
+            Api::FindCoordinator(_) => Self::rejected_with(CoordinatorNotAvailable),
+
+            Api::JoinGroup(request) if request.member_id.is_empty() => return None,
+            Api::JoinGroup(_) | Api::SyncGroup(_) => at_coordinator(&[]),
+            Api::Heartbeat(request) => at_coordinator(&[]).with_member(&request.group_id, &request.member_id),
+            Api::ConsumerGroupHeartbeat(request) if request.member_id.is_empty() => return None,
+            Api::ConsumerGroupHeartbeat(request) => {
+                at_coordinator(&[]).with_heartbeat(&request.group_id, &request.member_id, request.member_epoch)?
+            }
+            Api::StreamsGroupHeartbeat(request) => {
+                at_coordinator(&[]).with_heartbeat(&request.group_id, &request.member_id, request.member_epoch)?
+            }
+            Api::ShareGroupHeartbeat(request) => {
+                at_coordinator(&[]).with_heartbeat(&request.group_id, &request.member_id, request.member_epoch)?
+            }
+            Api::OffsetCommit(request) => {
+                at_coordinator(COMMIT_ERRORS).with_member(&request.group_id, &request.member_id)
+            }
+
+            Api::InitProducerId(request) if request.transactional_id.is_none() => {
+                Self::rejected_with(CoordinatorLoadInProgress)
+            }
+            Api::InitProducerId(_) | Api::AddPartitionsToTxn(_) => at_coordinator(TRANSACTION_ERRORS),
+            Api::AddOffsetsToTxn(request) => {
+                at_coordinator(TRANSACTION_ERRORS).with_transaction(&request.transactional_id)
+            }
+            Api::TxnOffsetCommit(request) => at_coordinator(COMMIT_ERRORS)
+                .with_member(&request.group_id, &request.member_id)
+                .with_transaction(&request.transactional_id),
+            Api::EndTxn(request) if request.committed && version < FATAL_LATE_COMMIT_SINCE => {
+                at_coordinator(COMMIT_ERRORS).with_transaction(&request.transactional_id)
+            }
+            Api::EndTxn(_) => at_coordinator(COMMIT_ERRORS),
+        };
+        Some(exposure)
+    }
+
+    fn with_errors(errors: Vec<Failure>) -> Self {
+        Self { errors, ..Self::default() }
+    }
+
+    fn rejected_with(error: ErrorCode) -> Self {
+        Self::with_errors(vec![Failure::Rejected(error)])
+    }
+
+    /// Adds the request's sender, unless it is not a member.
+    fn with_member(self, group: &'a str, member: &'a str) -> Self {
+        if member.is_empty() { self } else { Self { member: Some(Member { group, member }), ..self } }
+    }
+
+    /// Adds the sender of a heartbeat, unless it is joining. Returns `None` if it is leaving.
+    fn with_heartbeat(self, group: &'a str, member: &'a str, member_epoch: i32) -> Option<Self> {
+        match member_epoch {
+            ..JOIN_EPOCH => None,
+            JOIN_EPOCH => Some(self),
+            _ => Some(self.with_member(group, member)),
         }
-        any_of! { Request: InitProducerId AddPartitionsToTxn AddOffsetsToTxn } => {
-            coordinator(&[Rejected(ConcurrentTransactions)])
+    }
+
+    fn with_transaction(self, transactional_id: &'a str) -> Self {
+        Self { ending_transaction: Some(transactional_id), ..self }
+    }
+}
+
+/// The errors of a coordinator that has moved, is loading or is unavailable, followed by `others`.
+fn coordinator_errors(api: ApiKey, version: i16, others: &[Failure]) -> Vec<Failure> {
+    let mut errors = Vec::new();
+    for state in [CoordinatorState::Moved, CoordinatorState::Loading] {
+        if state.affects(api) {
+            errors.push(Failure::Rejected(state.error(api, version)));
         }
-        any_of! { Request: OffsetCommit TxnOffsetCommit EndTxn } => {
-            coordinator(&[InDoubt(CoordinatorNotAvailable), InDoubt(NotCoordinator)])
-        }
-        any_of! { Request:
-            JoinGroup SyncGroup Heartbeat ConsumerGroupHeartbeat StreamsGroupHeartbeat ShareGroupHeartbeat
-        } => coordinator(&[]),
-        // This includes `OffsetFetch`, because librdkafka never starts to fetch after a coordinator error there.
-        _ => Vec::new(),
+    }
+    errors.push(Failure::Rejected(CoordinatorNotAvailable));
+    errors.extend(others);
+    errors
+}
+
+fn fetch_errors(request: &FetchRequest) -> Vec<Failure> {
+    if request.session_epoch > 0 {
+        vec![Failure::Rejected(FetchSessionIdNotFound)]
+    } else if request.topics.is_empty() {
+        Vec::new()
+    } else {
+        vec![Failure::Rejected(NotLeaderOrFollower)]
     }
 }
 
@@ -203,15 +231,23 @@ fn produce_errors(request: &ProduceRequest) -> Vec<Failure> {
     }
     // A partition accepts any sequence number from a new producer. If its first batch were rejected, a second one in
     // flight would overtake it, which no client can prevent.
-    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
-    let mut headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_ref()?).ok());
-    if request.acks != 0 && !headers.any(|header| header.has_producer() && header.base_sequence == 0) {
-        errors.push(Failure::Rejected(NotLeaderOrFollower));
-        errors.extend((request.acks == ACKS_ALL).then_some(Failure::Rejected(NotEnoughReplicas)));
+    if request.acks == 0 || has_first_batch_of_producer(request) {
+        return errors;
+    }
+    errors.push(Failure::Rejected(NotLeaderOrFollower));
+    if request.acks == ACKS_ALL {
+        errors.push(Failure::Rejected(NotEnoughReplicas));
     }
     errors
 }
 
+fn has_first_batch_of_producer(request: &ProduceRequest) -> bool {
+    let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
+    let mut headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_ref()?).ok());
+    headers.any(|header| header.has_producer() && header.base_sequence == 0)
+}
+
+/// Selects one of the values by a random `choice`. Returns `None` if there are none.
 fn pick<T: Copy>(values: &[T], choice: u64) -> Option<T> {
     let index = choice.checked_rem(u64::try_from(values.len()).ok()?)?;
     values.get(usize::try_from(index).ok()?).copied()

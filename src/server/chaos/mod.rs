@@ -9,9 +9,9 @@ mod report;
 mod schedule;
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -69,13 +69,15 @@ impl ChaosControl {
     /// Returns the faults that were injected since chaos started.
     #[must_use]
     pub fn report(&self) -> ChaosReport {
-        let report = |run: &Run| ChaosReport { skipped: run.schedule.skipped, ..run.report.clone() };
-        self.lock().as_ref().map(report).unwrap_or_default()
+        match &*self.run.lock() {
+            Some(run) => ChaosReport { skipped: run.schedule.skipped, ..run.report.clone() },
+            None => ChaosReport::default(),
+        }
     }
 
     /// Starts chaos with these options, or turns it off.
     pub(crate) fn reset(&self, chaos: Option<Chaos>) {
-        let mut run = self.lock();
+        let mut run = self.run.lock();
         *run = chaos.map(|chaos| {
             tracing::info!(seed = chaos.seed, intensity = chaos.intensity.name(), "chaos started");
             let schedule = Schedule::new(chaos.clone());
@@ -87,7 +89,7 @@ impl ChaosControl {
 
     /// Pauses or resumes chaos. Returns false if it is off.
     pub(crate) fn set_paused(&self, is_paused: bool) -> bool {
-        let mut run = self.lock();
+        let mut run = self.run.lock();
         let Some(run) = run.as_mut() else { return false };
         run.report.state = if is_paused { ChaosState::Paused } else { ChaosState::Running };
         self.is_running.store(!is_paused, Ordering::Relaxed);
@@ -96,7 +98,9 @@ impl ChaosControl {
 
     /// Waits until a crash is due and returns its downtime. The caller executes it, then calls [`Self::end_crash`].
     pub(crate) async fn next_crash(&self) -> Duration {
-        self.crash.subscribe().wait_for(Option::is_some).await.ok().and_then(|downtime| *downtime).unwrap_or_default()
+        let mut crash = self.crash.subscribe();
+        let downtime = crash.wait_for(Option::is_some).await.expect("`self` holds the sender");
+        downtime.expect("the wait ends only with a downtime")
     }
 
     pub(crate) fn end_crash(&self) {
@@ -111,7 +115,7 @@ impl ChaosControl {
 
     /// Whether requests of this API may currently get a fault.
     pub(super) fn covers(&self, api: ApiKey) -> bool {
-        self.is_running.load(Ordering::Relaxed) && catalog::covers(api)
+        self.is_running.load(Ordering::Relaxed) && api.traffic().is_some()
     }
 
     /// Triggers the fault that is scheduled for a request. Returns the part that applies to the request itself.
@@ -119,36 +123,41 @@ impl ChaosControl {
         let (effect, event) = self.next_fault(context, request)?;
         let fault = match effect {
             Effect::Inject(fault) => Some(fault),
-            Effect::Crash(_) => Some(Fault::of(request.api()).lost_answer().delay(CRASH_WAIT)),
+            Effect::Crash(_) => Some(Fault::of(request.api()).lost_response().delay(CRASH_WAIT)),
             Effect::Expire(timer) => {
                 // The member or the transaction may be gone already.
-                context.handle().expire_now(timer).await.ok().filter(|existed| *existed)?;
+                let existed = context.handle().expire_now(timer).await.ok()?;
+                if !existed {
+                    return None;
+                }
                 None
             }
         };
-        self.lock().as_mut()?.report.record(event);
-        InjectedFault::whole(&fault?, context, request)
+        // Chaos may have been turned off meanwhile.
+        self.run.lock().as_mut()?.report.record(event);
+        let fault = fault?;
+        InjectedFault::whole(&fault, context, request)
     }
 
     /// Advances the schedule. A crash is requested under the lock, so that a pause cannot miss it.
     fn next_fault(&self, context: &Context, request: &Request) -> Option<(Effect, ChaosEvent)> {
-        let mut run = self.lock();
-        let run = run.as_mut().filter(|_| self.covers(request.api()))?;
+        let mut run = self.run.lock();
+        if !self.covers(request.api()) {
+            return None;
+        }
+        let run = run.as_mut()?;
         let now = run.started.elapsed();
         let Scheduled { kind, request: number, action } = run.schedule.next(request, context.version, now)?;
         let Action { effect, detail } = action;
-        if let Effect::Crash(downtime) = effect
-            && self.crash.send_replace(Some(downtime)).is_some()
-        {
-            // The broker is crashing already.
-            return None;
+        if let Effect::Crash(downtime) = effect {
+            let was_crashing = self.crash.send_replace(Some(downtime)).is_some();
+            if was_crashing {
+                return None;
+            }
         }
+
         let at_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
         let client_id = abbreviated(&context.client_id, EXCERPT_BYTES_MAX).into_owned();
         Some((effect, ChaosEvent { at_ms, kind, api: request.api().name(), request: number, client_id, detail }))
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<Run>> {
-        self.run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

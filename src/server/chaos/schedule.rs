@@ -27,14 +27,13 @@ impl RateLimit {
     /// Faults that close connections are the rarest, because librdkafka doubles its reconnect backoff up to 10 s unless
     /// a connection lasts that long.
     const fn of(kind: ChaosKind) -> Self {
-        let (burst, per_period, is_per_api) = match kind {
-            ChaosKind::Error => (2, 4, true),
-            ChaosKind::Delay => (1, 3, true),
-            ChaosKind::LostResponse => (3, 2, false),
-            ChaosKind::Disconnect | ChaosKind::Crash => (1, 1, false),
-            ChaosKind::Fence | ChaosKind::Abort => (3, 3, false),
-        };
-        Self { burst, per_period, is_per_api }
+        match kind {
+            ChaosKind::Error => Self { burst: 2, per_period: 4, is_per_api: true },
+            ChaosKind::Delay => Self { burst: 1, per_period: 3, is_per_api: true },
+            ChaosKind::LostResponse => Self { burst: 3, per_period: 2, is_per_api: false },
+            ChaosKind::Disconnect | ChaosKind::Crash => Self { burst: 1, per_period: 1, is_per_api: false },
+            ChaosKind::Fence | ChaosKind::Abort => Self { burst: 3, per_period: 3, is_per_api: false },
+        }
     }
 }
 
@@ -68,26 +67,34 @@ impl Schedule {
         let count = self.requests.entry(api).or_default();
         *count += 1;
         let number = *count;
+
         // Hash the seed first, so that consecutive seeds do not give shifted copies of one schedule.
         let stream = Rng::from_seed(self.options.seed).next_u64() ^ (u64::from(api.code().unsigned_abs()) << 48);
         let mut rng = Rng::from_seed(stream ^ number);
+
         // The rarer kinds are last in the list, and take precedence.
-        ChaosKind::ALL.iter().rev().find_map(|&kind| {
-            let (roll, choice) = (rng.next_u64() % 1_000, rng.next_u64());
+        for &kind in ChaosKind::ALL.iter().rev() {
+            let roll = rng.next_u64() % 1_000;
+            let choice = rng.next_u64();
             let chance = self.options.intensity.scale(catalog::chance_per_mille(kind, api));
             if roll >= u64::from(chance) || !self.options.kinds.contains(&kind) {
-                return None;
+                continue;
             }
-            let action = catalog::action(kind, request, version, choice)?;
-            self.take_token(kind, api, now).then_some(Scheduled { kind, request: number, action })
-        })
+            let Some(action) = catalog::action(kind, request, version, choice) else { continue };
+            if self.take_token(kind, api, now) {
+                return Some(Scheduled { kind, request: number, action });
+            }
+        }
+        None
     }
 
     fn take_token(&mut self, kind: ChaosKind, api: ApiKey, now: Duration) -> bool {
-        let (limit, intensity) = (RateLimit::of(kind), self.options.intensity);
+        let limit = RateLimit::of(kind);
+        let intensity = self.options.intensity;
         // Two periods keep the scaled number whole at low intensity.
         let interval = PERIOD * 2 / intensity.scale(limit.per_period * 2);
-        let full_at = self.full_at.entry((kind, limit.is_per_api.then_some(api))).or_default();
+        let bucket_api = if limit.is_per_api { Some(api) } else { None };
+        let full_at = self.full_at.entry((kind, bucket_api)).or_default();
         let next_full_at = now.max(*full_at) + interval;
         let has_token = next_full_at <= now + interval * intensity.scale(limit.burst);
         if has_token {

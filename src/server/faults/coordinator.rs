@@ -1,8 +1,8 @@
-//! The APIs that each coordinator serves, and their errors when the coordinator has moved or is loading.
+//! The errors of a coordinator that has moved or is loading.
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::{ApiKey, any_of};
+use crate::protocol::ApiKey;
 use crate::types::ErrorCode;
 
 /// The first `TxnOffsetCommit` version whose clients handle `COORDINATOR_LOAD_IN_PROGRESS`.
@@ -33,23 +33,4 @@ impl CoordinatorState {
             (Self::Loading, _) => ErrorCode::CoordinatorLoadInProgress,
         }
     }
-}
-
-/// Whether clients send this API's requests to a group's coordinator.
-pub(super) fn serves_groups(api: ApiKey) -> bool {
-    matches!(
-        api,
-        any_of! { ApiKey:
-            JoinGroup SyncGroup Heartbeat LeaveGroup ConsumerGroupHeartbeat ShareGroupHeartbeat StreamsGroupHeartbeat
-            DraftStreamsGroupHeartbeat StreamsGroupInitialize StreamsGroupTopologyDescriptionUpdate
-            OffsetCommit TxnOffsetCommit OffsetFetch OffsetDelete DeleteGroups
-            DescribeGroups DescribeGroupsGeneric ConsumerGroupDescribe ShareGroupDescribe StreamsGroupDescribe
-            DraftStreamsGroupDescribe DescribeShareGroupOffsets AlterShareGroupOffsets DeleteShareGroupOffsets
-        }
-    )
-}
-
-/// Whether clients send this API's requests to a transactional id's coordinator.
-pub(super) fn serves_transactions(api: ApiKey) -> bool {
-    matches!(api, any_of! { ApiKey: InitProducerId AddPartitionsToTxn AddOffsetsToTxn EndTxn DescribeTransactions })
 }

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
-use super::coordinator::{self, CoordinatorState};
+use super::coordinator::CoordinatorState;
 use super::selector::Selector;
 use crate::protocol::ApiKey;
+use crate::protocol::apis::CoordinatorType;
 use crate::types::ErrorCode;
 
 /// A fault to inject into the next request, or the next few requests, of an API.
@@ -138,8 +139,14 @@ impl Fault {
 
     /// Processes the request, then closes the connection without sending the response.
     #[must_use]
-    pub fn lost_answer(self) -> Self {
+    pub fn lost_response(self) -> Self {
         Self { effect: Some(FaultEffect::LostResponse), ..self }
+    }
+
+    /// An alias of [`Fault::lost_response`].
+    #[must_use]
+    pub fn lost_answer(self) -> Self {
+        self.lost_response()
     }
 
     /// Processes the request although it fails with the [`Fault::error`], like a write that times out after it was
@@ -172,9 +179,9 @@ impl Fault {
         match self.target {
             FaultTarget::Api(target) => target == api,
             FaultTarget::Coordinator(state) if self.selector.group.is_some() => {
-                coordinator::serves_groups(api) && state.affects(api)
+                api.coordinator() == Some(CoordinatorType::Group) && state.affects(api)
             }
-            FaultTarget::Coordinator(_) => coordinator::serves_transactions(api),
+            FaultTarget::Coordinator(_) => api.coordinator() == Some(CoordinatorType::Transaction),
         }
     }
 

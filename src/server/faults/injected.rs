@@ -1,13 +1,13 @@
 //! Applies a fault to one request and its response.
 
 use std::future::poll_fn;
+use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::merge::merge;
+use super::fault::{Fault, FaultEffect};
 use super::selector::Split;
-use super::{Fault, FaultEffect};
-use crate::protocol::errors::{Injection, error_names, injection};
+use crate::protocol::errors::{Injection, error_names, injection, top_level_error};
 use crate::protocol::{Request, Response};
 use crate::server::context::Context;
 use crate::server::handlers::metadata;
@@ -46,62 +46,79 @@ enum Change {
     Lose,
 }
 
+/// The result of applying a fault to a request that it matches.
+pub(super) struct Applied {
+    pub(super) injected: InjectedFault,
+    /// Whether this counts as a hit, which it does not if the client only has to restart its session.
+    pub(super) is_hit: bool,
+}
+
 impl InjectedFault {
-    /// Applies `fault` to a request that it matches. Also returns whether this counts as a hit, which it does not if
-    /// the client only has to restart its session. Returns `None` if the error applies to nothing in the request.
-    pub(super) fn new(
-        fault: &Fault,
-        context: &Context,
-        request: &Request,
-        split: Option<Split>,
-    ) -> Option<(Self, bool)> {
-        let whole = || Handling::Process(request.clone());
-        let (handling, rest, change) = match fault.effect_on(request.api(), context.version) {
-            None => (whole(), None, Change::None),
-            Some(FaultEffect::LostResponse) => (whole(), None, Change::Lose),
-            Some(FaultEffect::Disconnect) => (Handling::Close("injected fault: disconnect"), None, Change::None),
+    /// Applies `fault` to a request that it matches. Returns `None` if the error applies to nothing in the request.
+    pub(super) fn apply(fault: &Fault, context: &Context, request: &Request, split: Option<Split>) -> Option<Applied> {
+        let (handling, change) = match fault.effect_on(request.api(), context.version) {
+            None => (Handling::Process(request.clone()), Change::None),
+            Some(FaultEffect::LostResponse) => (Handling::Process(request.clone()), Change::Lose),
+            Some(FaultEffect::Disconnect) => (Handling::Close("injected fault: disconnect"), Change::None),
             Some(FaultEffect::Error(error)) => {
-                let (selected, rest) =
-                    split.map_or_else(|| (request.clone(), None), |split| (split.selected, Some(split.rest)));
-                let is_acks_zero = matches!(request, Request::Produce(request) if request.acks == 0);
-                let (handling, change) = match injection(&selected, context.version, error) {
-                    Injection::Skip => return None,
-                    Injection::RestartSession(response) => {
-                        let handling = Handling::Respond(response);
-                        let response = ResponseFault { respond_at: Instant::now(), change: Change::None };
-                        return Some((Self { handling, rest: None, response }, false));
-                    }
-                    _ if is_acks_zero && fault.is_processed => (Handling::Process(selected), Change::Lose),
-                    _ if is_acks_zero => {
-                        (Handling::Close("injected fault: error for a Produce request with acks=0"), Change::None)
-                    }
-                    Injection::Respond(response) if fault.is_processed => {
-                        (Handling::Process(selected), Change::Replace(response))
-                    }
-                    Injection::Respond(response) => (Handling::Respond(response), Change::None),
-                    Injection::Amend(amend) => match &selected {
-                        // Normal handling could auto-create topics.
-                        Request::Metadata(request) if !fault.is_processed => {
-                            let response = metadata::build_response(context, request).0;
-                            (Handling::Respond(response.into()), Change::Amend(amend, error))
-                        }
-                        _ => (Handling::Process(selected), Change::Amend(amend, error)),
-                    },
+                return match split {
+                    Some(Split { selected, rest }) => Self::fail(fault, context, error, selected, Some(rest)),
+                    None => Self::fail(fault, context, error, request.clone(), None),
                 };
-                (handling, rest, change)
             }
         };
-        let response = ResponseFault { respond_at: Instant::now() + fault.delay, change };
-        Some((Self { handling, rest, response }, true))
+        let response = ResponseFault::after(fault.delay, change);
+        Some(Applied { injected: Self { handling, rest: None, response }, is_hit: true })
     }
 
     /// Applies `fault` to a whole request.
     pub(in crate::server) fn whole(fault: &Fault, context: &Context, request: &Request) -> Option<Self> {
-        Self::new(fault, context, request, None).map(|(injected, _)| injected)
+        Self::apply(fault, context, request, None).map(|applied| applied.injected)
+    }
+
+    /// Fails the `selected` part of a request with `error`.
+    fn fail(
+        fault: &Fault,
+        context: &Context,
+        error: ErrorCode,
+        selected: Request,
+        rest: Option<Request>,
+    ) -> Option<Applied> {
+        let is_acks_zero = matches!(&selected, Request::Produce(request) if request.acks == 0);
+        let (handling, change) = match injection(&selected, context.version, error) {
+            Injection::Skip => return None,
+            Injection::RestartSession(response) => {
+                let handling = Handling::Respond(response);
+                let response = ResponseFault::after(Duration::ZERO, Change::None);
+                return Some(Applied { injected: Self { handling, rest: None, response }, is_hit: false });
+            }
+            _ if is_acks_zero && fault.is_processed => (Handling::Process(selected), Change::Lose),
+            _ if is_acks_zero => {
+                (Handling::Close("injected fault: error for a Produce request with acks=0"), Change::None)
+            }
+            Injection::Respond(response) if fault.is_processed => {
+                (Handling::Process(selected), Change::Replace(response))
+            }
+            Injection::Respond(response) => (Handling::Respond(response), Change::None),
+            Injection::Amend(amend) => match &selected {
+                // Normal handling could auto-create topics.
+                Request::Metadata(request) if !fault.is_processed => {
+                    let response = metadata::build_response(context, request).0;
+                    (Handling::Respond(response.into()), Change::Amend(amend, error))
+                }
+                _ => (Handling::Process(selected), Change::Amend(amend, error)),
+            },
+        };
+        let response = ResponseFault::after(fault.delay, change);
+        Some(Applied { injected: Self { handling, rest, response }, is_hit: true })
     }
 }
 
 impl ResponseFault {
+    fn after(delay: Duration, change: Change) -> Self {
+        Self { respond_at: Instant::now() + delay, change }
+    }
+
     /// Applies the error, delay or loss to the outcome of `work`, and combines it with that of the unaffected `rest`.
     pub(in crate::server) fn apply(self, mut work: Work, rest: Option<Work>) -> Work {
         Work::running(async move {
@@ -114,6 +131,7 @@ impl ResponseFault {
                 }
                 _ => {}
             }
+
             if let Some(mut rest) = rest {
                 let mut combined = poll_fn(|context| rest.poll_outcome(context)).await;
                 if let Outcome::Response(failed) | Outcome::LargeResponse(failed, _) = outcome {
@@ -127,4 +145,17 @@ impl ResponseFault {
             outcome
         })
     }
+}
+
+/// Combines the responses to the two parts of a request that a selector has split. If either has an error for the whole
+/// request, that response is used alone.
+fn merge(response: &mut Response, failed: Response) {
+    if top_level_error(response) != 0 {
+        return;
+    }
+    if top_level_error(&failed) != 0 {
+        *response = failed;
+        return;
+    }
+    response.merge_entries(failed);
 }

@@ -3,14 +3,13 @@
 mod coordinator;
 mod fault;
 mod injected;
-mod merge;
 mod selector;
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 pub(crate) use coordinator::CoordinatorState;
@@ -89,7 +88,7 @@ impl Faults {
     /// such as a topic for an API without topics.
     pub fn try_add(&self, fault: Fault) -> Result<u64, FaultError> {
         fault.check().map_err(FaultError::Invalid)?;
-        let mut pending = self.lock();
+        let mut pending = self.pending.lock();
         if pending.faults.len() >= FAULTS_MAX {
             return Err(FaultError::TooMany);
         }
@@ -103,17 +102,17 @@ impl Faults {
     /// Returns the pending faults with their ids. Each fault's `times` is the number of injections that remain.
     #[must_use]
     pub fn list(&self) -> Vec<(u64, Fault)> {
-        self.lock().faults.iter().map(|entry| (entry.id, entry.fault.clone())).collect()
+        self.pending.lock().faults.iter().map(|entry| (entry.id, entry.fault.clone())).collect()
     }
 
     /// Removes a fault. Returns whether it was pending.
     pub fn remove(&self, id: u64) -> bool {
-        self.finish(&mut self.lock(), |entry| entry.id == id) > 0
+        self.finish(&mut self.pending.lock(), |entry| entry.id == id) > 0
     }
 
     /// Removes all pending faults.
     pub fn clear(&self) {
-        self.finish(&mut self.lock(), |_| true);
+        self.finish(&mut self.pending.lock(), |_| true);
     }
 
     /// Waits until a fault has affected at least `hits` requests, and returns how many it has affected.
@@ -135,7 +134,7 @@ impl Faults {
 
     /// The result of a wait that ends now.
     fn check_hits(&self, id: u64, wanted: u32) -> Result<u32, FaultError> {
-        let pending = self.lock();
+        let pending = self.pending.lock();
         let entry = pending.faults.iter().chain(&pending.finished).find(|entry| entry.id == id);
         let Entry { fault, hits, last_miss, .. } = entry.ok_or(FaultError::NotFound(id))?;
         if *hits >= wanted {
@@ -156,8 +155,11 @@ impl Faults {
 
     /// Whether a pending fault or chaos may affect requests of this API.
     pub(super) fn has_any(&self, api: ApiKey) -> bool {
-        self.chaos.covers(api)
-            || self.count.load(Ordering::Relaxed) > 0 && self.lock().faults.iter().any(|entry| entry.fault.covers(api))
+        if self.chaos.covers(api) {
+            return true;
+        }
+        let has_pending = self.count.load(Ordering::Relaxed) > 0;
+        has_pending && self.pending.lock().faults.iter().any(|entry| entry.fault.covers(api))
     }
 
     /// Returns the fault to apply to a request, if any.
@@ -171,14 +173,20 @@ impl Faults {
     /// Consumes one occurrence of the first pending fault that matches a request.
     fn take_matching(&self, context: &Context, request: &Request) -> Option<InjectedFault> {
         let api = request.api();
-        let mut pending = self.lock();
-        let mut entries = pending.faults.iter_mut().filter(|entry| entry.fault.covers(api));
-        let injected = entries.find_map(|entry| {
-            let result = entry.hit(context, request);
-            result.map_err(|miss| entry.last_miss = Some(format!("the last {} request {miss}", api.name()))).ok()
-        })?;
-        self.finish(&mut pending, |entry| entry.fault.times == 0);
-        Some(injected)
+        let mut pending = self.pending.lock();
+        for entry in &mut pending.faults {
+            if !entry.fault.covers(api) {
+                continue;
+            }
+            match entry.hit(context, request) {
+                Ok(injected) => {
+                    self.finish(&mut pending, |entry| entry.fault.times == 0);
+                    return Some(injected);
+                }
+                Err(miss) => entry.last_miss = Some(format!("the last {} request {miss}", api.name())),
+            }
+        }
+        None
     }
 
     /// Ends the pending faults that meet a condition, and returns how many there were.
@@ -194,10 +202,6 @@ impl Faults {
         self.changed.notify_waiters();
         count - faults.len()
     }
-
-    fn lock(&self) -> MutexGuard<'_, PendingFaults> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 impl Entry {
@@ -207,13 +211,14 @@ impl Entry {
             return Err(format!("was from client {:?}", abbreviated(&context.client_id, EXCERPT_BYTES_MAX)));
         }
         let split = self.fault.selector.split(context, request)?;
-        let injected = InjectedFault::new(&self.fault, context, request, split);
-        let (injected, is_hit) = injected.ok_or("had nothing that the error applies to")?;
-        if is_hit {
+        let Some(applied) = InjectedFault::apply(&self.fault, context, request, split) else {
+            return Err("had nothing that the error applies to".to_owned());
+        };
+        if applied.is_hit {
             self.fault.times -= 1;
             self.hits += 1;
             self.last_miss = None;
         }
-        Ok(injected)
+        Ok(applied.injected)
     }
 }

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hash, RandomState};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::config::Config;
@@ -71,19 +71,22 @@ impl Buckets {
         wait_max: Duration,
     ) -> Option<Duration> {
         let cost = Duration::try_from_secs_f64(used / allowance.rate).unwrap_or(Duration::MAX);
-        let mut levels = self.levels.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut levels = self.levels.lock();
         if levels.swept_at.is_none_or(|swept| now >= swept + SWEEP_INTERVAL) {
             levels.empty_at.retain(|_, empty_at| *empty_at > now);
             levels.swept_at = Some(now);
         }
+
         let has_own_bucket = levels.empty_at.len() < BUCKETS_MAX || levels.empty_at.contains_key(&allowance.key);
-        let empty_at = levels.empty_at.entry(if has_own_bucket { allowance.key } else { OVERFLOW_KEY }).or_insert(now);
+        let key = if has_own_bucket { allowance.key } else { OVERFLOW_KEY };
+        let empty_at = levels.empty_at.entry(key).or_insert(now);
         let level = empty_at.saturating_duration_since(now).saturating_add(cost).min(self.window + THROTTLE_TIME_MAX);
         let wait = level.saturating_sub(self.window);
-        (wait <= wait_max).then(|| {
-            *empty_at = now + level;
-            wait
-        })
+        if wait > wait_max {
+            return None;
+        }
+        *empty_at = now + level;
+        Some(wait)
     }
 }
 
@@ -93,7 +96,8 @@ mod tests {
 
     #[test]
     fn usage_beyond_one_window_is_throttled() {
-        let (buckets, start) = (Buckets::new(&Config::default()), Instant::now());
+        let buckets = Buckets::new(&Config::default());
+        let start = Instant::now();
         let wait = |client: &str, rate, used, at| {
             buckets.charge(buckets.allowance(client, rate), used, start + Duration::from_secs(at)).as_millis()
         };
@@ -108,8 +112,9 @@ mod tests {
 
     #[test]
     fn bucket_count_is_bounded_and_empty_buckets_are_removed() {
-        let (buckets, start) = (Buckets::new(&Config::default()), Instant::now());
-        let count = || buckets.levels.lock().unwrap().empty_at.len();
+        let buckets = Buckets::new(&Config::default());
+        let start = Instant::now();
+        let count = || buckets.levels.lock().empty_at.len();
         let waits = (0..BUCKETS_MAX + 20).map(|client| buckets.charge(buckets.allowance(client, 1.0), 1.0, start));
         assert_eq!((waits.max(), count()), (Some(Duration::from_secs(10)), BUCKETS_MAX + 1));
         buckets.charge(buckets.allowance("late", 1.0), 1.0, start + Duration::from_secs(21));

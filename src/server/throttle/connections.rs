@@ -16,7 +16,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1);
 /// second.
 pub(in crate::server) fn pace_accepts(shared: &Shared, rate: usize, accepted: usize) -> Option<Duration> {
     let allowance = shared.buckets.allowance("accepts", count_to_f64(rate.max(1)));
-    Some(shared.buckets.charge(allowance, count_to_f64(accepted), Instant::now())).filter(|wait| !wait.is_zero())
+    let wait = shared.buckets.charge(allowance, count_to_f64(accepted), Instant::now());
+    if wait.is_zero() { None } else { Some(wait) }
 }
 
 /// Delays a new connection while its address is over its quota. Returns `false` if the connection must be closed.
@@ -27,7 +28,9 @@ pub(in crate::server) async fn throttle_ip(shared: &Shared, ip: IpAddr) -> bool 
         access.quotas.get(&entity)?.get(&Quota::ConnectionCreationRate)
     });
     let Some(rate) = rate else { return true };
-    let wait = shared.buckets.charge_within(shared.buckets.allowance(ip, *rate), 1.0, Instant::now(), WAIT_MAX);
+
+    let allowance = shared.buckets.allowance(ip, *rate);
+    let wait = shared.buckets.charge_within(allowance, 1.0, Instant::now(), WAIT_MAX);
     if wait.is_none() {
         shared.metrics.requests.record_rejected();
         let reason = format!("its address opens more than {rate} connections per second (connection_creation_rate)");

@@ -5,7 +5,6 @@
 
 mod buckets;
 mod connections;
-mod responses;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -28,9 +27,8 @@ use buckets::Allowance;
 /// One connection's quota state.
 #[derive(Default)]
 pub(super) struct Throttle {
-    /// The access image LSN, principal and client id for which the allowances were looked up. `None` until any quota is
-    /// configured.
-    lookup_key: Option<(Lsn, Principal, Arc<str>)>,
+    /// `None` until any quota is configured.
+    lookup_key: Option<LookupKey>,
     produce: Option<Allowance>,
     fetch: Option<Allowance>,
     request_time: Option<Allowance>,
@@ -38,12 +36,21 @@ pub(super) struct Throttle {
     pause: Option<Pin<Box<Sleep>>>,
 }
 
+/// The inputs with which a connection's allowances were looked up.
+struct LookupKey {
+    access_lsn: Lsn,
+    principal: Principal,
+    client_id: Arc<str>,
+}
+
 impl Throttle {
     /// Called when a request starts. Produced bytes are charged now, so that requests pipelined after it are throttled
     /// too.
     pub(super) fn begin(&mut self, context: &Context, api: ApiKey, frame_bytes: usize) {
         self.refresh_allowances(context);
-        if let Some(allowance) = self.produce.filter(|_| api == ApiKey::Produce) {
+        if api == ApiKey::Produce
+            && let Some(allowance) = self.produce
+        {
             self.pause_for(context, allowance, count_to_f64(frame_bytes));
         }
     }
@@ -51,17 +58,18 @@ impl Throttle {
     /// Called when a request completes. Sets the throttle time in its response, if it has one.
     pub(super) fn end(&mut self, context: &Context, response: Option<&mut Response>) {
         if let Some(allowance) = self.request_time {
-            self.pause_for(context, allowance, self.busy.take().as_secs_f64() * 100.0);
+            let percent_of_a_second = self.busy.take().as_secs_f64() * 100.0;
+            self.pause_for(context, allowance, percent_of_a_second);
         }
         let Some(response) = response else { return };
         if let Some(allowance) = self.fetch
-            && let Some(bytes) = responses::fetched_bytes(response)
+            && let Some(bytes) = response.record_bytes()
         {
             self.pause_for(context, allowance, count_to_f64(bytes));
         }
         if let Some(pause) = &self.pause {
             let remaining = pause.deadline().saturating_duration_since(Instant::now());
-            responses::set_throttle_time(response, i32::try_from(remaining.as_millis()).unwrap_or(i32::MAX));
+            response.set_throttle_time(i32::try_from(remaining.as_millis()).unwrap_or(i32::MAX));
         }
     }
 
@@ -79,17 +87,25 @@ impl Throttle {
 
     fn refresh_allowances(&mut self, context: &Context) {
         let access = context.handle().access();
-        let is_current = self.lookup_key.as_ref().map_or(access.quotas.is_empty(), |(lsn, principal, client_id)| {
-            (*lsn, principal, client_id) == (access.lsn, &context.principal, &context.client_id)
-        });
+        let is_current = match &self.lookup_key {
+            Some(key) => {
+                key.access_lsn == access.lsn && key.principal == context.principal && key.client_id == context.client_id
+            }
+            None => access.quotas.is_empty(),
+        };
         if is_current {
             return;
         }
-        self.lookup_key = Some((access.lsn, context.principal.clone(), Arc::clone(&context.client_id)));
+
+        self.lookup_key = Some(LookupKey {
+            access_lsn: access.lsn,
+            principal: context.principal.clone(),
+            client_id: Arc::clone(&context.client_id),
+        });
         let was_timed = self.request_time.is_some();
-        [self.produce, self.fetch, self.request_time] =
-            [Quota::ProducerByteRate, Quota::ConsumerByteRate, Quota::RequestPercentage]
-                .map(|quota| allowance(context, &access, quota));
+        self.produce = allowance(context, &access, Quota::ProducerByteRate);
+        self.fetch = allowance(context, &access, Quota::ConsumerByteRate);
+        self.request_time = allowance(context, &access, Quota::RequestPercentage);
         if was_timed != self.request_time.is_some() {
             self.busy = if was_timed { BusyTime::default() } else { BusyTime::enabled() };
         }
@@ -124,18 +140,51 @@ fn allowance(context: &Context, access: &AccessImage, quota: Quota) -> Option<Al
     if access.quotas.is_empty() {
         return None;
     }
-    let (user, client_id) = (context.principal.name(), &*context.client_id);
-    let choices = |name: &str| [Some(EntityName::Named(name.into())), Some(EntityName::Default), None];
-    let mut entities = choices(user)
-        .into_iter()
-        .flat_map(|user| choices(client_id).map(|client_id| QuotaEntity { user: user.clone(), client_id, ip: None }));
-    entities.find_map(|entity| {
-        let rate = *access.quotas.get(&entity)?.get(&quota)?;
-        let shared_by = (quota.key(), entity.user.map(|_| user), entity.client_id.map(|_| client_id));
-        Some(context.shared.buckets.allowance(shared_by, rate))
-    })
+    let user = context.principal.name();
+    let client_id = &*context.client_id;
+    for user_name in entity_names(user) {
+        for client_name in entity_names(client_id) {
+            let entity = QuotaEntity { user: user_name.clone(), client_id: client_name, ip: None };
+            let Some(quotas) = access.quotas.get(&entity) else { continue };
+            let Some(&rate) = quotas.get(&quota) else { continue };
+            let shared_by_user = entity.user.is_some().then_some(user);
+            let shared_by_client = entity.client_id.is_some().then_some(client_id);
+            return Some(context.shared.buckets.allowance((quota.key(), shared_by_user, shared_by_client), rate));
+        }
+    }
+    None
+}
+
+/// The values of a quota entity's field that apply to `name`, most specific first.
+fn entity_names(name: &str) -> [Option<EntityName>; 3] {
+    [Some(EntityName::Named(name.into())), Some(EntityName::Default), None]
 }
 
 fn count_to_f64(count: usize) -> f64 {
     f64::from(u32::try_from(count).unwrap_or(u32::MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::protocol::apis::Payload;
+    use crate::protocol::errors::error_response;
+    use crate::protocol::samples;
+    use crate::types::ErrorCode;
+
+    #[test]
+    fn every_api_that_returns_records_counts_towards_the_fetch_quota() {
+        for (api, version) in samples::all_versions() {
+            let response = error_response(&samples::request(api, version), version, ErrorCode::InvalidRequest);
+            assert_eq!(response.record_bytes().is_some(), api.payload() == Payload::Records, "{api:?}");
+        }
+    }
+
+    #[test]
+    fn throttled_response_encodes_in_every_version() {
+        for (api, version) in samples::all_versions() {
+            let mut response = error_response(&samples::request(api, version), version, ErrorCode::InvalidRequest);
+            response.set_throttle_time(7);
+            assert!(response.encode(version, 1).is_ok(), "{api:?} {version}");
+        }
+    }
 }

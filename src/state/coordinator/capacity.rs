@@ -11,15 +11,16 @@ pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input
     if coordinator.groups.len() < usize::try_from(max).unwrap_or(0) {
         return None;
     }
+    // Each request type has its own `group_id` field.
     macro_rules! reject_if_new {
-        ($context:ident) => {
-            (!coordinator.groups.contains_key(&*$context.request.group_id)).then(|| {
-                let message = format!(
-                    "The broker has reached its limit of {max} groups. Delete unused groups or raise max.groups."
-                );
-                $context.error_reply(ErrorCode::PolicyViolation, &message)
-            })
-        };
+        ($context:ident) => {{
+            if coordinator.groups.contains_key(&*$context.request.group_id) {
+                return None;
+            }
+            let message =
+                format!("The broker has reached its limit of {max} groups. Delete unused groups or raise max.groups.");
+            $context.error_reply(ErrorCode::PolicyViolation, &message)
+        }};
     }
     let (to, response) = match input {
         Input::JoinGroup(context) => reject_if_new!(context),
@@ -36,7 +37,7 @@ pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input
             StreamsGroupDescribe StreamsGroupTopologyDescriptionUpdate DraftStreamsGroupDescribe StreamsGroupInitialize
             DescribeGroupsGeneric OffsetFetch OffsetDelete DescribeGroups ListGroups DeleteGroups Expired
             InternalTopicsCreated AssignmentComputed TopicsDeleted
-        } => None,
-    }?;
+        } => return None,
+    };
     Some(Decision::reply(to, response, coordinator.last_lsn))
 }

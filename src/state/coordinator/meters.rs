@@ -2,6 +2,7 @@
 
 use super::{Input, Record, TimerKey};
 use crate::protocol::any_of;
+use crate::protocol::member_epoch::JOIN_EPOCH;
 
 /// Running totals, which reset on restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -46,15 +47,15 @@ impl Meter {
     pub(super) fn of(input: &Input) -> Option<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => {
-                (context.request.member_epoch >= 0).then_some(Self::ConsumerRebalances)
+                Self::ConsumerRebalances.unless_leaving(context.request.member_epoch)
             }
-            Input::ShareGroupHeartbeat(context) => (context.request.member_epoch >= 0).then_some(Self::ShareRebalances),
+            Input::ShareGroupHeartbeat(context) => Self::ShareRebalances.unless_leaving(context.request.member_epoch),
             Input::SyncGroup(_) => Some(Self::ClassicRebalances),
             Input::StreamsGroupHeartbeat(context) => {
-                (context.request.member_epoch >= 0).then_some(Self::StreamsRebalances)
+                Self::StreamsRebalances.unless_leaving(context.request.member_epoch)
             }
             Input::DraftStreamsGroupHeartbeat(context) => {
-                (context.request.member_epoch >= 0).then_some(Self::StreamsRebalances)
+                Self::StreamsRebalances.unless_leaving(context.request.member_epoch)
             }
             Input::StreamsGroupJoin(_)
             | Input::Expired(TimerKey::StreamsHeldJoin(..))
@@ -71,22 +72,30 @@ impl Meter {
             } => None,
         }
     }
+
+    const fn unless_leaving(self, member_epoch: i32) -> Option<Self> {
+        if member_epoch >= JOIN_EPOCH { Some(self) } else { None }
+    }
+
+    /// Whether a record of an input with this meter counts toward it.
+    const fn counts(self, record: &Record) -> bool {
+        match self {
+            // `SyncGroup` writes a record only when the leader submits the assignment.
+            Self::ClassicRebalances => matches!(record, Record::GroupMetadata { .. }),
+            // A heartbeat writes these records only to bump the group epoch.
+            Self::ConsumerRebalances => matches!(record, Record::ConsumerGroupMetadata { .. }),
+            Self::ShareRebalances => matches!(record, Record::ShareGroupMetadata { .. }),
+            Self::StreamsRebalances => matches!(record, Record::StreamsGroupMetadata { .. }),
+            Self::OffsetCommits | Self::OffsetExpirations | Self::OffsetDeletions => {
+                matches!(record, Record::OffsetCommit { .. })
+            }
+        }
+    }
 }
 
 impl Meters {
     /// Increments `meter` by the number of records in a decision that count toward it.
     pub(super) fn count(&mut self, meter: Meter, records: &[Record]) {
-        let is_counted = |record: &&Record| match meter {
-            // `SyncGroup` writes a record only when the leader submits the assignment.
-            Meter::ClassicRebalances => matches!(record, Record::GroupMetadata { .. }),
-            // A heartbeat writes these records only to bump the group epoch.
-            Meter::ConsumerRebalances => matches!(record, Record::ConsumerGroupMetadata { .. }),
-            Meter::ShareRebalances => matches!(record, Record::ShareGroupMetadata { .. }),
-            Meter::StreamsRebalances => matches!(record, Record::StreamsGroupMetadata { .. }),
-            Meter::OffsetCommits | Meter::OffsetExpirations | Meter::OffsetDeletions => {
-                matches!(record, Record::OffsetCommit { .. })
-            }
-        };
         let total = match meter {
             Meter::ConsumerRebalances => &mut self.consumer_rebalances,
             Meter::ClassicRebalances => &mut self.classic_rebalances,
@@ -96,6 +105,6 @@ impl Meters {
             Meter::OffsetExpirations => &mut self.offset_expirations,
             Meter::OffsetDeletions => &mut self.offset_deletions,
         };
-        *total += u64::try_from(records.iter().filter(is_counted).count()).unwrap_or(0);
+        *total += records.iter().filter(|record| meter.counts(record)).count() as u64;
     }
 }

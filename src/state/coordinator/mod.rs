@@ -117,7 +117,8 @@ impl Coordinator {
 
     /// The group's contribution to [`GroupCounts`]: its label and its number of warm-up tasks.
     fn count_contribution(&self, group_id: &str) -> (Option<GroupLabel>, usize) {
-        self.groups.get(group_id).map_or((None, 0), |group| (Some(group.label()), group.warmup_count()))
+        let Some(group) = self.groups.get(group_id) else { return (None, 0) };
+        (Some(group.label()), group.warmup_count())
     }
 
     fn label_of(&self, group_id: &str) -> Option<GroupLabel> {
@@ -145,7 +146,8 @@ impl Soft {
     /// session.
     pub(crate) fn expire_session(&mut self, group: &GroupId, member: &MemberId) -> Option<Input> {
         let session = members::timers::session(group, member);
-        self.timers.cancel(&session).then_some(Input::Expired(session))
+        let has_session = self.timers.cancel(&session);
+        if has_session { Some(Input::Expired(session)) } else { None }
     }
 
     /// The counters accumulated since startup.
@@ -351,10 +353,12 @@ impl StateMachine for Coordinator {
         if let Some(rejection) = capacity::reject_if_full(self, env, &input) {
             return rejection;
         }
+
         let meter = meters::Meter::of(&input);
         let trigger = members::history::Trigger::of(&input);
         let is_retention_scan = matches!(input, Input::Expired(TimerKey::OffsetRetention));
         let mut decision = self.dispatch(soft, env, input);
+
         if let Some(trigger) = trigger {
             consumer::history::record_decision(self, soft, env.now, trigger, &decision.records);
             streams::history::record_decision(self, soft, env.now, trigger, &decision.records);
@@ -362,6 +366,7 @@ impl StateMachine for Coordinator {
         if let Some(meter) = meter {
             soft.meters.count(meter, &decision.records);
         }
+
         for record in &decision.records {
             if let Record::GroupDeleted { group } = record {
                 streams::timers::clear_group(soft, group);
@@ -461,6 +466,7 @@ impl Coordinator {
                 records = records.split_at(count).1;
                 continue;
             }
+
             let group_id = record.group();
             let (label_before, warmups_before) = self.count_contribution(group_id);
             self.apply(lsn, record);
@@ -481,11 +487,13 @@ impl Coordinator {
             _ => self.groups.get_mut(group_id),
         };
         let Some(group) = group else { return 0 };
+
         let mut count = 0;
-        while let Some(Record::OffsetCommit { group: next_id, topic, partition, value: Some(value) }) =
-            records.get(count)
-            && next_id == group_id
-        {
+        for record in records {
+            let Record::OffsetCommit { group: next_id, topic, partition, value: Some(value) } = record else { break };
+            if next_id != group_id {
+                break;
+            }
             offsets::replay_in_group(group, &mut self.offset_index, lsn, (group_id, topic, *partition), Some(value));
             count += 1;
         }

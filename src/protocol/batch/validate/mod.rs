@@ -158,16 +158,24 @@ fn check_and_convert<'a>(
     check_size_and_crc(&header, batch, rules)?;
     let codec = header.attributes.compression()?;
     check_header(&header)?;
-    let target = rules.compression_type.filter(|target| *target != codec);
-    let output_bytes_max = usize::try_from(rules.max_message_bytes).unwrap_or(0);
-    let output_bytes_max = budget.map_or(output_bytes_max, |budget| output_bytes_max.min(budget.operation_bytes_max()));
-    let encoder_bytes = target.map_or(0, |target| target.encoder_bytes().saturating_add(output_bytes_max));
     let payload = header.payload(batch)?;
+
+    // The batch is recompressed if the topic requires another codec.
+    let target = rules.compression_type.filter(|target| *target != codec);
+    let mut output_bytes_max = usize::try_from(rules.max_message_bytes).unwrap_or(0);
+    if let Some(budget) = budget {
+        output_bytes_max = output_bytes_max.min(budget.operation_bytes_max());
+    }
+    let encoder_bytes = target.map_or(0, Compression::encoder_bytes);
+    let recompression_bytes = if target.is_some() { encoder_bytes.saturating_add(output_bytes_max) } else { 0 };
     effort.spend_on_records(header.record_count)?;
-    effort
-        .spend_on_codecs(codec.decoder_bytes(payload).saturating_add(target.map_or(0, Compression::encoder_bytes)))?;
-    let _memory = budget.map(|budget| reserve_for_codecs(budget, codec, payload, encoder_bytes, effort)).transpose()?;
-    let (max_timestamp, decompressed_bytes) =
+    effort.spend_on_codecs(codec.decoder_bytes(payload).saturating_add(encoder_bytes))?;
+    let _memory = match budget {
+        Some(budget) => reserve_for_codecs(budget, codec, payload, recompression_bytes, effort)?,
+        None => None,
+    };
+
+    let (largest_timestamp, decompressed_bytes) =
         match check_records(&header, batch, rules, effort.decompressed_bytes_max()) {
             // The error may be due to the limit. If it is not, reporting the invalid records is costly too.
             Err(_) if effort.is_limited() => return Err(effort.give_up().into()),
@@ -177,10 +185,6 @@ fn check_and_convert<'a>(
     if let Some(target) = target {
         effort.spend_on_compression(target, decompressed_bytes.max(payload.len()))?;
     }
-    let (timestamp_type, max_timestamp) = match rules.timestamp_type {
-        TimestampType::CreateTime => (TimestampType::CreateTime, max_timestamp),
-        TimestampType::LogAppendTime => (TimestampType::LogAppendTime, rules.now),
-    };
 
     let mut batch = match target {
         Some(target) => Cow::Owned(recompress(&header, batch, target, output_bytes_max, rules)?.into()),
@@ -192,8 +196,13 @@ fn check_and_convert<'a>(
             format!("the batch size of {} bytes exceeds segment.bytes", batch.len()),
         ));
     }
-    if (header.attributes.timestamp_type(), header.max_timestamp) != (timestamp_type, max_timestamp) {
-        set_max_timestamp(batch.to_mut(), timestamp_type, max_timestamp)?;
+
+    let max_timestamp = match rules.timestamp_type {
+        TimestampType::CreateTime => largest_timestamp,
+        TimestampType::LogAppendTime => rules.now,
+    };
+    if header.attributes.timestamp_type() != rules.timestamp_type || header.max_timestamp != max_timestamp {
+        set_max_timestamp(batch.to_mut(), rules.timestamp_type, max_timestamp)?;
     }
     let meta = BatchMeta::from(&BatchHeader::parse(&batch)?);
     Ok(Checked { meta, batch })
@@ -250,11 +259,12 @@ type BatchAndRest<'a> = (&'a [u8], &'a [u8]);
 
 /// Splits off the first batch, in any format. Returns `None` if there is no complete batch.
 fn split_batch(records: &[u8]) -> Result<Option<BatchAndRest<'_>>, Invalid> {
+    const LENGTH_AT: usize = 8;
     const LOG_OVERHEAD: usize = 12;
     const V0_RECORD_OVERHEAD: i32 = 14;
     const LEN_THROUGH_MAGIC: usize = 17;
 
-    let Some(mut length) = records.get(8..LOG_OVERHEAD) else { return Ok(None) };
+    let Some(mut length) = records.get(LENGTH_AT..LOG_OVERHEAD) else { return Ok(None) };
     let length = length.get_i32();
     if length < V0_RECORD_OVERHEAD {
         return Err(error_without_log_start(ErrorCode::CorruptMessage, BatchError::BadLength(length).to_string()));
@@ -269,7 +279,8 @@ fn split_batch(records: &[u8]) -> Result<Option<BatchAndRest<'_>>, Invalid> {
             BatchError::UnsupportedMagic(magic).to_string(),
         ));
     }
-    Ok(usize::try_from(length).ok().and_then(|length| records.split_at_checked(length.saturating_add(LOG_OVERHEAD))))
+    let Ok(length) = usize::try_from(length) else { return Ok(None) };
+    Ok(records.split_at_checked(length.saturating_add(LOG_OVERHEAD)))
 }
 
 fn check_size_and_crc(header: &BatchHeader, batch: &[u8], rules: &Rules<'_>) -> Result<(), Invalid> {
@@ -339,7 +350,8 @@ fn check_records(
             violations.add(index, violation, rules);
         }
     }
-    violations.into_result().map(|()| (max_timestamp, shapes.decompressed_bytes()))
+    violations.into_result()?;
+    Ok((max_timestamp, shapes.decompressed_bytes()))
 }
 
 /// A validation failure of a single record.
@@ -380,9 +392,13 @@ fn find_violation(header: &BatchHeader, shape: &RecordShape, rules: &Rules<'_>) 
 }
 
 fn is_timestamp_in_range(timestamp: TimestampMs, rules: &Rules<'_>) -> bool {
+    const NO_TIMESTAMP: TimestampMs = TimestampMs(-1);
+    if timestamp == NO_TIMESTAMP {
+        return true;
+    }
     // Wrap on overflow, as Java does. As in Kafka, extremely old timestamps therefore count as future ones.
     let age_ms = rules.now.0.wrapping_sub(timestamp.0);
-    timestamp.0 == -1 || (age_ms <= rules.before_max_ms && age_ms.wrapping_neg() <= rules.after_max_ms)
+    age_ms <= rules.before_max_ms && age_ms.wrapping_neg() <= rules.after_max_ms
 }
 
 /// Collects record-level failures for the response.

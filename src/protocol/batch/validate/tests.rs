@@ -450,13 +450,14 @@ fn batch_is_recompressed_with_the_topic_codec() {
             let sent = bytes(&builder);
             let rules = Rules { compression_type: Some(target), ..rules() };
             let validated = validate(&sent, &rules).unwrap();
-            let (before, after) = (BatchHeader::parse(&sent).unwrap(), BatchHeader::parse(&validated.batch).unwrap());
+            let before = BatchHeader::parse(&sent).unwrap();
+            let after = BatchHeader::parse(&validated.batch).unwrap();
             assert_eq!(after.attributes.compression(), Ok(target));
             assert_eq!(after.check_crc(&validated.batch), Ok(()));
             assert_eq!(after.total_len(), validated.batch.len());
             assert_eq!(validated.meta, BatchMeta::from(&before));
-            let (old, new) =
-                (records(&before, &sent, 1 << 20).unwrap(), records(&after, &validated.batch, 1 << 20).unwrap());
+            let old = records(&before, &sent, 1 << 20).unwrap();
+            let new = records(&after, &validated.batch, 1 << 20).unwrap();
             let read = |header, bytes| RecordIter::new(header, bytes).collect::<Result<Vec<_>, _>>().unwrap();
             assert_eq!(read(&before, &old), read(&after, &new));
             if source == target {

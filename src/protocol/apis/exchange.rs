@@ -1,13 +1,14 @@
 //! Associates each request type with its response type, for use by clients.
 //!
-//! The table in [`super::apis`] generates an implementation for every API.
+//! The table in [`super`] generates an implementation for every API.
 
 use bytes::{Bytes, BytesMut};
 use kafka_wire::{RequestHeader, ResponseHeader};
 use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
-use super::apis::{append_frame, decoder};
-use super::{ApiKey, WireError, message};
+use super::frame::{append_frame, decoder};
+use super::{ApiKey, WireError};
+use crate::protocol::message;
 
 /// A request type with its corresponding response type.
 pub trait Exchange: KafkaEncode {
@@ -58,22 +59,6 @@ pub trait Exchange: KafkaEncode {
         Ok((header.correlation_id, Self::Answer::decode(&mut decoder, ApiVersion::new(version))?))
     }
 }
-
-macro_rules! exchanges {
-    ($($name:ident = $key:literal, $min:literal..=$max:literal, $request:ident -> $response:ident;)+) => {$(
-        impl $crate::protocol::Exchange for $crate::protocol::messages::$request {
-            type Answer = $crate::protocol::messages::$response;
-            const NAME: &'static str = stringify!($name);
-            const KEY: i16 = $key;
-            const VERSIONS: (i16, i16) = ($min, $max);
-
-            fn has_tags(version: i16) -> bool {
-                Self::is_flexible(kafka_wire_core::ApiVersion::new(version))
-            }
-        }
-    )+};
-}
-pub(super) use exchanges;
 
 #[cfg(test)]
 mod tests {

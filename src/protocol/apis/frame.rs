@@ -1,0 +1,79 @@
+//! Writes the frames of messages (length prefix, header and body), and creates the decoders for them.
+
+use bytes::{Bytes, BytesMut};
+use kafka_wire_core::{ApiVersion, DecodeLimits, Decoder, Encoder, KafkaEncode};
+
+use super::{ApiKey, WireError};
+
+/// The size of a frame's length prefix.
+const PREFIX_BYTES: usize = 4;
+/// Initial buffer capacity, enough for most responses.
+const INITIAL_FRAME_CAPACITY: usize = 256;
+
+/// Maximum size of a frame to decode. `socket.request.max.bytes` is checked first and is usually far lower.
+const FRAME_BYTES_MAX: usize = i32::MAX as usize;
+
+pub(in crate::protocol) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
+    let mut limits = DecodeLimits::default();
+    limits.max_frame_bytes = FRAME_BYTES_MAX;
+    limits.max_bytes_bytes = bytes.len();
+    limits.max_string_bytes = bytes.len();
+    limits.max_tag_bytes = bytes.len();
+    limits.max_total_tag_bytes = bytes.len();
+    limits.max_array_elements = bytes.len();
+    Ok(Decoder::new(bytes, limits)?)
+}
+
+pub(super) fn response_header_version(api: ApiKey, version: i16) -> ApiVersion {
+    // `ApiVersions` always uses header version 0, because the client does not yet know the server's versions.
+    ApiVersion::new(i16::from(api != ApiKey::ApiVersions && api.is_flexible(version)))
+}
+
+pub(super) fn encode_frame<H: KafkaEncode, B: KafkaEncode>(
+    header: &H,
+    header_version: ApiVersion,
+    body: &B,
+    version: i16,
+) -> Result<Bytes, WireError> {
+    let mut bytes = BytesMut::new();
+    append_frame(header, header_version, body, version, &mut bytes)?;
+    Ok(bytes.freeze())
+}
+
+pub(super) fn append_frame<H: KafkaEncode, B: KafkaEncode + ?Sized>(
+    header: &H,
+    header_version: ApiVersion,
+    body: &B,
+    version: i16,
+    out: &mut BytesMut,
+) -> Result<(), WireError> {
+    let start = out.len();
+    out.reserve(INITIAL_FRAME_CAPACITY);
+    let result = write_frame(header, header_version, body, ApiVersion::new(version), out);
+    if result.is_err() {
+        out.truncate(start);
+    }
+    Ok(result?)
+}
+
+/// Appends a frame to `out`. The length prefix is filled in last, because computing a message's size in advance costs
+/// nearly as much as encoding it.
+fn write_frame<H: KafkaEncode, B: KafkaEncode + ?Sized>(
+    header: &H,
+    header_version: ApiVersion,
+    body: &B,
+    version: ApiVersion,
+    out: &mut BytesMut,
+) -> Result<(), kafka_wire_core::EncodeError> {
+    let start = out.len();
+    out.extend_from_slice(&[0; PREFIX_BYTES]);
+    let mut encoder = Encoder::new(out);
+    header.encode(&mut encoder, header_version)?;
+    body.encode(&mut encoder, version)?;
+    let bytes = encoder.len();
+    let len = i32::try_from(bytes).map_err(|_| kafka_wire_core::EncodeError::FrameTooLarge { bytes })?;
+    if let Some(prefix) = out.get_mut(start..).and_then(<[u8]>::first_chunk_mut::<PREFIX_BYTES>) {
+        *prefix = len.to_be_bytes();
+    }
+    Ok(())
+}
