@@ -7,7 +7,10 @@ impl Coordinator {
     /// The group's type, or `None` if the group does not exist or only has offsets.
     pub(crate) fn type_of(&self, group_id: &str) -> Option<GroupType> {
         let kind = &self.groups.get(group_id)?.kind;
-        (!matches!(kind, GroupKind::Simple)).then(|| kind.group_type())
+        match kind {
+            GroupKind::Simple => None,
+            _ => Some(kind.group_type()),
+        }
     }
 }
 

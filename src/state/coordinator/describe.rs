@@ -98,29 +98,36 @@ pub(super) fn generic(
     context: &RequestContext<DescribeGroupsGenericRequest>,
 ) -> Decision<Coordinator> {
     let request = &context.request;
-    let describe = |group_id: &StrBytes| {
-        let label = coordinator.find(soft, group_id).map(|group| soft.label(group_id, group));
-        let mut described = match label {
-            _ if group_id.is_empty() => message!(DescribedGenericGroup {
-                error_code: ErrorCode::InvalidGroupId.code(),
-                error_message: Some("The group id must not be empty.".into()),
-            }),
-            Some(label) => message!(DescribedGenericGroup {
-                group_state: label.state_name().into(),
-                group_type: label.group_type().name().into(),
-            }),
-            None => message!(DescribedGenericGroup {
-                error_code: ErrorCode::GroupIdNotFound.code(),
-                error_message: Some(format!("Group {group_id} not found.").into()),
-            }),
-        };
+    let mut groups = Vec::with_capacity(request.group_ids.len());
+    for group_id in &request.group_ids {
+        let mut described = generic_group(coordinator, soft, group_id);
         described.group_id = group_id.clone();
         let is_error = described.error_code != ErrorCode::None.code();
         described.authorized_operations = operations(request.include_authorized_operations, is_error);
-        described
-    };
-    let response = message!(DescribeGroupsGenericResponse { groups: request.group_ids.iter().map(describe).collect() });
+        groups.push(described);
+    }
+    let response = message!(DescribeGroupsGenericResponse { groups: groups });
     Decision::respond(context, response, coordinator.last_lsn)
+}
+
+fn generic_group(coordinator: &Coordinator, soft: &Soft, group_id: &str) -> DescribedGenericGroup {
+    if group_id.is_empty() {
+        return message!(DescribedGenericGroup {
+            error_code: ErrorCode::InvalidGroupId.code(),
+            error_message: Some("The group id must not be empty.".into()),
+        });
+    }
+    let Some(group) = coordinator.find(soft, group_id) else {
+        return message!(DescribedGenericGroup {
+            error_code: ErrorCode::GroupIdNotFound.code(),
+            error_message: Some(format!("Group {group_id} not found.").into()),
+        });
+    };
+    let label = soft.label(group_id, group);
+    message!(DescribedGenericGroup {
+        group_state: label.state_name().into(),
+        group_type: label.group_type().name().into(),
+    })
 }
 
 /// Handles `ConsumerGroupDescribe`.
@@ -133,7 +140,7 @@ pub(super) fn consumers(
     let request = &context.request;
     let describe = |group_id: &str| match find_describable(coordinator, soft, env, GroupType::Consumer, group_id)? {
         GroupKind::Consumer(group) => Ok(consumer::describe::group(group, env)),
-        _ => Err(wrong_type(group_id, "consumer")),
+        _ => Err(GroupError::wrong_group_type(group_id, GroupType::Consumer.name())),
     };
     let groups = describe_each!(DescribedConsumerGroup, env, request.group_ids, describe);
     let response = message!(ConsumerGroupDescribeResponse { groups: groups });
@@ -150,7 +157,7 @@ pub(super) fn shares(
     let request = &context.request;
     let describe = |group_id: &str| {
         if group_id.is_empty() {
-            return Err(GroupError { code: ErrorCode::InvalidGroupId, message: None });
+            return Err(ErrorCode::InvalidGroupId.into());
         }
         Ok(share::describe::group(share::find_existing(coordinator, soft, group_id)?, &env.image))
     };
@@ -169,14 +176,12 @@ fn find_describable<'a>(
 ) -> Result<&'a GroupKind, GroupError> {
     group_type.check_enabled(&env.config)?;
     if group_id.trim().is_empty() {
-        return Err(GroupError { code: ErrorCode::InvalidGroupId, message: None });
+        return Err(ErrorCode::InvalidGroupId.into());
     }
-    let not_found = || GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} not found."));
-    coordinator.find(soft, group_id).map(|group| &group.kind).ok_or_else(not_found)
-}
-
-fn wrong_type(group_id: &str, expected: &str) -> GroupError {
-    GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} is not a {expected} group."))
+    match coordinator.find(soft, group_id) {
+        Some(group) => Ok(&group.kind),
+        None => Err(GroupError::group_not_found(group_id)),
+    }
 }
 
 /// Handles `StreamsGroupDescribe`.
@@ -217,7 +222,7 @@ fn streams_groups(
     let mut descriptions = streams::topology_description::DescriptionBudget::default();
     let mut describe = |group_id: &StrBytes| {
         let GroupKind::Streams(group) = find_describable(coordinator, soft, env, GroupType::Streams, group_id)? else {
-            return Err(wrong_type(group_id, "streams"));
+            return Err(GroupError::wrong_group_type(group_id, GroupType::Streams.name()));
         };
         let mut described = streams::describe::group(group_id, group, soft.streams.get(&**group_id), env);
         if request.include_topology_description {

@@ -1,9 +1,7 @@
 //! Collects the facts that `streamkeeper explain` reports about a group of any type.
 
 use super::classic::explain::ExplainedClassicGroup;
-use super::classic::{self};
-use super::streams::explain::{self, ExplainedGroup};
-use super::{Coordinator, GroupKind, Soft, consumer, share};
+use super::{Coordinator, GroupKind, Soft, classic, consumer, share, streams};
 use crate::state::Env;
 use crate::types::{GroupId, Lsn};
 
@@ -21,7 +19,7 @@ pub(crate) enum GroupExplanation {
     /// KIP-932.
     Share(Box<share::explain::ExplainedShareGroup>),
     /// KIP-1071.
-    Streams(Box<ExplainedGroup>),
+    Streams(Box<streams::explain::ExplainedGroup>),
 }
 
 impl Coordinator {
@@ -41,7 +39,7 @@ impl Coordinator {
                     GroupExplanation::Share(Box::new(share::explain::group(group_id, group, soft, env)))
                 }
                 GroupKind::Streams(group) => {
-                    GroupExplanation::Streams(Box::new(explain::group(group_id, group, soft, env)))
+                    GroupExplanation::Streams(Box::new(streams::explain::group(group_id, group, soft, env)))
                 }
             },
         };

@@ -1,13 +1,11 @@
 //! A group of any type, together with the offsets committed under its id.
 
-use std::collections::BTreeMap;
-
-use super::GroupError;
 use super::classic::{ClassicGroup, ClassicGroupState};
 use super::consumer::{ConsumerGroup, ConsumerGroupState};
 use super::offsets::{GroupOffsets, PendingOffsets};
 use super::share::{ShareGroup, ShareGroupState};
 use super::streams::{StreamsGroup, StreamsGroupState};
+use super::{Coordinator, GroupError, Soft};
 use crate::config::Config;
 use crate::types::{ErrorCode, Lsn, MemberId};
 
@@ -165,7 +163,7 @@ impl GroupType {
         if config.group_coordinator_rebalance_protocols.iter().any(|protocol| protocol == self.name()) {
             return Ok(());
         }
-        Err(GroupError { code: ErrorCode::UnsupportedVersion, message: None })
+        Err(ErrorCode::UnsupportedVersion.into())
     }
 
     /// The type's name in `ListGroups` and in metrics.
@@ -211,10 +209,17 @@ impl GroupLabel {
     }
 }
 
-/// Inserts the value, or removes the key if the value is `None` (a tombstone).
-pub(super) fn put<K: Ord + Clone, V: Clone>(values: &mut BTreeMap<K, V>, key: &K, value: Option<&V>) {
-    match value {
-        Some(value) => drop(values.insert(key.clone(), value.clone())),
-        None => drop(values.remove(key)),
+impl Coordinator {
+    /// Whether a group of this type may be created under the id, replacing any existing group.
+    pub(super) fn can_create(&self, soft: &Soft, group_id: &str, group_type: GroupType) -> bool {
+        let Some(group) = self.groups.get(group_id) else { return true };
+        match &group.kind {
+            GroupKind::Simple => true,
+            GroupKind::Share(_) => false,
+            GroupKind::Classic(_) => soft.is_group_empty(group_id, group),
+            GroupKind::Consumer(_) | GroupKind::Streams(_) => {
+                group_type == GroupType::Classic && soft.is_group_empty(group_id, group)
+            }
+        }
     }
 }

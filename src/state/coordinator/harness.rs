@@ -245,15 +245,13 @@ impl Harness {
         &mut self,
         compute: impl Fn(&AssignmentTask) -> Result<Assignment, String>,
     ) -> Vec<InputResult> {
-        let tasks = std::mem::take(&mut self.effects).into_iter().filter_map(|effect| match effect {
-            Effect::ComputeAssignment(task) => Some(task),
-            _ => None,
-        });
-        let results = tasks.collect::<Vec<_>>().into_iter().map(|task| {
+        let mut results = Vec::new();
+        for effect in std::mem::take(&mut self.effects) {
+            let Effect::ComputeAssignment(task) = effect else { continue };
             let outcome = compute(&task);
-            self.input(Input::AssignmentComputed { group: task.group, epoch: task.epoch, outcome })
-        });
-        results.collect()
+            results.push(self.input(Input::AssignmentComputed { group: task.group, epoch: task.epoch, outcome }));
+        }
+        results
     }
 
     /// Asserts that loading the store in either key order reproduces the in-memory hard state.

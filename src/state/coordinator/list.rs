@@ -20,18 +20,21 @@ pub(super) fn decide(
     let filter = Filter::of(&context.request);
     // The filter may be long, so it is evaluated once per label and not once per group.
     let mut matches_by_label = BTreeMap::new();
-    let groups = coordinator.groups.iter().chain(soft.drained_groups.iter(coordinator));
-    let groups = groups
-        .map(|(group_id, group)| (group_id, group, soft.label(group_id, group)))
-        .filter(|(.., label)| *matches_by_label.entry(*label).or_insert_with(|| filter.matches(*label)))
-        .map(|(group_id, group, label)| {
-            message!(ListedGroup {
-                group_id: group_id.as_str().into(),
-                protocol_type: soft.protocol_type(group_id, group).into(),
-                group_state: label.state_name().into(),
-                group_type: label.group_type().name().into(),
-            })
-        });
+    let mut is_listed = |label| *matches_by_label.entry(label).or_insert_with(|| filter.matches(label));
+
+    let all_groups = coordinator.groups.iter().chain(soft.drained_groups.iter(coordinator));
+    let groups = all_groups.filter_map(|(group_id, group)| {
+        let label = soft.label(group_id, group);
+        if !is_listed(label) {
+            return None;
+        }
+        Some(message!(ListedGroup {
+            group_id: group_id.as_str().into(),
+            protocol_type: soft.protocol_type(group_id, group).into(),
+            group_state: label.state_name().into(),
+            group_type: label.group_type().name().into(),
+        }))
+    });
     let response = if let Ok(groups) = ResponseMeter::new(env.config.listing_bytes_max()).collect(groups) {
         message!(ListGroupsResponse { groups: groups })
     } else {
@@ -55,8 +58,8 @@ impl Filter {
     }
 
     fn matches(&self, label: GroupLabel) -> bool {
-        let state_matches = || self.states.iter().any(|state| label.matches_state_filter(state));
-        let type_matches = || self.types.contains(label.group_type().name());
-        (self.states.is_empty() || state_matches()) && (self.types.is_empty() || type_matches())
+        let has_state = self.states.is_empty() || self.states.iter().any(|state| label.matches_state_filter(state));
+        let has_type = self.types.is_empty() || self.types.contains(label.group_type().name());
+        has_state && has_type
     }
 }

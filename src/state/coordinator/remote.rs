@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use super::members::offset_rules::Committer;
 use super::streams::{required_topics, timers};
 use super::{Coordinator, Soft};
 use crate::protocol::StrBytes;
@@ -65,36 +66,39 @@ impl Coordinator {
     /// clients and need to wait. The other replies are used only to route requests. Their LSN is 0, so that requests
     /// for groups in the other cluster do not wait for the journal.
     pub(crate) fn query(&self, query: &GatewayQuery) -> (GatewayReply, Lsn) {
-        let (group, validation) = match query {
+        match query {
             GatewayQuery::Statuses(ids) => {
-                return (GatewayReply::Statuses(ids.iter().map(|id| self.group_status(id)).collect()), Lsn(0));
+                let statuses = ids.iter().map(|id| self.group_status(id)).collect();
+                (GatewayReply::Statuses(statuses), Lsn(0))
             }
-            GatewayQuery::Inventory => return (GatewayReply::Inventory(self.inventory()), Lsn(0)),
-            GatewayQuery::ValidateCommit(CommitAttempt {
-                group,
-                member,
-                epoch,
-                version,
-                is_transactional,
-                partitions,
-            }) => {
-                let partitions = partitions.iter().map(|(topic, partition)| (topic.as_str(), *partition));
-                let streams_group = self.streams_group(group);
-                (
-                    group,
-                    streams_group.map(|streams_group| {
-                        streams_group.validate_offset_commit(member, *epoch, *version, partitions, *is_transactional)
-                    }),
-                )
+            GatewayQuery::Inventory => (GatewayReply::Inventory(self.inventory()), Lsn(0)),
+            GatewayQuery::ValidateCommit(commit) => {
+                let result = self.validate_remote_commit(commit);
+                (GatewayReply::Validation(result), self.lsn_of(&commit.group))
             }
-            GatewayQuery::ValidateFetch { group, member, epoch } => (
-                group,
-                self.streams_group(group)
-                    .map(|streams_group| streams_group.validate_offset_fetch(member.as_deref(), *epoch)),
-            ),
+            GatewayQuery::ValidateFetch { group, member, epoch } => {
+                let result = self.validate_remote_fetch(group, member.as_deref(), *epoch);
+                (GatewayReply::Validation(result), self.lsn_of(group))
+            }
+        }
+    }
+
+    fn validate_remote_commit(&self, commit: &CommitAttempt) -> Result<(), ErrorCode> {
+        let group = self.streams_group(&commit.group).ok_or(ErrorCode::UnknownMemberId)?;
+        let committer = Committer {
+            member_id: &commit.member,
+            instance_id: None,
+            epoch: commit.epoch,
+            version: commit.version,
+            is_transactional: commit.is_transactional,
         };
-        let result = validation.map_or(Err(ErrorCode::UnknownMemberId), |outcome| outcome.map_err(|error| error.code));
-        (GatewayReply::Validation(result), self.lsn_of(group))
+        let partitions = commit.partitions.iter().map(|(topic, partition)| (topic.as_str(), *partition));
+        group.validate_offset_commit(&committer, partitions).map_err(|error| error.code)
+    }
+
+    fn validate_remote_fetch(&self, group_id: &str, member_id: Option<&str>, epoch: i32) -> Result<(), ErrorCode> {
+        let group = self.streams_group(group_id).ok_or(ErrorCode::UnknownMemberId)?;
+        group.validate_offset_fetch(member_id, epoch).map_err(|error| error.code)
     }
 
     /// Restarts the timeouts of a streams group's members in full, as a load does.
@@ -117,7 +121,11 @@ impl Coordinator {
         let mut inventory = GroupInventory::default();
         for (id, group) in &self.groups {
             let Some(group) = group.kind.as_streams() else { continue };
-            if group.is_empty() { &mut inventory.empty } else { &mut inventory.live }.push(id.clone());
+            if group.is_empty() {
+                inventory.empty.push(id.clone());
+            } else {
+                inventory.live.push(id.clone());
+            }
             inventory.topics.extend(group.topology.iter().flat_map(required_topics));
         }
         inventory

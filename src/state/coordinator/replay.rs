@@ -20,12 +20,14 @@ pub(super) fn apply(groups: &mut BTreeMap<GroupId, Group>, lsn: Lsn, record: &Re
         groups.insert(group_id.clone(), Group::default());
     }
     let group = groups.get_mut(group_id).expect("the group exists or has just been added");
+
     if matches!(group.kind, GroupKind::Simple) || group.kind.group_type() != group_type {
         if record.is_tombstone() {
             return;
         }
         group.kind = GroupKind::new(group_type);
     }
+
     let has_no_records = match &mut group.kind {
         GroupKind::Simple => false,
         GroupKind::Classic(group) => {
@@ -45,6 +47,7 @@ pub(super) fn apply(groups: &mut BTreeMap<GroupId, Group>, lsn: Lsn, record: &Re
             group.has_no_records()
         }
     };
+
     group.lsn = group.lsn.max(lsn);
     if has_no_records {
         group.kind = GroupKind::Simple;

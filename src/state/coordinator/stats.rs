@@ -6,10 +6,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use super::members::findings::Findings;
+use super::members::membership::Membership;
 use super::streams::stats::{Health, StreamsDetails};
 use super::{Coordinator, Group, GroupExplanation, GroupKind, GroupLabel, Soft, classic, consumer, share, streams};
 use crate::state::Env;
-use crate::types::{GroupId, MetadataImage, ShareProgress, TimestampMs, TopicImage};
+use crate::types::{GroupId, MetadataImage, ShareProgress, TopicImage};
 
 /// The target weight of a page. A page ends as soon as the total `GroupStats::weight` of its groups reaches it.
 const PAGE_WEIGHT: usize = 2_000;
@@ -60,14 +61,6 @@ pub(crate) struct GroupStats {
     pub(crate) positions: Positions,
 }
 
-/// The membership statistics that every group type provides.
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Membership {
-    pub(crate) member_count: usize,
-    /// The wall-clock time of the last assignment, if known.
-    pub(crate) assigned_at: Option<TimestampMs>,
-}
-
 /// A group's position in one partition.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Position {
@@ -78,19 +71,13 @@ pub(crate) struct Position {
     pub(crate) completed_count: i64,
 }
 
-impl Membership {
-    /// `assigned_at` is the stored timestamp, where 0 means never.
-    pub(super) fn new(member_count: usize, assigned_at: TimestampMs) -> Self {
-        Self { member_count, assigned_at: (assigned_at.0 > 0).then_some(assigned_at) }
-    }
-}
-
 impl GroupStats {
     /// The estimated cost of collecting these statistics, where one offset costs 1.
     pub(crate) fn weight(&self) -> usize {
         let items = 1 + self.positions.len() + self.membership.member_count + self.health.restores.len();
         let others = self.findings.assigned_count + self.findings.missing_topics.count;
-        10 * items + others + self.positions.iter().map(|(_, positions)| positions.len()).sum::<usize>()
+        let offset_count: usize = self.positions.iter().map(|(_, positions)| positions.len()).sum();
+        10 * items + others + offset_count
     }
 }
 
@@ -103,34 +90,52 @@ impl Coordinator {
         query: &StatsQuery,
         share_progress: ShareProgressFn<'_>,
     ) -> StatsPage {
-        let mut page = StatsPage::default();
         match query {
-            StatsQuery::After(after) => {
-                let from = after.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
-                let mut groups = self.groups.range::<GroupId, _>((from, Bound::Unbounded));
-                let mut weight = 0;
-                while weight < PAGE_WEIGHT
-                    && let Some((id, group)) = groups.next()
-                {
-                    let stats = group_stats(id, group, soft, env, share_progress);
-                    weight += stats.weight();
-                    page.groups.push(stats);
-                }
-                page.has_more = groups.next().is_some();
+            StatsQuery::After(after) => self.stats_page(soft, env, after.as_ref(), share_progress),
+            StatsQuery::Group(id) => self.stats_with_details(soft, env, id, share_progress),
+        }
+    }
+
+    fn stats_page(
+        &self,
+        soft: &Soft,
+        env: &Env,
+        after: Option<&GroupId>,
+        share_progress: ShareProgressFn<'_>,
+    ) -> StatsPage {
+        let from = after.map_or(Bound::Unbounded, Bound::Excluded);
+        let mut page = StatsPage::default();
+        let mut weight = 0;
+        for (id, group) in self.groups.range::<GroupId, _>((from, Bound::Unbounded)) {
+            if weight >= PAGE_WEIGHT {
+                page.has_more = true;
+                break;
             }
-            StatsQuery::Group(id) => {
-                if let Some(group) = self.groups.get(id) {
-                    let streams = group.kind.as_streams().map(|group| streams::stats::details(id, group, soft, env));
-                    let (mut explained, _) = self.explain(soft, env, id);
-                    if let GroupExplanation::Share(explained) = &mut explained {
-                        explained.progress = share_progress(id);
-                    }
-                    page.details = Some(GroupDetails { explained, streams });
-                    page.groups.push(group_stats(id, group, soft, env, share_progress));
-                }
-            }
+            let stats = group_stats(id, group, soft, env, share_progress);
+            weight += stats.weight();
+            page.groups.push(stats);
         }
         page
+    }
+
+    fn stats_with_details(
+        &self,
+        soft: &Soft,
+        env: &Env,
+        id: &GroupId,
+        share_progress: ShareProgressFn<'_>,
+    ) -> StatsPage {
+        let Some(group) = self.groups.get(id) else { return StatsPage::default() };
+        let streams = group.kind.as_streams().map(|group| streams::stats::details(id, group, soft, env));
+        let (mut explained, _) = self.explain(soft, env, id);
+        if let GroupExplanation::Share(explained) = &mut explained {
+            explained.progress = share_progress(id);
+        }
+        StatsPage {
+            groups: vec![group_stats(id, group, soft, env, share_progress)],
+            has_more: false,
+            details: Some(GroupDetails { explained, streams }),
+        }
     }
 }
 
@@ -149,19 +154,23 @@ fn group_stats(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progre
         GroupKind::Consumer(group) => consumer::explain::findings(group, env),
         GroupKind::Streams(group) => streams::stats::findings(group, env),
     };
-    let is_share = matches!(group.kind, GroupKind::Share(_));
-    let mut positions = if is_share {
-        share_positions(&share_progress(id), &env.image)
-    } else {
-        committed_positions(group, &env.image)
+    let health = match group.kind.as_streams() {
+        Some(group) => streams::stats::health(id, group, soft, env),
+        None => Health::default(),
+    };
+
+    let mut positions = match group.kind {
+        GroupKind::Share(_) => share_positions(&share_progress(id), &env.image),
+        _ => committed_positions(group, &env.image),
     };
     positions.retain(|(_, topic_positions)| !topic_positions.is_empty());
+
     GroupStats {
         id: id.clone(),
         label: soft.label(id, group),
         membership,
         unstable_ms: soft.unstable.since(id).map(|since| env.now.0 - since.0),
-        health: group.kind.as_streams().map(|group| streams::stats::health(id, group, soft, env)).unwrap_or_default(),
+        health,
         findings,
         positions,
     }
@@ -170,9 +179,10 @@ fn group_stats(id: &GroupId, group: &Group, soft: &Soft, env: &Env, share_progre
 fn committed_positions(group: &Group, image: &MetadataImage) -> Positions {
     let mut positions = Positions::new();
     for (key, offsets) in group.offsets.iter() {
-        let Some(topic) = image.topic(&key.name).filter(|topic| key.id == topic.id || key.id.is_zero()) else {
+        let Some(topic) = image.topic(&key.name) else { continue };
+        if !key.refers_to(topic.id) {
             continue;
-        };
+        }
         // Clients commit -1 to indicate that they have no offset.
         let valid_offsets = offsets
             .filter(|committed| committed.offset >= 0 && (0..topic.partition_count).contains(&committed.partition));
@@ -181,22 +191,27 @@ fn committed_positions(group: &Group, image: &MetadataImage) -> Positions {
             offset: committed.offset,
             completed_count: 0,
         });
-        match positions.last_mut().filter(|(last, _)| last.id == topic.id) {
-            Some((_, topic_positions)) => topic_positions.extend(new_positions),
-            None => positions.push((Arc::clone(topic), new_positions.collect())),
+        match positions.last_mut() {
+            Some((last, topic_positions)) if last.id == topic.id => topic_positions.extend(new_positions),
+            _ => positions.push((Arc::clone(topic), new_positions.collect())),
         }
     }
     positions
 }
 
 fn share_positions(progress: &[ShareProgress], image: &MetadataImage) -> Positions {
-    let position = |entry: &ShareProgress| {
-        let offset = entry.start_offset?;
-        let completed_count = entry.end_offset.saturating_sub(offset).saturating_sub(entry.lag).max(0);
-        Some(Position { partition: entry.partition.partition, offset, completed_count })
-    };
-    let topics = progress.chunk_by(|previous, next| previous.topic == next.topic).filter_map(|entries| {
-        Some((Arc::clone(image.topic(&entries.first()?.topic)?), entries.iter().filter_map(position).collect()))
-    });
-    topics.collect()
+    let mut positions = Positions::new();
+    for entries in progress.chunk_by(|previous, next| previous.topic == next.topic) {
+        let first = entries.first().expect("a chunk is never empty");
+        let Some(topic) = image.topic(&first.topic) else { continue };
+        positions.push((Arc::clone(topic), entries.iter().filter_map(share_position).collect()));
+    }
+    positions
+}
+
+/// The position of a share partition, or `None` if it has no start offset yet.
+fn share_position(entry: &ShareProgress) -> Option<Position> {
+    let offset = entry.start_offset?;
+    let completed_count = entry.end_offset.saturating_sub(offset).saturating_sub(entry.lag).max(0);
+    Some(Position { partition: entry.partition.partition, offset, completed_count })
 }

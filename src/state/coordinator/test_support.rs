@@ -28,7 +28,8 @@ impl Epochs {
     /// `was_classic` if the group id belonged to a classic group at any time since `before`.
     pub(crate) fn may_follow(&self, before: &Self, was_classic: bool) -> bool {
         let is_monotonic = before.epoch <= self.epoch && before.assignment_epoch <= self.assignment_epoch;
-        is_monotonic || before.is_empty && (was_classic || before.group_type != self.group_type)
+        let may_be_replaced = before.is_empty && (was_classic || before.group_type != self.group_type);
+        is_monotonic || may_be_replaced
     }
 }
 
@@ -72,7 +73,8 @@ impl Coordinator {
             return group.stable_tasks(image);
         }
         let stable = [GroupLabel::Classic(ClassicGroupState::Stable), GroupLabel::Consumer(ConsumerGroupState::Stable)];
-        stable.contains(&soft.label(group, stored_group)).then(Vec::new)
+        let is_stable = stable.contains(&soft.label(group, stored_group));
+        is_stable.then(Vec::new)
     }
 
     /// Asserts that the maintained group counts match a recount.

@@ -134,7 +134,9 @@ fn generic_describe_reports_the_same_type_and_state_as_list_groups() {
         .groups
         .iter()
         .map(|group| {
-            let (id, state, group_type) = (&*group.group_id, &*group.group_state, &*group.group_type);
+            let id = &*group.group_id;
+            let state = &*group.group_state;
+            let group_type = &*group.group_type;
             (id, group.error_code, state, group_type, group.authorized_operations)
         })
         .collect();
@@ -169,7 +171,8 @@ fn streams_describe_returns_one_entry_per_requested_id() {
             ("none", NOT_FOUND, Some("Group none not found."), ""),
         ]
     );
-    let (group, unknown) = (&described[0], &described[1]);
+    let group = &described[0];
+    let unknown = &described[1];
     assert_eq!(group.assignor_name.as_deref(), Some("sticky"));
     assert_eq!((group.authorized_operations, group.topology_description_status), (3400, 1));
     assert_eq!((unknown.authorized_operations, unknown.topology_description_status), (i32::MIN, 0));
@@ -193,7 +196,8 @@ fn streams_describe_includes_all_member_fields() {
 #[test]
 fn list_filters_by_state_and_type_ignoring_case() {
     let mut harness = harness();
-    let (simple, streams) = ("simple::Empty:classic", "streams:streams:Stable:streams");
+    let simple = "simple::Empty:classic";
+    let streams = "streams:streams:Stable:streams";
     assert_eq!(list(&mut harness, 5, &[], &[]), [simple, streams]);
     assert_eq!(list(&mut harness, 5, &[], &["Classic"]), [simple]);
     assert_eq!(list(&mut harness, 5, &["stable", " EMPTY "], &[]), [simple, streams]);

@@ -43,7 +43,10 @@ impl Coordinator {
             return None;
         }
         let since = soft.unstable.0.remove(&group_id)?;
-        let group_type = label.filter(|label| label.is_stable())?.group_type();
-        Some(Stabilized { group_type, after_ms: now.0 - since.0 })
+        let label = label?;
+        if !label.is_stable() {
+            return None;
+        }
+        Some(Stabilized { group_type: label.group_type(), after_ms: now.0 - since.0 })
     }
 }

@@ -15,7 +15,7 @@ pub(in crate::state::coordinator) fn group(stored: &ClassicGroup, live: Option<&
     };
     // The protocol and member metadata are reported only for a stable group, because a rebalance can change them.
     // Assignments are reported in every state.
-    let protocol = live.protocol.as_deref().filter(|_| live.state == ClassicGroupState::Stable);
+    let protocol = if live.state == ClassicGroupState::Stable { live.protocol.as_deref() } else { None };
     message!(DescribedGroup {
         group_state: live.state.name().into(),
         protocol_type: live.protocol_type.as_str().into(),

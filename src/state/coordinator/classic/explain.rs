@@ -6,14 +6,15 @@ use bytes::Bytes;
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::{LiveGroup, Member};
-use super::subscription::{CONSUMER, Subscription};
+use super::subscription::Subscription;
 use super::{ClassicGroup, ClassicGroupState};
 use crate::protocol::consumer::{assigned_partitions, subscription};
 use crate::state::Env;
+use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::state::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
 use crate::state::coordinator::members::history::History;
+use crate::state::coordinator::members::membership::Membership;
 use crate::state::coordinator::members::timers;
-use crate::state::coordinator::stats::Membership;
 use crate::state::coordinator::{Soft, TimerKey};
 use crate::types::{GroupId, MemberId, TimestampMs};
 
@@ -85,7 +86,11 @@ pub(in crate::state::coordinator) fn findings(group_id: &GroupId, soft: &Soft, e
         classic_consumers: Some(ClassicConsumers::new(clients, topics, &env.image)),
         ..Findings::default()
     };
-    for (member_id, member) in live.members().iter().filter(|_| live.state == Stable) {
+    if live.state != Stable {
+        return findings;
+    }
+
+    for (member_id, member) in live.members() {
         let assignment = &member.metadata.assignment;
         let decoded_assignment = assigned_partitions(&Bytes::copy_from_slice(assignment));
         match decoded_assignment.map(|topics| topics.values().map(Vec::len).sum::<usize>()) {
@@ -135,18 +140,27 @@ fn members(live: &LiveGroup) -> Vec<ExplainedClassicMember> {
 /// Whether a member joined with a partition that is now assigned to no member. The member will revoke the partition and
 /// rejoin, and the next generation assigns it.
 fn is_revoking(live: &LiveGroup, members: &[ExplainedClassicMember]) -> bool {
-    let Some(protocol) = live.protocol.as_deref().filter(|_| live.state == Stable && live.protocol_type == CONSUMER)
-    else {
+    if live.state != Stable || live.protocol_type != CONSUMER {
         return false;
-    };
-    let topics = members.iter().flat_map(|member| &member.partitions);
-    let assigned: BTreeSet<(&String, i32)> =
-        topics.flat_map(|(topic, partitions)| partitions.iter().map(move |partition| (topic, *partition))).collect();
-    live.members().values().filter_map(|member| subscription(member.subscription(protocol))).any(|joined| {
+    }
+    let Some(protocol) = live.protocol.as_deref() else { return false };
+
+    let mut assigned = BTreeSet::new();
+    for (topic, partitions) in members.iter().flat_map(|member| &member.partitions) {
+        assigned.extend(partitions.iter().map(|partition| (topic, *partition)));
+    }
+
+    for member in live.members().values() {
+        let Some(joined) = subscription(member.subscription(protocol)) else { continue };
         let subscribed: BTreeSet<&String> = joined.topics.iter().collect();
-        let mut owned = joined.owned.iter().filter(|(topic, _)| subscribed.contains(topic));
-        owned.any(|(topic, partitions)| partitions.iter().any(|partition| !assigned.contains(&(topic, *partition))))
-    })
+        for (topic, partitions) in &joined.owned {
+            let is_unassigned = |partition: &i32| !assigned.contains(&(topic, *partition));
+            if subscribed.contains(topic) && partitions.iter().any(is_unassigned) {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 /// Returns the partitions that a consumer owns. Once the member has synced a non-empty assignment, they come from that
@@ -160,50 +174,58 @@ fn partitions(live: &LiveGroup, member: &Member) -> Option<BTreeMap<String, Vec<
     if member.has_synced && !member.has_parked_request() && !assignment.is_empty() {
         return assigned_partitions(&Bytes::copy_from_slice(assignment));
     }
-    Some(subscription(member.subscription(live.protocol.as_deref()?))?.owned)
+    let protocol = live.protocol.as_deref()?;
+    let joined = subscription(member.subscription(protocol))?;
+    Some(joined.owned)
 }
 
 fn waits(group_id: &GroupId, live: &LiveGroup, soft: &Soft, env: &Env) -> Vec<ClassicWait> {
-    let timer_deadline = |key: TimerKey| soft.timers.deadline(&key);
-    let session_deadline = |member: &MemberId| timer_deadline(timers::session(group_id, member));
-    let mut waits: Vec<ClassicWait> = match live.state {
+    let session_deadline = |member: &MemberId| soft.timers.deadline(&timers::session(group_id, member));
+    let join_deadline = soft.timers.deadline(&TimerKey::ClassicJoin(group_id.clone()));
+    let sync_deadline = soft.timers.deadline(&TimerKey::ClassicSync(group_id.clone()));
+
+    let mut waits = Vec::new();
+    match live.state {
         PreparingRebalance => {
-            let Some(until) = timer_deadline(TimerKey::ClassicJoin(group_id.clone())) else { return Vec::new() };
+            let Some(until) = join_deadline else { return Vec::new() };
             if live.is_initial_rebalance {
                 return vec![ClassicWait::InitialDelay { until }];
             }
             let missing = live.members().iter().filter(|(_, member)| !member.is_awaiting_join());
-            let missing = missing.map(|(member, _)| ClassicWait::Join { member: member.clone(), until });
-            let pending = live.pending_members.iter().filter_map(|member| {
-                Some(ClassicWait::PendingMember { member: member.clone(), until: session_deadline(member)? })
-            });
-            missing.chain(pending).collect()
+            waits.extend(missing.map(|(member, _)| ClassicWait::Join { member: member.clone(), until }));
+            for member in &live.pending_members {
+                if let Some(until) = session_deadline(member) {
+                    waits.push(ClassicWait::PendingMember { member: member.clone(), until });
+                }
+            }
         }
         CompletingRebalance => {
-            let until = timer_deadline(TimerKey::ClassicSync(group_id.clone()));
-            let wait = |(leader, until)| ClassicWait::Assignment { leader, until };
-            live.leader.clone().zip(until).map(wait).into_iter().collect()
+            if let Some(until) = sync_deadline
+                && let Some(leader) = &live.leader
+            {
+                waits.push(ClassicWait::Assignment { leader: leader.clone(), until });
+            }
         }
         Stable => {
-            let until = timer_deadline(TimerKey::ClassicSync(group_id.clone()));
-            let unsynced = live.members().iter().filter(|(_, member)| !member.has_synced);
-            unsynced
-                .filter_map(|(member, _)| Some(ClassicWait::Sync { member: member.clone(), until: until? }))
-                .collect()
+            if let Some(until) = sync_deadline {
+                let unsynced = live.members().iter().filter(|(_, member)| !member.has_synced);
+                waits.extend(unsynced.map(|(member, _)| ClassicWait::Sync { member: member.clone(), until }));
+            }
         }
-        Empty | Dead => Vec::new(),
-    };
-    // Members awaiting a join or sync response do not send heartbeats.
-    let heartbeating = live.members().iter().filter(|(_, member)| !member.has_parked_request());
-    waits.extend(heartbeating.filter_map(|(member_id, member)| {
-        let (until, session_ms) = (session_deadline(member_id)?, member.metadata.session_timeout);
-        let last_heartbeat_at = timers::last_heartbeat_if_overdue(
-            env.now,
-            until,
-            session_ms,
-            session_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION,
-        )?;
-        Some(ClassicWait::MissedHeartbeats { member: member_id.clone(), last_heartbeat_at, until })
-    }));
+        Empty | Dead => {}
+    }
+
+    for (member_id, member) in live.members() {
+        // Members awaiting a join or sync response do not send heartbeats.
+        if member.has_parked_request() {
+            continue;
+        }
+        let Some(until) = session_deadline(member_id) else { continue };
+        let session_ms = member.metadata.session_timeout;
+        let heartbeat_ms = session_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION;
+        if let Some(last_heartbeat_at) = timers::last_heartbeat_if_overdue(env.now, until, session_ms, heartbeat_ms) {
+            waits.push(ClassicWait::MissedHeartbeats { member: member_id.clone(), last_heartbeat_at, until });
+        }
+    }
     waits
 }

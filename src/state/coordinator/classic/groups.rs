@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 
 use super::live::LiveGroup;
 use super::records::GroupMetadataValue;
+use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState, rebalance};
-use crate::state::coordinator::members::history::{Cause, History, HistoryEntry};
+use crate::state::coordinator::members::history::History;
 use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo, Timers};
+use crate::state::{CheckedResponse, Decision, Env, ReplyTo};
 use crate::types::{ErrorCode, GroupId, MemberId};
 
 /// The classic groups that have members or pending members. Any other classic group is empty and fully described by its
@@ -66,52 +67,6 @@ impl LiveGroups {
     }
 }
 
-/// An update of one group in progress. The join, sync, leave and timeout logic is implemented as methods on this type.
-pub(super) struct GroupUpdate<'a> {
-    pub(super) group_id: &'a GroupId,
-    pub(super) group: &'a mut LiveGroup,
-    pub(super) timers: &'a mut Timers<TimerKey>,
-    pub(super) env: &'a mut Env,
-    /// The group's new record, if this update must write one.
-    pub(super) record: Option<GroupMetadataValue>,
-}
-
-impl GroupUpdate<'_> {
-    /// Sets the timer `key` to fire in `after_ms`.
-    pub(super) fn arm(&mut self, key: TimerKey, after_ms: i64) {
-        self.timers.set(key, self.env.now.plus_ms(after_ms.max(0)));
-    }
-
-    /// Sets a member's session to expire in `timeout_ms`.
-    pub(super) fn arm_session(&mut self, member_id: &MemberId, timeout_ms: i64) {
-        self.arm(TimerKey::Session(self.group_id.clone(), member_id.clone()), timeout_ms);
-    }
-
-    pub(super) fn cancel_session(&mut self, member_id: &MemberId) {
-        self.timers.cancel(&TimerKey::Session(self.group_id.clone(), member_id.clone()));
-    }
-
-    /// Adds the cause of a rebalance to the history that `explain` shows.
-    pub(super) fn record_cause(&mut self, cause: Cause) {
-        self.push_history(vec![cause], false);
-    }
-
-    /// Adds a new assignment to the history.
-    pub(super) fn record_assignment(&mut self) {
-        self.push_history(Vec::new(), true);
-    }
-
-    fn push_history(&mut self, causes: Vec<Cause>, is_assigned: bool) {
-        let (at, epoch) = (self.env.now, self.group.generation);
-        self.group.history.push(HistoryEntry { at, epoch, causes, is_assigned });
-    }
-
-    pub(super) fn set_state(&mut self, state: ClassicGroupState) {
-        self.group.state = state;
-        self.group.state_since = self.env.wall();
-    }
-}
-
 /// Runs `change` on a group and returns the resulting records and replies. Builds the group's soft state first if
 /// necessary, and drops the soft state afterwards if the group has neither members nor pending members.
 ///
@@ -132,27 +87,31 @@ pub(super) fn decide(
         group.history = classic.histories.remove(group_id).unwrap_or_default();
         group
     });
+
     let mut update = GroupUpdate { group_id, group, timers, env, record: None };
     change(&mut update);
     update.assert_can_progress();
-    let record = update.record;
+
+    let mut record = update.record;
     let is_idle = group.is_idle();
-    let record = record.or_else(|| {
-        let is_new = stored.is_none() && !is_idle;
-        is_new.then(|| LiveGroup::from_record(None, wall).to_record())
-    });
+    if record.is_none() && stored.is_none() && !is_idle {
+        record = Some(LiveGroup::from_record(None, wall).to_record());
+    }
     let replies = std::mem::take(&mut group.outbox);
-    let state = (!is_idle).then_some(group.state);
+
+    let state = if is_idle { None } else { Some(group.state) };
     let state_before = std::mem::replace(&mut group.counted_state, state);
     if is_idle {
-        let history = classic.groups.remove(group_id).map(|group| group.history);
-        if let Some(history) = history.filter(|_| stored.is_some() || record.is_some()) {
-            classic.histories.insert(group_id.clone(), history);
+        let group = classic.groups.remove(group_id).expect("the group is live during an update");
+        let has_record = stored.is_some() || record.is_some();
+        if has_record {
+            classic.histories.insert(group_id.clone(), group.history);
         }
         timers.cancel(&TimerKey::ClassicJoin(group_id.clone()));
         timers.cancel(&TimerKey::ClassicSync(group_id.clone()));
     }
     classic.count_transition(state_before, state);
+
     let records = record.map(|value| Record::GroupMetadata { group: group_id.clone(), value: Some(value) });
     Decision {
         records: records.into_iter().collect(),
@@ -171,7 +130,9 @@ pub(in crate::state::coordinator) fn load(
     group_id: &GroupId,
 ) {
     let stored = coordinator.classic_group(group_id).and_then(|group| group.metadata.as_ref());
-    if let Some(stored) = stored.filter(|stored| !stored.members.is_empty()) {
+    if let Some(stored) = stored
+        && !stored.members.is_empty()
+    {
         decide(coordinator, soft, env, group_id, |update| rebalance::resume(update, stored));
     }
 }

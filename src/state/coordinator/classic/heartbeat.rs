@@ -50,9 +50,12 @@ pub(in crate::state::coordinator) fn on_offset_commit(soft: &mut Soft, env: &Env
 }
 
 fn renew_session(soft: &mut Soft, env: &Env, group_id: &str, member_id: &str) {
-    let member = soft.classic.get(group_id).and_then(|group| group.members().get(member_id));
+    let Some(group) = soft.classic.get(group_id) else { return };
+    let Some(member) = group.members().get(member_id) else { return };
     // A new member's first join has a separate timeout, which heartbeats do not extend.
-    let Some(member) = member.filter(|member| !member.is_new) else { return };
+    if member.is_new {
+        return;
+    }
     let deadline = env.now.plus_ms(i64::from(member.metadata.session_timeout));
     soft.timers.set(TimerKey::Session(GroupId::from(group_id), MemberId::from(member_id)), deadline);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::groups::GroupUpdate;
+use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState};
 use crate::state::coordinator::members::invariants::{Violation, require};
 use crate::state::coordinator::{Record, TimerKey};
@@ -30,8 +30,10 @@ impl ClassicGroup {
         require(member_ids.len() == stored.members.len(), "member ids are unique")?;
         require(stored.leader.as_ref().is_none_or(|leader| member_ids.contains(leader)), "the leader is a member")?;
         let mut instance_ids = BTreeSet::new();
-        for instance_id in stored.members.iter().filter_map(|member| member.group_instance_id.as_ref()) {
-            require(instance_ids.insert(instance_id), "each instance id belongs to one member")?;
+        for member in &stored.members {
+            let Some(instance_id) = &member.group_instance_id else { continue };
+            let is_first_use = instance_ids.insert(instance_id);
+            require(is_first_use, "each instance id belongs to one member")?;
         }
         Ok(())
     }

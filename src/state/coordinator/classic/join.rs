@@ -2,25 +2,21 @@
 //! `GroupMetadataManager.classicGroupJoin`.
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
-use super::groups::{self, GroupUpdate};
+use super::groups;
 use super::live::{self, LiveGroup};
 use super::records::MemberMetadata;
 use super::responses::{JoinResponseKind, join_error, join_response};
-use super::subscription::Subscription;
+use super::update::GroupUpdate;
 use crate::config::Config;
 use crate::protocol::messages::JoinGroupRequest;
+use crate::state::coordinator::members::classic_requests::{MEMBER_ID_REQUIRED_SINCE, protocols, rebalance_timeout_ms};
 use crate::state::coordinator::members::history::{Cause, truncated_id};
 use crate::state::coordinator::{Coordinator, GroupError, Soft};
 use crate::state::{Caller, Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, InstanceId, MemberId};
 
-/// The first version in which a new dynamic member gets `MEMBER_ID_REQUIRED` and must join again with the returned
-/// member id (KIP-394). A client that loses the first response therefore leaves no orphaned member in the group.
-const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
 /// The first version with the `skip_assignment` flag (KIP-814).
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
-/// The first version with a rebalance timeout. Earlier versions use the session timeout instead.
-const REBALANCE_TIMEOUT_SINCE: i16 = 1;
 /// A new member is removed if its first join does not complete within this time.
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 300_000;
 /// The maximum number of pending members in a group.
@@ -81,7 +77,7 @@ impl GroupUpdate<'_> {
         if !self.has_capacity_for(&request.member_id, context) {
             // As in Kafka, an existing member is removed if the group no longer has capacity for it.
             self.remove_member(&MemberId::from(&*request.member_id));
-            self.record_rejection(context, &GroupError { code: ErrorCode::GroupMaxSizeReached, message: None });
+            self.record_rejection(context, &ErrorCode::GroupMaxSizeReached.into());
             self.group.reject_join(caller, "", ErrorCode::GroupMaxSizeReached);
             return self.maybe_complete_join();
         }
@@ -119,6 +115,7 @@ impl GroupUpdate<'_> {
             }
             CompletingRebalance | Stable => member.is_some() || self.group.members().len() < size_max,
         };
+
         let protocol_sizes =
             context.request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len());
         // A member that rejoins replaces its own metadata.
@@ -135,6 +132,7 @@ impl GroupUpdate<'_> {
                 None => self.add_member(context, caller, &member_id),
             };
         }
+
         let client_id: String = context.client_id.chars().take(CLIENT_ID_CHARS_MAX).collect();
         let member_id = MemberId::from(format!("{client_id}-{uuid}"));
         if context.version < MEMBER_ID_REQUIRED_SINCE {
@@ -150,13 +148,15 @@ impl GroupUpdate<'_> {
 
     fn join_as_known_member(&mut self, context: &RequestContext<JoinGroupRequest>, caller: Caller<JoinGroupRequest>) {
         let request = &context.request;
-        let (member_id, instance_id) = (MemberId::from(&*request.member_id), request.group_instance_id.as_deref());
+        let member_id = MemberId::from(&*request.member_id);
+        let instance_id = request.group_instance_id.as_deref();
         if instance_id.is_none() && self.group.pending_members.contains(&member_id) {
             return self.add_member(context, caller, &member_id);
         }
         if let Err(code) = self.group.check_member(&member_id, instance_id) {
             return self.group.reject_join(caller, &member_id, code);
         }
+
         let member = self.group.members().get(&member_id);
         let is_unchanged = member.is_some_and(|member| member.metadata.supported_protocols == protocols(request));
         let is_leader = self.group.is_leader(&member_id);
@@ -171,11 +171,8 @@ impl GroupUpdate<'_> {
             PreparingRebalance | CompletingRebalance | Stable => {
                 if self.group.state != PreparingRebalance {
                     let member_id = truncated_id(&member_id);
-                    self.record_cause(if is_unchanged {
-                        Cause::LeaderRejoined(member_id)
-                    } else {
-                        Cause::Changed(member_id)
-                    });
+                    let cause = if is_unchanged { Cause::LeaderRejoined(member_id) } else { Cause::Changed(member_id) };
+                    self.record_cause(cause);
                 }
                 self.update_member(context, caller, &member_id);
                 self.rebalance();
@@ -257,6 +254,7 @@ impl GroupUpdate<'_> {
         if let Some(previous_caller) = self.group.take_sync(old_member_id) {
             self.group.reject_sync(previous_caller, ErrorCode::FencedInstanceId);
         }
+
         self.record_cause(Cause::StaticRejoined(truncated_id(member_id)));
         self.cancel_session(old_member_id);
         self.group.modify_member(old_member_id, |metadata| {
@@ -269,14 +267,17 @@ impl GroupUpdate<'_> {
         if self.group.state != Stable || self.group.select_protocol() != self.group.protocol {
             return self.rebalance();
         }
+
         // No rebalance is needed: the member keeps its assignment.
         self.group.take_join(member_id);
-        self.group.subscription = Subscription::of(self.group);
+        self.group.update_subscription();
         self.record = Some(self.group.to_record());
-        let kind = match (was_leader, context.version >= SKIP_ASSIGNMENT_SINCE) {
-            (true, true) => JoinResponseKind::SkipAssignment,
-            (true, false) => JoinResponseKind::PreviousLeader(&previous_leader),
-            (false, _) => JoinResponseKind::WithoutMembers,
+        let kind = if !was_leader {
+            JoinResponseKind::WithoutMembers
+        } else if context.version >= SKIP_ASSIGNMENT_SINCE {
+            JoinResponseKind::SkipAssignment
+        } else {
+            JoinResponseKind::PreviousLeader(&previous_leader)
         };
         self.send_join_response(caller, member_id, kind);
     }
@@ -300,13 +301,4 @@ impl LiveGroup {
         };
         GroupError::new(ErrorCode::InconsistentGroupProtocol, message)
     }
-}
-
-fn rebalance_timeout_ms(context: &RequestContext<JoinGroupRequest>) -> i32 {
-    let has_rebalance_timeout = context.version >= REBALANCE_TIMEOUT_SINCE;
-    if has_rebalance_timeout { context.request.rebalance_timeout_ms } else { context.request.session_timeout_ms }
-}
-
-fn protocols(request: &JoinGroupRequest) -> Vec<(String, Vec<u8>)> {
-    request.protocols.iter().map(|protocol| (protocol.name.to_string(), protocol.metadata.to_vec())).collect()
 }

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use super::groups::{self, GroupUpdate};
+use super::groups;
+use super::update::GroupUpdate;
 use crate::protocol::message;
 use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::leave_group_response::MemberResponse;
@@ -35,8 +36,11 @@ pub(in crate::state::coordinator) fn decide(
     }
     let group_id = GroupId::from(&*request.group_id);
     groups::decide(coordinator, soft, env, &group_id, |update| {
-        let codes: Vec<_> =
-            leaving.iter().map(|identity| update.leave(identity).err().unwrap_or(ErrorCode::None)).collect();
+        let mut codes = Vec::with_capacity(leaving.len());
+        for identity in leaving {
+            let error = update.leave(identity).err();
+            codes.push(error.unwrap_or(ErrorCode::None));
+        }
         update.group.outbox.push(context.reply(build_response(context.version, leaving, &codes)));
     })
 }

@@ -10,6 +10,7 @@ use super::ClassicGroupState;
 use super::records::{GroupMetadataValue, MemberMetadata};
 use super::subscription::Subscription;
 use crate::protocol::messages::{JoinGroupRequest, SyncGroupRequest};
+use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::state::coordinator::members::history::History;
 use crate::state::{Caller, CheckedResponse, ReplyTo};
 use crate::types::{ErrorCode, InstanceId, MemberId, TimestampMs};
@@ -137,8 +138,18 @@ impl LiveGroup {
             };
             group.insert(member);
         }
-        group.subscription = Subscription::of(&group);
+        group.update_subscription();
         group
+    }
+
+    /// Recomputes `subscription` from the members' metadata for the selected protocol.
+    pub(super) fn update_subscription(&mut self) {
+        self.subscription = match &self.protocol {
+            Some(protocol) if self.protocol_type == CONSUMER => {
+                Subscription::decode(self.members.values().map(|member| member.subscription(protocol)))
+            }
+            _ => Subscription::Nothing,
+        };
     }
 
     /// Returns a record of the group's current state.
@@ -177,12 +188,13 @@ impl LiveGroup {
 
     /// Checks that the member exists and, if an instance id is given, that the member has not been fenced.
     pub(super) fn check_member(&self, member_id: &str, instance_id: Option<&str>) -> Result<(), ErrorCode> {
-        match instance_id.map(|instance_id| self.static_member_id(instance_id)) {
-            Some(None) => Err(ErrorCode::UnknownMemberId),
-            Some(Some(current_id)) if **current_id != *member_id => Err(ErrorCode::FencedInstanceId),
-            _ if self.members.contains_key(member_id) => Ok(()),
-            _ => Err(ErrorCode::UnknownMemberId),
+        if let Some(instance_id) = instance_id {
+            let owner = self.static_member_id(instance_id).ok_or(ErrorCode::UnknownMemberId)?;
+            if **owner != *member_id {
+                return Err(ErrorCode::FencedInstanceId);
+            }
         }
+        if self.members.contains_key(member_id) { Ok(()) } else { Err(ErrorCode::UnknownMemberId) }
     }
 
     /// Returns the generation that a member is expected to send: its entry in `member_epochs` after a downgrade, and
@@ -226,10 +238,11 @@ impl LiveGroup {
         let max_votes = votes.values().copied().max()?;
         let leader = self.leader.as_ref().and_then(|leader| self.members.get(leader));
         let mut leader_preferences = leader.into_iter().flat_map(Member::protocol_names);
-        leader_preferences
-            .find(|name| votes.get(*name) == Some(&max_votes))
-            .cloned()
-            .or_else(|| votes.into_keys().next())
+        let winner = leader_preferences.find(|name| votes.get(*name) == Some(&max_votes));
+        match winner {
+            Some(name) => Some(name.clone()),
+            None => votes.into_keys().next(),
+        }
     }
 
     /// The group's rebalance timeout, which is the maximum over its members.

@@ -23,6 +23,7 @@ pub(crate) mod sync;
 #[cfg(test)]
 mod tests;
 pub(crate) mod timers;
+mod update;
 
 pub(crate) use group::{ClassicGroup, ClassicGroupState};
 pub(crate) use groups::LiveGroups;

@@ -3,8 +3,8 @@
 
 use super::ClassicGroupState::{CompletingRebalance, Stable};
 use super::live::LiveGroup;
-use super::subscription::CONSUMER;
 use super::{ClassicGroup, ClassicGroupState};
+use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::types::{ErrorCode, TimestampMs};
 
 /// Checks whether an offset commit is allowed. `live` is `None` for an empty group.
@@ -21,7 +21,9 @@ pub(in crate::state::coordinator) fn validate_commit(
         // consumers.
         return if generation < 0 { Ok(()) } else { Err(ErrorCode::UnknownMemberId) };
     };
-    if generation >= 0 || !member_id.is_empty() || instance_id.is_some() {
+
+    let claims_membership = generation >= 0 || !member_id.is_empty() || instance_id.is_some();
+    if claims_membership {
         live.check_member(member_id, instance_id)?;
         if !live.accepts_generation(member_id, generation) {
             return Err(ErrorCode::IllegalGeneration);
@@ -55,7 +57,8 @@ pub(in crate::state::coordinator) fn retention_start(
 ) -> Option<TimestampMs> {
     match live.filter(|live| live.state != ClassicGroupState::Empty) {
         // In a stable group of consumers, offsets of unsubscribed topics expire based on their commit time alone.
-        Some(live) => (live.state == Stable && live.protocol_type == CONSUMER).then_some(TimestampMs(0)),
+        Some(live) if live.state == Stable && live.protocol_type == CONSUMER => Some(TimestampMs(0)),
+        Some(_) => None,
         None if stored.protocol_type().is_empty() => Some(TimestampMs(0)),
         None => Some(stored.metadata.as_ref().map_or(TimestampMs(0), |metadata| metadata.current_state_timestamp)),
     }

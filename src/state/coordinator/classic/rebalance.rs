@@ -7,11 +7,11 @@
 //! which is extended while new members keep arriving.
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
-use super::groups::GroupUpdate;
 use super::live::Member;
 use super::records::GroupMetadataValue;
 use super::responses::{JoinResponseKind, join_response, sync_response};
 use super::subscription::Subscription;
+use super::update::GroupUpdate;
 use crate::state::coordinator::TimerKey;
 use crate::state::coordinator::members::history::{Cause, truncated_id};
 use crate::types::{ErrorCode, MemberId};
@@ -79,11 +79,11 @@ impl GroupUpdate<'_> {
     fn complete_join(&mut self) {
         self.timers.cancel(&TimerKey::ClassicJoin(self.group_id.clone()));
         let is_missing = |member: &Member| !member.is_awaiting_join() && member.metadata.group_instance_id.is_none();
-        let missing = self.group.members().iter().filter(|(_, member)| is_missing(member));
-        for member_id in missing.map(|(member_id, _)| member_id.clone()).collect::<Vec<_>>() {
+        for member_id in self.member_ids_where(is_missing) {
             self.record_cause(Cause::MissedRebalance(truncated_id(&member_id)));
             self.remove_member(&member_id);
         }
+
         let has_members = !self.group.members().is_empty();
         if has_members && !self.group.elect_leader() {
             return self.wait_for_joins();
@@ -103,7 +103,7 @@ impl GroupUpdate<'_> {
 
     fn begin_generation(&mut self) {
         self.group.protocol = self.group.select_protocol();
-        self.group.subscription = Subscription::of(self.group);
+        self.group.update_subscription();
         self.set_state(CompletingRebalance);
         for member_id in self.member_ids() {
             if let Some(member) = self.group.member_mut(&member_id) {
@@ -179,6 +179,11 @@ impl GroupUpdate<'_> {
     fn member_ids(&self) -> Vec<MemberId> {
         self.group.members().keys().cloned().collect()
     }
+
+    fn member_ids_where(&self, predicate: impl Fn(&Member) -> bool) -> Vec<MemberId> {
+        let matching = self.group.members().iter().filter(|(_, member)| predicate(member));
+        matching.map(|(member_id, _)| member_id.clone()).collect()
+    }
 }
 
 /// Handles the join timer: extends the initial rebalance delay if new members have arrived, and otherwise completes the
@@ -188,7 +193,12 @@ pub(super) fn on_join_timeout(update: &mut GroupUpdate<'_>) {
         return;
     }
     let group = &mut *update.group;
-    if group.is_initial_rebalance && std::mem::take(&mut group.new_member_added) && group.remaining_delay_ms > 0 {
+    if !group.is_initial_rebalance {
+        return update.complete_join();
+    }
+
+    let has_new_members = std::mem::take(&mut group.new_member_added);
+    if has_new_members && group.remaining_delay_ms > 0 {
         let delay_ms = i64::from(update.env.config.group_initial_rebalance_delay_ms).clamp(0, group.remaining_delay_ms);
         group.remaining_delay_ms -= delay_ms;
         update.arm(TimerKey::ClassicJoin(update.group_id.clone()), delay_ms);
@@ -202,8 +212,7 @@ pub(super) fn on_sync_timeout(update: &mut GroupUpdate<'_>) {
     if !matches!(update.group.state, CompletingRebalance | Stable) {
         return;
     }
-    let missing = update.group.members().iter().filter(|(_, member)| !member.has_synced);
-    let missing = missing.map(|(member_id, _)| member_id.clone()).collect::<Vec<_>>();
+    let missing = update.member_ids_where(|member| !member.has_synced);
     for member_id in &missing {
         update.record_cause(Cause::MissedRebalance(truncated_id(member_id)));
         update.remove_member(member_id);

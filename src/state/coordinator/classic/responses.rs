@@ -1,6 +1,6 @@
 //! Builds `JoinGroup` and `SyncGroup` responses.
 
-use super::live::LiveGroup;
+use super::live::{LiveGroup, Member};
 use crate::protocol::messages::join_group_response::JoinGroupResponseMember;
 use crate::protocol::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse};
 use crate::protocol::{StrBytes, message};
@@ -28,17 +28,16 @@ pub(super) enum JoinResponseKind<'a> {
 
 /// Builds a successful `JoinGroup` response for the current generation.
 pub(super) fn join_response(group: &LiveGroup, member_id: &str, kind: JoinResponseKind<'_>) -> JoinGroupResponse {
-    let includes_members =
-        kind == JoinResponseKind::SkipAssignment || kind == JoinResponseKind::Full && group.is_leader(member_id);
+    let includes_members = match kind {
+        JoinResponseKind::Full => group.is_leader(member_id),
+        JoinResponseKind::SkipAssignment => true,
+        JoinResponseKind::WithoutMembers | JoinResponseKind::PreviousLeader(_) => false,
+    };
     let protocol = group.protocol.as_deref().unwrap_or_default();
-    let members = group.members().values().filter(|_| includes_members).map(|member| {
-        let metadata = &member.metadata;
-        message!(JoinGroupResponseMember {
-            member_id: metadata.member_id.as_str().into(),
-            group_instance_id: metadata.group_instance_id.as_ref().map(|instance_id| instance_id.as_str().into()),
-            metadata: member.subscription(protocol).to_vec().into(),
-        })
-    });
+    let mut members = Vec::new();
+    if includes_members {
+        members.extend(group.members().values().map(|member| listed_member(member, protocol)));
+    }
     let leader = match kind {
         JoinResponseKind::PreviousLeader(leader) => leader,
         JoinResponseKind::Full | JoinResponseKind::WithoutMembers | JoinResponseKind::SkipAssignment => {
@@ -52,13 +51,23 @@ pub(super) fn join_response(group: &LiveGroup, member_id: &str, kind: JoinRespon
         leader: leader.into(),
         skip_assignment: kind == JoinResponseKind::SkipAssignment,
         member_id: member_id.into(),
-        members: members.collect(),
+        members: members,
+    })
+}
+
+/// A member as the leader sees it in its `JoinGroup` response.
+fn listed_member(member: &Member, protocol: &str) -> JoinGroupResponseMember {
+    let metadata = &member.metadata;
+    message!(JoinGroupResponseMember {
+        member_id: metadata.member_id.as_str().into(),
+        group_instance_id: metadata.group_instance_id.as_ref().map(|instance_id| instance_id.as_str().into()),
+        metadata: member.subscription(protocol).to_vec().into(),
     })
 }
 
 /// Builds a `JoinGroup` error response.
 pub(super) fn join_error(version: i16, member_id: &str, code: ErrorCode) -> JoinGroupResponse {
-    let protocol_name = (version < NULLABLE_PROTOCOL_SINCE).then(StrBytes::default);
+    let protocol_name = if version >= NULLABLE_PROTOCOL_SINCE { None } else { Some(StrBytes::default()) };
     message!(JoinGroupResponse {
         error_code: code.code(),
         generation_id: NO_GENERATION,

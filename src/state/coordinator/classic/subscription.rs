@@ -3,11 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use super::live::LiveGroup;
 use crate::protocol::consumer::subscribed_topics;
-
-/// The protocol type that consumers use.
-pub(super) const CONSUMER: &str = "consumer";
 
 /// The topics that a group's members subscribe to.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,14 +18,11 @@ pub(super) enum Subscription {
 }
 
 impl Subscription {
-    /// Decodes the members' subscriptions for the selected protocol.
-    pub(super) fn of(group: &LiveGroup) -> Self {
-        let Some(protocol) = group.protocol.as_deref().filter(|_| group.protocol_type == CONSUMER) else {
-            return Self::Nothing;
-        };
+    /// Decodes and merges the members' subscriptions.
+    pub(super) fn decode<'a>(subscriptions: impl Iterator<Item = &'a [u8]>) -> Self {
         let mut topics = BTreeSet::new();
-        for member in group.members().values() {
-            let Some(member_topics) = subscribed_topics(member.subscription(protocol)) else { return Self::Unknown };
+        for encoded in subscriptions {
+            let Some(member_topics) = subscribed_topics(encoded) else { return Self::Unknown };
             topics.extend(member_topics);
         }
         Self::Topics(topics)

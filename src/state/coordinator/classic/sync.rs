@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
-use super::groups::{self, GroupUpdate};
+use super::groups;
 use super::join::GROUP_BYTES_MAX;
 use super::live::LiveGroup;
 use super::responses::{sync_error, sync_response};
-use crate::protocol::StrBytes;
+use super::update::GroupUpdate;
 use crate::protocol::messages::SyncGroupRequest;
+use crate::state::coordinator::members::classic_requests::has_protocol;
 use crate::state::coordinator::{Coordinator, Soft};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, MemberId};
@@ -102,12 +103,7 @@ impl LiveGroup {
             // fatal, so make the member rejoin instead.
             return Err(ErrorCode::RebalanceInProgress);
         }
-        let differs = |requested: Option<&StrBytes>, actual: Option<&str>| {
-            requested.is_some_and(|value| Some(&**value) != actual)
-        };
-        if differs(request.protocol_type.as_ref(), Some(&self.protocol_type))
-            || differs(request.protocol_name.as_ref(), self.protocol.as_deref())
-        {
+        if !has_protocol(request, &self.protocol_type, self.protocol.as_deref()) {
             return Err(ErrorCode::InconsistentGroupProtocol);
         }
         match self.state {

@@ -1,8 +1,8 @@
 //! Handles the timers of classic groups. An expiry is ignored if the timer was re-armed between firing and being
 //! processed.
 
-use super::groups::{self, GroupUpdate};
-use super::rebalance;
+use super::update::GroupUpdate;
+use super::{groups, rebalance};
 use crate::state::coordinator::{Coordinator, Soft, TimerKey};
 use crate::state::{Decision, Env};
 use crate::types::{GroupId, MemberId};

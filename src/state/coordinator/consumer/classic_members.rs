@@ -24,23 +24,36 @@ use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, SyncGroupRequest, SyncGroupResponse,
 };
+use crate::state::coordinator::members::classic_requests::{self, CONSUMER, MEMBER_ID_REQUIRED_SINCE};
 use crate::state::coordinator::members::config::group_config;
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::{static_members, timers};
-use crate::state::coordinator::{Coordinator, Record, Soft};
+use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TopicId, TopicName, TopicPartition};
 
-/// The protocol type of classic consumers.
-pub(in crate::state::coordinator) const PROTOCOL_TYPE: &str = "consumer";
-/// The first `JoinGroup` version in which a new dynamic member receives its id with `MEMBER_ID_REQUIRED` and must then
-/// join again with that id (KIP-394).
-const MEMBER_ID_REQUIRED_SINCE: i16 = 4;
-/// The first `JoinGroup` version with a rebalance timeout. Version 0 uses the session timeout instead.
-const REBALANCE_TIMEOUT_SINCE: i16 = 1;
+/// The reason a `JoinGroup` request did not add or update a member.
+pub(in crate::state::coordinator) enum JoinError {
+    /// The client must join again with this member id.
+    MemberIdRequired(String),
+    /// The response has this error code and no member id.
+    Rejected(ErrorCode),
+}
 
-/// The member id to put in the `JoinGroup` response, and either the response with its records or an error code.
-pub(in crate::state::coordinator) type JoinResult = (String, Result<(JoinGroupResponse, Vec<Record>), ErrorCode>);
+impl From<GroupError> for JoinError {
+    fn from(error: GroupError) -> Self {
+        Self::Rejected(error.code)
+    }
+}
+
+/// A member that uses the classic protocol, with what a classic group stores about it.
+pub(in crate::state::coordinator) struct ClassicMember<'a> {
+    pub(in crate::state::coordinator) member_id: &'a MemberId,
+    pub(in crate::state::coordinator) metadata: &'a ConsumerGroupMemberMetadataValue,
+    pub(in crate::state::coordinator) classic: &'a ClassicMemberMetadata,
+    /// All partitions that the member may still be reading, including those pending revocation, in encoded form.
+    pub(in crate::state::coordinator) assignment: Vec<u8>,
+}
 
 /// Handles `JoinGroup`: adds a classic member to the group, or advances its reconciliation.
 pub(in crate::state::coordinator) fn join(
@@ -48,48 +61,43 @@ pub(in crate::state::coordinator) fn join(
     soft: &mut Soft,
     env: &mut Env,
     context: &RequestContext<JoinGroupRequest>,
-) -> JoinResult {
+) -> Result<(JoinGroupResponse, Vec<Record>), JoinError> {
     let request = &context.request;
+    let instance_id = request.group_instance_id.as_deref();
     let is_id_generated = request.member_id.is_empty();
-    // Only `MEMBER_ID_REQUIRED` returns a member id. Other errors leave it empty.
-    let reject = |code| (String::new(), Err(code));
     let member_id = if is_id_generated { new_member_id(env) } else { request.member_id.to_string() };
-    if let Err(error) = check_size(group, env, &member_id, request.group_instance_id.as_deref()) {
-        return reject(error.code);
-    }
+    check_size(group, env, &member_id, instance_id)?;
     let Some(join) = parse_join(group, &env.image, context, &member_id) else {
-        return reject(ErrorCode::InconsistentGroupProtocol);
+        return Err(JoinError::Rejected(ErrorCode::InconsistentGroupProtocol));
     };
-    if is_id_generated && request.group_instance_id.is_none() && context.version >= MEMBER_ID_REQUIRED_SINCE {
-        return (member_id, Err(ErrorCode::MemberIdRequired));
+    if is_id_generated && instance_id.is_none() && context.version >= MEMBER_ID_REQUIRED_SINCE {
+        return Err(JoinError::MemberIdRequired(member_id));
     }
-    if !is_id_generated
-        && let Some(instance_id) = request.group_instance_id.as_deref()
-        && let Err(error) = static_members::check_not_fenced(&group.instances, instance_id, &member_id)
-    {
-        return reject(error.code);
+    if !is_id_generated && let Some(instance_id) = instance_id {
+        static_members::check_not_fenced(&group.instances, instance_id, &member_id)?;
     }
-    if !group.members.contains_key(&*member_id) && join.owned.as_ref().is_some_and(|owned| !owned.is_empty()) {
+    let owns_partitions = join.owned.as_ref().is_some_and(|owned| !owned.is_empty());
+    if owns_partitions && !group.members.contains_key(&*member_id) {
         // The member was fenced, and its partitions may have new owners. The error makes the member drop its partitions
         // before it rejoins.
-        return reject(ErrorCode::UnknownMemberId);
+        return Err(JoinError::Rejected(ErrorCode::UnknownMemberId));
     }
+
     let protocol = request.protocols.first().map(|protocol| protocol.name.clone());
     let group_id = GroupId::from(&*request.group_id);
-    let (heartbeat_response, records) = match update_member(soft, env, group_id.clone(), Some(group), &join) {
-        Ok(result) => result,
-        Err(error) => return reject(error.code),
-    };
+    let (heartbeat_response, records) = update_member(soft, env, group_id.clone(), Some(group), &join)?;
+
     // The member must send `SyncGroup` within its rebalance timeout.
     let rebalance = timers::rebalance(&group_id, &MemberId::from(&*member_id));
-    timers::arm(&mut soft.timers, rebalance, env.now, join.rebalance_timeout_ms.unwrap_or(0));
+    timers::arm(&mut soft.timers, rebalance, env.now, classic_requests::rebalance_timeout_ms(context));
+
     let response = message!(JoinGroupResponse {
         generation_id: heartbeat_response.member_epoch,
-        protocol_type: Some(PROTOCOL_TYPE.into()),
+        protocol_type: Some(CONSUMER.into()),
         protocol_name: protocol,
         member_id: member_id.as_str().into(),
     });
-    (member_id, Ok((response, records)))
+    Ok((response, records))
 }
 
 /// Parses a `JoinGroup` request. Returns `None` if the sender is not a consumer, its subscription is malformed, or it
@@ -101,8 +109,11 @@ fn parse_join(
     member_id: &str,
 ) -> Option<MemberRequest> {
     let request = &context.request;
-    let member_subscription =
-        subscription(&request.protocols.first()?.metadata).filter(|_| *request.protocol_type == *PROTOCOL_TYPE)?;
+    if *request.protocol_type != *CONSUMER {
+        return None;
+    }
+    let member_subscription = subscription(&request.protocols.first()?.metadata)?;
+
     // One protocol must be common to all classic members, or they could not form a group after a downgrade.
     let mut common_protocols: BTreeSet<&str> = request.protocols.iter().map(|protocol| &*protocol.name).collect();
     for other in group.members.values().filter_map(|metadata| metadata.classic_member_metadata.as_ref()) {
@@ -112,8 +123,7 @@ fn parse_join(
     if common_protocols.is_empty() {
         return None;
     }
-    let has_own_timeout = context.version >= REBALANCE_TIMEOUT_SINCE;
-    let timeout_ms = if has_own_timeout { request.rebalance_timeout_ms } else { request.session_timeout_ms };
+
     Some(MemberRequest {
         member_id: member_id.to_owned(),
         is_id_generated: request.member_id.is_empty(),
@@ -123,23 +133,16 @@ fn parse_join(
         client_id: context.client_id.clone(),
         authorizer: context.authorizer.clone(),
         client_host: context.client_host.clone(),
-        rebalance_timeout_ms: Some(timeout_ms),
+        rebalance_timeout_ms: Some(classic_requests::rebalance_timeout_ms(context)),
         topic_names: Some(member_subscription.topics.into_iter().map(TopicName::from).collect()),
         regex: Some(String::new()),
         server_assignor: None,
         owned: Some(partitions_by_id(&member_subscription.owned, image)),
-        classic: Some(classic_metadata(
-            request.session_timeout_ms,
-            request.protocols.iter().map(|protocol| (protocol.name.to_string(), protocol.metadata.to_vec())),
-        )),
+        classic: Some(ClassicMemberMetadata {
+            session_timeout_ms: request.session_timeout_ms,
+            supported_protocols: classic_requests::protocols(request),
+        }),
     })
-}
-
-fn classic_metadata(
-    session_timeout_ms: i32,
-    protocols: impl Iterator<Item = (String, Vec<u8>)>,
-) -> ClassicMemberMetadata {
-    ClassicMemberMetadata { session_timeout_ms, supported_protocols: protocols.collect() }
 }
 
 /// Converts partitions keyed by topic name to partitions keyed by topic id. Deleted topics are omitted.
@@ -178,32 +181,31 @@ pub(in crate::state::coordinator) fn sync(
     let instance_id = request.group_instance_id.as_deref();
     let (member_id, classic) = validate_member(group, &request.member_id, instance_id, request.generation_id)?;
     let protocol = classic.supported_protocols.first().map(|(name, _)| name.as_str());
-    let differs =
-        |requested: Option<&str>, expected: Option<&str>| requested.is_some_and(|value| Some(value) != expected);
-    if differs(request.protocol_type.as_deref(), Some(PROTOCOL_TYPE))
-        || differs(request.protocol_name.as_deref(), protocol)
-    {
+    if !classic_requests::has_protocol(request, CONSUMER, protocol) {
         return Err(ErrorCode::InconsistentGroupProtocol);
     }
+
     let group_id = GroupId::from(&*request.group_id);
-    let current = group.current.get(member_id);
     // A revoking member is always behind the assignment epoch, and needs this response to learn what to revoke.
     if group.epoch_of(member_id) < group.assignment_epoch() && !group.is_revoking(member_id) {
         arm_join_timeout(group, soft, env, &group_id, member_id);
         return Err(ErrorCode::RebalanceInProgress);
     }
+
     soft.timers.cancel(&timers::rebalance(&group_id, member_id));
     renew_session(soft, env, &group_id, member_id, classic);
     if must_rejoin(group, env, &group_id, member_id) {
         arm_join_timeout(group, soft, env, &group_id, member_id);
     }
+
+    let assignment = match group.current.get(member_id) {
+        Some(current) => encode_assignment(&current.assigned_partitions, classic, &env.image),
+        None => Vec::new(),
+    };
     Ok(message!(SyncGroupResponse {
-        protocol_type: Some(PROTOCOL_TYPE.into()),
+        protocol_type: Some(CONSUMER.into()),
         protocol_name: protocol.map(Into::into),
-        assignment: current
-            .map(|current| encode_assignment(&current.assigned_partitions, classic, &env.image))
-            .unwrap_or_default()
-            .into(),
+        assignment: assignment.into(),
     }))
 }
 
@@ -256,7 +258,8 @@ fn must_rejoin(group: &ConsumerGroup, env: &Env, group_id: &GroupId, member_id: 
         MemberState::Stable => false,
         MemberState::UnreleasedPartitions => {
             // Each rejoin interrupts the member, so wait until it can get all of its new partitions at once.
-            !group.target_of(member_id).is_some_and(|target| target.iter().any(is_unreleased))
+            let Some(target) = group.target_of(member_id) else { return true };
+            !target.iter().any(is_unreleased)
         }
         MemberState::UnrevokedPartitions | MemberState::Unknown => true,
     }
@@ -312,6 +315,7 @@ pub(in crate::state::coordinator) fn leave(
             Err(code) => codes.push(code),
         }
     }
+
     let mut remaining = Cow::Borrowed(group);
     let mut decision = Decision::empty();
     for member_id in &leaving {
@@ -356,7 +360,8 @@ pub(in crate::state::coordinator) fn reconciled_member_records(
         assigned_partitions: AssignedPartitions::at_epoch(assigned, epoch),
         ..initial_assignment()
     };
-    let (group, member) = (group_id.clone(), member_id.clone());
+    let group = group_id.clone();
+    let member = member_id.clone();
     [
         Record::ConsumerGroupMemberMetadata { group: group.clone(), member: member.clone(), value: Some(metadata) },
         target::member_record(group_id, member_id, assigned.clone()),
@@ -380,41 +385,49 @@ impl ConsumerGroup {
         }
         let subscribed = self.name_subscribers.keys().filter_map(|name| image.topic(name));
         let count: usize = subscribed.map(|topic| usize::try_from(topic.partition_count).unwrap_or(0)).sum();
-        (assigned.len() == count).then(|| topics.metadata_hash(image, &[], None))
+        if assigned.len() != count {
+            return None;
+        }
+        Some(topics.metadata_hash(image, &[], None))
     }
 
     /// Returns the group as it will be after `records`, provided that it still has members and all of them are classic.
     pub(in crate::state::coordinator) fn remaining_if_all_classic(&self, records: &[Record]) -> Option<Self> {
-        let non_classic_count = self.members.len() - self.classic_member_count;
-        let writes_classic_member = |record: &Record| match record {
-            Record::ConsumerGroupMemberMetadata { value, .. } => {
-                value.as_ref().is_some_and(|metadata| metadata.classic_member_metadata.is_some())
-            }
-            _ => false,
-        };
-        let removes_member =
-            |record: &&Record| matches!(record, Record::ConsumerGroupMemberMetadata { value: None, .. });
-        // Avoid cloning the group if the records cannot leave it with only classic members. The `max(1)` allows for a
-        // classic join that overwrites a non-classic member without writing a tombstone.
-        if non_classic_count > records.iter().filter(removes_member).count().max(1)
-            || (self.classic_member_count == 0 && !records.iter().any(writes_classic_member))
-        {
+        if !self.may_become_all_classic(records) {
             return None;
         }
         let mut remaining = self.clone();
         for record in records {
             remaining.apply(record);
         }
-        (remaining.classic_member_count > 0 && remaining.classic_member_count == remaining.members.len())
-            .then_some(remaining)
+        let is_all_classic = !remaining.is_empty() && remaining.classic_member_count == remaining.members.len();
+        is_all_classic.then_some(remaining)
     }
 
-    /// The classic members, each with its metadata and an encoded assignment. That assignment has all partitions that
-    /// the member may still be reading, including those pending revocation.
+    /// A cheap test that avoids cloning the group if `records` cannot leave it with only classic members.
+    fn may_become_all_classic(&self, records: &[Record]) -> bool {
+        let mut removed_count = 0;
+        let mut writes_classic_member = false;
+        for record in records {
+            let Record::ConsumerGroupMemberMetadata { value, .. } = record else { continue };
+            match value {
+                Some(metadata) => writes_classic_member |= metadata.classic_member_metadata.is_some(),
+                None => removed_count += 1,
+            }
+        }
+
+        // A classic join can overwrite one non-classic member without writing a tombstone.
+        let removed_count_max = usize::max(removed_count, 1);
+        let non_classic_count = self.members.len() - self.classic_member_count;
+        let has_classic_member = self.classic_member_count > 0 || writes_classic_member;
+        has_classic_member && non_classic_count <= removed_count_max
+    }
+
+    /// The members that use the classic protocol.
     pub(in crate::state::coordinator) fn classic_members(
         &self,
         image: &MetadataImage,
-    ) -> impl Iterator<Item = (&MemberId, &ConsumerGroupMemberMetadataValue, &ClassicMemberMetadata, Vec<u8>)> {
+    ) -> impl Iterator<Item = ClassicMember<'_>> {
         self.members.iter().filter_map(move |(member_id, metadata)| {
             let classic = metadata.classic_member_metadata.as_ref()?;
             let current = self.current.get(member_id).cloned().unwrap_or_else(initial_assignment);
@@ -422,7 +435,8 @@ impl ConsumerGroup {
             for (topic, partition, epoch) in current.partitions_pending_revocation.iter() {
                 held.insert(topic, partition, epoch);
             }
-            Some((member_id, metadata, classic, encode_assignment(&held, classic, image)))
+            let assignment = encode_assignment(&held, classic, image);
+            Some(ClassicMember { member_id, metadata, classic, assignment })
         })
     }
 }

@@ -55,13 +55,13 @@ fn member(
 }
 
 fn assignment(partitions: Option<&Partitions>, image: &MetadataImage) -> Assignment {
-    let topics =
-        partitions.into_iter().flat_map(|partitions| partitions.with_topics(image)).map(|(topic, partitions)| {
-            message!(TopicPartitions {
-                topic_id: wire_uuid(topic.id),
-                topic_name: topic.name.as_str().into(),
-                partitions: partitions
-            })
-        });
+    let Some(partitions) = partitions else { return Assignment::default() };
+    let topics = partitions.with_topics(image).map(|(topic, partitions)| {
+        message!(TopicPartitions {
+            topic_id: wire_uuid(topic.id),
+            topic_name: topic.name.as_str().into(),
+            partitions: partitions,
+        })
+    });
     message!(Assignment { topic_partitions: topics.collect() })
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::reconcile::MemberState;
-use super::records::ConsumerGroupCurrentMemberAssignmentValue;
-use super::{ConsumerGroup, ConsumerGroupState};
+use super::records::{ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue};
+use super::{ConsumerGroup, ConsumerGroupState, member};
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::Env;
@@ -13,10 +13,10 @@ use crate::state::coordinator::Soft;
 use crate::state::coordinator::members::config::group_config;
 use crate::state::coordinator::members::findings::{ClassicConsumers, Findings, NameSample};
 use crate::state::coordinator::members::history::History;
+use crate::state::coordinator::members::membership::Membership;
 use crate::state::coordinator::members::partitions::{PartitionEpochs, PartitionSet};
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;
-use crate::state::coordinator::stats::Membership;
 use crate::types::{GroupId, MemberId, TimestampMs, TopicId, TopicName};
 
 /// The explanation of a consumer group.
@@ -80,14 +80,16 @@ pub(in crate::state::coordinator) fn membership(group: &ConsumerGroup) -> Member
 pub(in crate::state::coordinator) fn findings(group: &ConsumerGroup, env: &Env) -> Findings {
     let topics = group.name_subscribers.keys().map(TopicName::as_str);
     let unmatched = group.resolved_regexes.iter().filter(|(_, resolved)| resolved.topics.is_empty());
-    let classic = group.members.values().filter(|member| member.classic_member_metadata.is_some());
-    let clients = classic.map(|member| (&member.client_id, &member.client_host));
     let mut findings = Findings {
         missing_topics: NameSample::missing(topics.clone(), &env.image),
         unmatched_regexes: unmatched.map(|(pattern, _)| &**pattern).collect(),
-        classic_consumers: (group.classic_member_count > 0).then(|| ClassicConsumers::new(clients, topics, &env.image)),
         ..Findings::default()
     };
+    if group.classic_member_count > 0 {
+        let classic = group.members.values().filter(|member| member.classic_member_metadata.is_some());
+        let clients = classic.map(|member| (&member.client_id, &member.client_host));
+        findings.classic_consumers = Some(ClassicConsumers::new(clients, topics, &env.image));
+    }
     if group.state() == ConsumerGroupState::Stable {
         let idle = group.current.iter().filter(|(_, current)| current.assigned_partitions.is_empty());
         findings.idle_members = idle.map(|(member_id, _)| member_id.as_str()).collect();
@@ -110,8 +112,8 @@ pub(in crate::state::coordinator) fn group(
         state: group.state(),
         epoch: group.epoch(),
         assignment_epoch: group.assignment_epoch(),
-        wait: (group.state() == ConsumerGroupState::Assigning).then(|| explainer.assignment_wait()),
-        members: explainer.members(),
+        wait: explainer.assignment_wait(),
+        members: group.members.iter().map(|(member_id, metadata)| explainer.member(member_id, metadata)).collect(),
         history: soft.consumers.get(group_id).map(|soft| soft.history.clone()).unwrap_or_default(),
     }
 }
@@ -125,34 +127,38 @@ struct Explainer<'a> {
 }
 
 impl Explainer<'_> {
-    fn assignment_wait(&self) -> AssignmentWait {
-        let (last, interval_ms) = (self.group.assignment_timestamp(), self.config.consumer_assignment_interval_ms);
-        if is_interval_over(last, interval_ms, self.env.wall()) {
-            return AssignmentWait::Heartbeat;
+    fn assignment_wait(&self) -> Option<AssignmentWait> {
+        if self.group.state() != ConsumerGroupState::Assigning {
+            return None;
         }
-        AssignmentWait::AssignmentInterval { until: self.env.timer_at(last.plus_ms(i64::from(interval_ms))) }
+        let assigned_at = self.group.assignment_timestamp();
+        let interval_ms = self.config.consumer_assignment_interval_ms;
+        if is_interval_over(assigned_at, interval_ms, self.env.wall()) {
+            return Some(AssignmentWait::Heartbeat);
+        }
+        let until = self.env.timer_at(assigned_at.plus_ms(i64::from(interval_ms)));
+        Some(AssignmentWait::AssignmentInterval { until })
     }
 
-    fn members(&self) -> Vec<ExplainedMember> {
-        let members = self.group.members.iter().map(|(member_id, metadata)| {
-            let current = self.group.current.get(member_id);
-            let wait = current.and_then(|current| self.reconciliation_wait(member_id, current));
-            let mut partitions = PartitionEpochs::default();
-            for (topic, partition, epoch) in current.into_iter().flat_map(|current| current.assigned_partitions.iter())
-            {
+    fn member(&self, member_id: &MemberId, metadata: &ConsumerGroupMemberMetadataValue) -> ExplainedMember {
+        let mut partitions = PartitionEpochs::default();
+        let mut waits = Vec::new();
+        if let Some(current) = self.group.current.get(member_id) {
+            for (topic, partition, epoch) in current.assigned_partitions.iter() {
                 partitions.insert(&self.topic_name(topic), partition, epoch);
             }
-            let epoch = self.group.epoch_of(member_id);
-            ExplainedMember {
-                member_id: member_id.clone(),
-                client_id: metadata.client_id.clone(),
-                client_host: metadata.client_host.clone(),
-                epoch,
-                partitions,
-                waits: wait.into_iter().chain(self.session_wait(member_id, epoch == LEAVE_STATIC_EPOCH)).collect(),
-            }
-        });
-        members.collect()
+            waits.extend(self.reconciliation_wait(member_id, current));
+        }
+        waits.extend(self.session_wait(member_id, metadata));
+
+        ExplainedMember {
+            member_id: member_id.clone(),
+            client_id: metadata.client_id.clone(),
+            client_host: metadata.client_host.clone(),
+            epoch: self.group.epoch_of(member_id),
+            partitions,
+            waits,
+        }
     }
 
     /// The condition that keeps a member from reaching its target assignment, if any.
@@ -176,24 +182,26 @@ impl Explainer<'_> {
         if state != MemberState::UnreleasedPartitions {
             return None;
         }
-        let assigned = &current.assigned_partitions;
-        let unreleased =
-            self.group.target_of(member_id)?.filter(|topic, partition| !assigned.contains(topic, partition));
+
+        let target = self.group.target_of(member_id)?;
+        let unreleased = target.filter(|topic, partition| !current.assigned_partitions.contains(topic, partition));
         let holders = unreleased.iter().flat_map(|(topic, partition)| self.group.holders.of(topic, partition));
         let holders = holders.filter(|holder| *holder != member_id).cloned().collect();
         Some(MemberWait::Release { partitions: self.by_topic_name(unreleased.iter()), holders })
     }
 
     /// Reports a member that has left temporarily or missed its recent heartbeats.
-    fn session_wait(&self, member_id: &MemberId, has_left: bool) -> Option<MemberWait> {
+    fn session_wait(&self, member_id: &MemberId, metadata: &ConsumerGroupMemberMetadataValue) -> Option<MemberWait> {
         let fenced_at = self.soft.timers.deadline(&timers::session(self.group_id, member_id))?;
-        if has_left {
+        if self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
             return Some(MemberWait::LeftTemporarily { fenced_at });
         }
-        let classic = self.group.members.get(member_id).and_then(|member| member.classic_member_metadata.as_ref());
-        let (session_ms, heartbeat_ms) = match classic.map(|classic| classic.session_timeout_ms) {
-            Some(session_ms) => (session_ms, session_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION),
-            None => (self.config.consumer_session_timeout_ms, self.config.consumer_heartbeat_interval_ms),
+
+        let session_ms = member::session_timeout_ms(metadata, &self.config);
+        let heartbeat_ms = if metadata.classic_member_metadata.is_some() {
+            session_ms / timers::CLASSIC_HEARTBEATS_PER_SESSION
+        } else {
+            self.config.consumer_heartbeat_interval_ms
         };
         let last_heartbeat_at = timers::last_heartbeat_if_overdue(self.env.now, fenced_at, session_ms, heartbeat_ms)?;
         Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
@@ -205,7 +213,9 @@ impl Explainer<'_> {
 
     /// The topic's name, or its id if the topic has been deleted.
     fn topic_name(&self, topic: &TopicId) -> Arc<str> {
-        let name = self.env.image.topic_name(*topic);
-        name.map_or_else(|| topic.to_string().into(), |name| name.as_str().into())
+        match self.env.image.topic_name(*topic) {
+            Some(name) => name.as_str().into(),
+            None => topic.to_string().into(),
+        }
     }
 }

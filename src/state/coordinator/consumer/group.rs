@@ -140,6 +140,12 @@ impl ConsumerGroup {
         self.members.get(member_id).is_some_and(|metadata| metadata.classic_member_metadata.is_some())
     }
 
+    /// Whether the member has partitions whose revocation it has not acknowledged.
+    pub(super) fn is_revoking(&self, member_id: &MemberId) -> bool {
+        let state = self.current.get(member_id).map(|current| MemberState::from_byte(current.state));
+        state == Some(MemberState::UnrevokedPartitions)
+    }
+
     /// The member epoch, or 0 if the member has none yet.
     pub(in crate::state::coordinator) fn epoch_of(&self, member_id: &str) -> i32 {
         self.current.get(member_id).map_or(0, |current| current.member_epoch)

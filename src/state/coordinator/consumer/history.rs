@@ -4,7 +4,7 @@ use super::ConsumerGroup;
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry, Trigger, member_cause, truncated_id};
 use crate::state::coordinator::{Coordinator, GroupKind, GroupType, Record, Soft};
-use crate::types::TimestampMs;
+use crate::types::{MemberId, TimestampMs};
 
 /// Adds a history entry if the decision affects the whole group. Must be called before the records are applied.
 pub(in crate::state::coordinator) fn record_decision(
@@ -32,8 +32,11 @@ fn history_entry(
     trigger: Trigger,
     records: &[Record],
 ) -> Option<HistoryEntry> {
-    let (mut removed_member, mut written_member, mut temporary_leave) = (None, None, None);
-    let (mut group_metadata, mut is_assigned) = (None, false);
+    let mut removed_member = None;
+    let mut written_member = None;
+    let mut temporary_leave = None;
+    let mut group_metadata = None;
+    let mut is_assigned = false;
     for record in records {
         match record {
             Record::ConsumerGroupMemberMetadata { member, value: None, .. } => removed_member = Some(member),
@@ -54,12 +57,13 @@ fn history_entry(
     if group_metadata.is_none() && !is_assigned && temporary_leave.is_none() {
         return None;
     }
-    let cause = temporary_leave
-        .or_else(|| member_cause(trigger, removed_member, written_member, |member| group.members.contains_key(member)));
-    let mut causes: Vec<Cause> = cause.into_iter().collect();
-    if causes.is_empty() {
-        causes.push(if group_metadata.is_some() { Cause::TopicsChanged } else { Cause::AssignmentDue });
-    }
+
+    let was_member = |member: &MemberId| group.members.contains_key(member);
+    let cause = match temporary_leave.or_else(|| member_cause(trigger, removed_member, written_member, was_member)) {
+        Some(cause) => cause,
+        None if group_metadata.is_some() => Cause::TopicsChanged,
+        None => Cause::AssignmentDue,
+    };
     let epoch = group_metadata.map_or(group.epoch(), |group_metadata| group_metadata.epoch);
-    Some(HistoryEntry { at: now, epoch, causes, is_assigned })
+    Some(HistoryEntry { at: now, epoch, causes: vec![cause], is_assigned })
 }

@@ -42,10 +42,12 @@ impl ConsumerGroup {
         require(self.assignment_epoch() <= self.epoch(), "the assignment epoch is at most the group epoch")?;
         check_no_orphans(&self.members, &self.member_targets)?;
         check_no_orphans(&self.members, &self.current)?;
+
         let static_members = self.members.values().filter(|metadata| metadata.instance_id.is_some());
         require(static_members.count() == self.instances.len(), "each instance id belongs to one member")?;
         let is_used = |pattern| self.regex_subscribers.contains_key(pattern);
         require(self.resolved_regexes.keys().all(is_used), "each resolved regex has a subscriber")?;
+
         let mut claim_count = 0;
         for current in self.current.values() {
             require(current.member_epoch <= self.assignment_epoch(), "no member is ahead of the target assignment")?;

@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use super::group::{initial_assignment, initial_metadata};
-use super::heartbeat::records::tombstones;
-use super::member::MemberRequest;
+use super::group::initial_assignment;
+use super::member::{MemberRequest, tombstones};
 use super::reconcile::MemberState;
 use super::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMetadataValue, ConsumerGroupTargetAssignmentMetadataValue,
@@ -61,18 +60,20 @@ pub(super) fn fence_member(
     let is_last = group.members.len() == 1;
     let metadata = group.members.get(member_id);
     let mut records = Vec::from(tombstones(group_id, member_id));
-    let pattern = metadata.and_then(|metadata| metadata.subscribed_topic_regex.as_deref());
-    if let Some(pattern) = pattern.filter(|pattern| group.regex_subscribers.get(*pattern) == Some(&1)) {
+
+    if let Some(pattern) = metadata.and_then(|metadata| metadata.subscribed_topic_regex.as_deref())
+        && group.regex_subscribers.get(pattern) == Some(&1)
+    {
         if let Some(soft_group) = soft.consumers.get_mut(group_id) {
             soft_group.regex_versions.remove(pattern);
         }
         let pattern = Arc::from(pattern);
         records.push(Record::ConsumerGroupRegularExpression { group: group_id.clone(), pattern, value: None });
     }
-    let epoch = group.metadata.clone().unwrap_or_else(initial_metadata).epoch.saturating_add(1);
-    let removed_members: Vec<_> = metadata.into_iter().collect();
-    let metadata_hash =
-        SubscribedTopics { group, resolved_regex: None }.metadata_hash(&env.image, &removed_members, None);
+
+    let epoch = group.epoch().saturating_add(1);
+    let topics = SubscribedTopics { group, resolved_regex: None };
+    let metadata_hash = topics.metadata_hash(&env.image, metadata.as_slice(), None);
     records.push(Record::ConsumerGroupMetadata {
         group: group_id.clone(),
         value: Some(ConsumerGroupMetadataValue { epoch, metadata_hash }),

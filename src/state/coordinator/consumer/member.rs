@@ -11,10 +11,9 @@ use crate::config::GroupConfig;
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::protocol::topic_id;
 use crate::state::RequestContext;
-use crate::types::{Authorizer, TopicName};
-
-/// The value on the wire when a request omits the rebalance timeout.
-pub(super) const NO_REBALANCE_TIMEOUT: i32 = -1;
+use crate::state::coordinator::Record;
+use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
+use crate::types::{Authorizer, GroupId, MemberId, TopicName};
 
 /// The contents of a `ConsumerGroupHeartbeat` or a classic `JoinGroup` request. Except in `classic`, `None` means that
 /// the request omits the field and the value is unchanged.
@@ -52,6 +51,10 @@ impl MemberRequest {
             }
             owned
         });
+        let rebalance_timeout_ms = match request.rebalance_timeout_ms {
+            NO_REBALANCE_TIMEOUT => None,
+            timeout_ms => Some(timeout_ms),
+        };
         Self {
             member_id: request.member_id.to_string(),
             is_id_generated: request.member_id.is_empty(),
@@ -61,7 +64,7 @@ impl MemberRequest {
             client_id: Arc::clone(&context.client_id),
             client_host: Arc::clone(&context.client_host),
             authorizer: context.authorizer.clone(),
-            rebalance_timeout_ms: Some(request.rebalance_timeout_ms).filter(|ms| *ms != NO_REBALANCE_TIMEOUT),
+            rebalance_timeout_ms,
             topic_names: names.map(|names| names.iter().map(|name| TopicName::from(&**name)).collect()),
             regex: request.subscribed_topic_regex.as_deref().map(str::to_owned),
             server_assignor: request.server_assignor.as_deref().map(str::to_owned),
@@ -111,14 +114,18 @@ pub(super) fn updated_metadata(
     if *request.client_host != *stored.client_host {
         next.to_mut().client_host = request.client_host.to_string();
     }
-    if let Some(timeout_ms) = request.rebalance_timeout_ms.filter(|ms| *ms != stored.rebalance_timeout_ms) {
+    if let Some(timeout_ms) = request.rebalance_timeout_ms
+        && timeout_ms != stored.rebalance_timeout_ms
+    {
         next.to_mut().rebalance_timeout_ms = timeout_ms;
     }
-    if let Some(names) = request.topic_names.as_ref().filter(|names| **names != stored.subscribed_topic_names) {
+    if let Some(names) = &request.topic_names
+        && *names != stored.subscribed_topic_names
+    {
         next.to_mut().subscribed_topic_names.clone_from(names);
     }
     if let Some(pattern) = request.regex.as_ref() {
-        let pattern = Some(pattern).filter(|pattern| !pattern.is_empty());
+        let pattern = if pattern.is_empty() { None } else { Some(pattern) };
         if pattern != stored.subscribed_topic_regex.as_ref() {
             next.to_mut().subscribed_topic_regex = pattern.cloned();
         }
@@ -148,4 +155,15 @@ pub(super) fn changes_subscription(
 ) -> bool {
     before.subscribed_topic_names != after.subscribed_topic_names
         || before.subscribed_topic_regex != after.subscribed_topic_regex
+}
+
+/// The tombstones that delete all of a member's records.
+pub(super) fn tombstones(group_id: &GroupId, member_id: &MemberId) -> [Record; 3] {
+    let group = group_id.clone();
+    let member = member_id.clone();
+    [
+        Record::ConsumerGroupCurrentMemberAssignment { group: group.clone(), member: member.clone(), value: None },
+        Record::ConsumerGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value: None },
+        Record::ConsumerGroupMemberMetadata { group, member, value: None },
+    ]
 }

@@ -94,8 +94,12 @@ fn next_assignment(step: &ReconcileStep<'_>, epoch: i32) -> ConsumerGroupCurrent
             partitions_pending_revocation: to_revoke,
         };
     }
+
     let mut state = MemberState::Stable;
-    for (topic, partition) in target.iter().filter(|(topic, partition)| !assigned.contains(topic, *partition)) {
+    for (topic, partition) in target.iter() {
+        if assigned.contains(topic, partition) {
+            continue;
+        }
         if (step.is_held_by_other)(*topic, partition) {
             state = MemberState::UnreleasedPartitions;
         } else {

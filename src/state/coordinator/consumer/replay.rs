@@ -6,13 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::group::{ConsumerGroup, initial_assignment};
-use super::heartbeat::records::tombstones;
+use super::member::tombstones;
 use super::reconcile::MemberState;
 use super::records::ConsumerGroupCurrentMemberAssignmentValue;
 use crate::state::coordinator::Record;
-use crate::state::coordinator::group::put;
+use crate::state::coordinator::members::replay::put;
 use crate::state::coordinator::members::static_members;
-use crate::types::{GroupId, MemberId};
+use crate::types::{GroupId, MemberId, TopicId};
 
 impl ConsumerGroup {
     /// Applies a consumer group record.
@@ -42,19 +42,17 @@ impl ConsumerGroup {
 
     /// The tombstones that delete all of the group's records.
     pub(in crate::state::coordinator) fn tombstones(&self, group_id: &GroupId) -> Vec<Record> {
-        let group = || group_id.clone();
         let members: BTreeSet<&MemberId> =
             self.members.keys().chain(self.member_targets.keys()).chain(self.current.keys()).collect();
-        let mut records: Vec<Record> =
-            members.into_iter().flat_map(|member_id| tombstones(group_id, member_id)).collect();
-        let regexes = self.resolved_regexes.keys().cloned();
-        records.extend(regexes.map(|pattern| Record::ConsumerGroupRegularExpression {
-            group: group(),
-            pattern,
-            value: None,
-        }));
-        records.push(Record::ConsumerGroupTargetAssignmentMetadata { group: group(), value: None });
-        records.push(Record::ConsumerGroupMetadata { group: group(), value: None });
+        let mut records = Vec::new();
+        for member_id in members {
+            records.extend(tombstones(group_id, member_id));
+        }
+        for pattern in self.resolved_regexes.keys().cloned() {
+            records.push(Record::ConsumerGroupRegularExpression { group: group_id.clone(), pattern, value: None });
+        }
+        records.push(Record::ConsumerGroupTargetAssignmentMetadata { group: group_id.clone(), value: None });
+        records.push(Record::ConsumerGroupMetadata { group: group_id.clone(), value: None });
         records
     }
 
@@ -96,25 +94,22 @@ impl ConsumerGroup {
 }
 
 /// The member's assigned partitions and its partitions pending revocation.
-fn held_partitions(
-    current: &ConsumerGroupCurrentMemberAssignmentValue,
-) -> impl Iterator<Item = (&crate::types::TopicId, i32, i32)> {
+fn held_partitions(current: &ConsumerGroupCurrentMemberAssignmentValue) -> impl Iterator<Item = (&TopicId, i32, i32)> {
     current.assigned_partitions.iter().chain(current.partitions_pending_revocation.iter())
 }
 
 /// The member epoch, if the member is in the `Stable` state.
 fn reconciled_epoch(current: Option<&ConsumerGroupCurrentMemberAssignmentValue>) -> Option<i32> {
-    let (state, epoch) = match current {
-        Some(current) => (current.state, current.member_epoch),
-        None => (initial_assignment().state, initial_assignment().member_epoch),
-    };
-    (state == MemberState::Stable.to_byte()).then_some(epoch)
+    let Some(current) = current else { return reconciled_epoch(Some(&initial_assignment())) };
+    let is_stable = current.state == MemberState::Stable.to_byte();
+    is_stable.then_some(current.member_epoch)
 }
 
 fn increment<K: Ord + Clone>(counts: &mut BTreeMap<K, usize>, key: &K) {
-    match counts.get_mut(key) {
-        Some(count) => *count += 1,
-        None => drop(counts.insert(key.clone(), 1)),
+    if let Some(count) = counts.get_mut(key) {
+        *count += 1;
+    } else {
+        counts.insert(key.clone(), 1);
     }
 }
 

@@ -11,8 +11,16 @@ use crate::types::Lsn;
 pub(crate) struct SoftGroup {
     /// The topics version that the group's metadata hash was last checked against.
     pub(super) topics_version: Option<u64>,
-    /// For each subscription regex, the topics version and the newest ACL version that it was resolved against.
-    pub(super) regex_versions: BTreeMap<Arc<str>, (u64, Option<Lsn>)>,
+    /// What each subscription regex was last resolved against.
+    pub(super) regex_versions: BTreeMap<Arc<str>, RegexVersions>,
     /// Recent decisions about the group.
     pub(in crate::state::coordinator) history: History,
+}
+
+/// The versions of the metadata that a regex was resolved against.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RegexVersions {
+    pub(super) topics_version: u64,
+    /// The newest ACL version that any of its subscribers has had.
+    pub(super) acls_lsn: Option<Lsn>,
 }

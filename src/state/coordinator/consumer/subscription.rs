@@ -19,7 +19,8 @@ pub(super) struct SubscribedTopics<'a> {
 impl<'a> SubscribedTopics<'a> {
     /// The topics that match a subscription regex.
     fn of_regex(self, pattern: &str) -> Option<&'a BTreeSet<TopicName>> {
-        if let Some(resolved) = self.resolved_regex.filter(|regex| *regex.pattern == *pattern)
+        if let Some(resolved) = self.resolved_regex
+            && *resolved.pattern == *pattern
             && let Some(next) = &resolved.next
         {
             return Some(&next.topics);
@@ -45,9 +46,11 @@ impl<'a> SubscribedTopics<'a> {
         topic: TopicId,
     ) -> bool {
         let Some(name) = image.topic_name(topic) else { return false };
-        let pattern = metadata.subscribed_topic_regex.as_deref();
-        metadata.subscribed_topic_names.contains(name)
-            || pattern.and_then(|pattern| self.of_regex(pattern)).is_some_and(|topics| topics.contains(name))
+        if metadata.subscribed_topic_names.contains(name) {
+            return true;
+        }
+        let Some(pattern) = &metadata.subscribed_topic_regex else { return false };
+        self.of_regex(pattern).is_some_and(|topics| topics.contains(name))
     }
 
     /// Hashes the existing topics that the group subscribes to, as if `removed_members` had left and `added_member` had
@@ -58,20 +61,24 @@ impl<'a> SubscribedTopics<'a> {
         removed_members: &[&ConsumerGroupMemberMetadataValue],
         added_member: Option<&'a ConsumerGroupMemberMetadataValue>,
     ) -> i64 {
-        let has_other_subscribers = |count: usize, subscribes: &dyn Fn(&ConsumerGroupMemberMetadataValue) -> bool| {
-            count > removed_members.iter().filter(|metadata| subscribes(metadata)).count()
-        };
-        let names = self.group.name_subscribers.iter();
-        let names = names.filter(|(name, count)| {
-            has_other_subscribers(**count, &|metadata| metadata.subscribed_topic_names.contains(*name))
-        });
-        let mut topics: BTreeSet<&TopicName> = names.map(|(name, _)| name).collect();
-        for (pattern, count) in &self.group.regex_subscribers {
-            if has_other_subscribers(*count, &|metadata| metadata.subscribed_topic_regex.as_deref() == Some(pattern)) {
+        let mut topics: BTreeSet<&TopicName> = BTreeSet::new();
+        for (name, subscriber_count) in &self.group.name_subscribers {
+            let leaving = removed_members.iter().filter(|member| member.subscribed_topic_names.contains(name));
+            if *subscriber_count > leaving.count() {
+                topics.insert(name);
+            }
+        }
+        for (pattern, subscriber_count) in &self.group.regex_subscribers {
+            let leaving =
+                removed_members.iter().filter(|member| member.subscribed_topic_regex.as_deref() == Some(pattern));
+            if *subscriber_count > leaving.count() {
                 topics.extend(self.of_regex(pattern).into_iter().flatten());
             }
         }
-        topics.extend(added_member.into_iter().flat_map(|metadata| self.of_member(metadata)));
+        if let Some(member) = added_member {
+            topics.extend(self.of_member(member));
+        }
+
         metadata_hash(topics.into_iter().filter_map(|name| image.topic(name)).map(AsRef::as_ref))
     }
 }

@@ -12,19 +12,18 @@ use regex::bytes::Regex;
 
 use super::ConsumerGroup;
 use super::records::ConsumerGroupRegularExpressionValue;
-use super::soft::SoftGroup;
+use super::soft::{RegexVersions, SoftGroup};
 use crate::protocol::re2::{self, RegexError, Subject};
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::GroupError;
-use crate::types::{Authorizer, ErrorCode, Lsn, MetadataImage, TopicName};
+use crate::types::{Authorizer, ErrorCode, MetadataImage, TopicName};
 
 /// The result of matching a subscription regex against the current topics.
 #[derive(Debug)]
 pub(super) struct ResolvedRegex {
     pub(super) pattern: Arc<str>,
-    /// The newest ACL version that the regex has been resolved against.
-    pub(super) acls_lsn: Option<Lsn>,
+    pub(super) versions: RegexVersions,
     /// The new record value, if the matching topics differ from the stored ones.
     pub(super) next: Option<ConsumerGroupRegularExpressionValue>,
 }
@@ -42,32 +41,31 @@ pub(super) fn resolve_if_stale(
     let resolved_versions = soft.and_then(|soft| soft.regex_versions.get(pattern));
     // Members can have different ACL versions: for example, a member that is allowed everything has `None`. Keep the
     // newest version seen so far, or such members would keep finding each other's result stale and overwriting it.
-    let acls_lsn = authorizer.acl_lsn().max(resolved_versions.and_then(|(_, lsn)| *lsn));
-    if stored.is_some() && resolved_versions == Some(&(env.image.topics_version, acls_lsn)) {
+    let acls_lsn = authorizer.acl_lsn().max(resolved_versions.and_then(|versions| versions.acls_lsn));
+    let versions = RegexVersions { topics_version: env.image.topics_version, acls_lsn };
+    if stored.is_some() && resolved_versions == Some(&versions) {
         return Ok(None);
     }
+
     let topics = match re2::compile(pattern, Subject::TopicName) {
         Ok(regex) => matching_topics(&regex, &env.image, authorizer),
         // The regex is already in use and was valid when it was stored, so keep the stored result.
         Err(_) if stored.is_some() => return Ok(None),
         Err(reason) => return Err(invalid_regex(pattern, reason)),
     };
+
     let topics_changed = stored.is_none_or(|stored| stored.topics != topics);
-    let value = || ConsumerGroupRegularExpressionValue {
+    let next = topics_changed.then(|| ConsumerGroupRegularExpressionValue {
         topics,
         version: i64::try_from(env.image.lsn.0).unwrap_or(i64::MAX),
         timestamp: env.wall(),
-    };
-    Ok(Some(ResolvedRegex { pattern: pattern.into(), acls_lsn, next: topics_changed.then(value) }))
+    });
+    Ok(Some(ResolvedRegex { pattern: pattern.into(), versions, next }))
 }
 
 fn matching_topics(regex: &Regex, image: &MetadataImage, authorizer: &Authorizer) -> BTreeSet<TopicName> {
-    image
-        .topics
-        .keys()
-        .filter(|name| regex.is_match(name.as_bytes()) && authorizer.can_describe_topic(name))
-        .cloned()
-        .collect()
+    let is_visible_match = |name: &&TopicName| regex.is_match(name.as_bytes()) && authorizer.can_describe_topic(name);
+    image.topics.keys().filter(is_visible_match).cloned().collect()
 }
 
 fn invalid_regex(pattern: &str, reason: RegexError) -> GroupError {

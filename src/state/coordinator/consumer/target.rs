@@ -1,6 +1,6 @@
 //! Builds the assignor's input and the records of a new target assignment (Kafka's `TargetAssignmentBuilder`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Partitions;
@@ -13,8 +13,12 @@ use super::subscription::SubscribedTopics;
 use crate::state::coordinator::Record;
 use crate::types::{GroupId, MemberId, MetadataImage, TopicId};
 
-/// A member to assign partitions to: its metadata and its previous target assignment.
-pub(super) type Candidate<'a> = (&'a ConsumerGroupMemberMetadataValue, Option<&'a Partitions>);
+/// A member to assign partitions to.
+pub(super) struct Candidate<'a> {
+    pub(super) metadata: &'a ConsumerGroupMemberMetadataValue,
+    /// The member's previous target assignment.
+    pub(super) target: Option<&'a Partitions>,
+}
 
 /// Builds the assignor's input. Topics that do not exist are omitted.
 pub(super) fn spec<'a>(
@@ -25,15 +29,15 @@ pub(super) fn spec<'a>(
     let mut spec = GroupSpec::default();
     // Most members have the same subscription, so members with equal subscriptions share one topic set.
     let mut topic_sets = BTreeMap::new();
-    for (member_id, (metadata, target)) in candidates {
+    for (member_id, Candidate { metadata, target }) in candidates {
         let key = (&metadata.subscribed_topic_names, &metadata.subscribed_topic_regex);
         let subscribed = topic_sets.entry(key).or_insert_with(|| {
-            let existing = topics.of_member(metadata).filter_map(|name| image.topic(name));
-            let ids = existing.map(|topic| {
+            let mut topic_ids = BTreeSet::new();
+            for topic in topics.of_member(metadata).filter_map(|name| image.topic(name)) {
                 spec.topics.insert(topic.id, topic.partition_count);
-                topic.id
-            });
-            Arc::new(ids.collect())
+                topic_ids.insert(topic.id);
+            }
+            Arc::new(topic_ids)
         });
         let member = MemberSpec {
             instance_id: metadata.instance_id.as_deref(),
@@ -69,11 +73,14 @@ pub(super) fn records<'a>(
     stored: impl Fn(&MemberId) -> Option<&'a Partitions>,
     metadata: &ConsumerGroupTargetAssignmentMetadataValue,
 ) -> Vec<Record> {
-    let changed = targets.iter().filter(|(member_id, partitions)| stored(member_id) != Some(*partitions));
-    let mut records: Vec<Record> =
-        changed.map(|(member_id, partitions)| member_record(group_id, member_id, partitions.clone())).collect();
-    records
-        .push(Record::ConsumerGroupTargetAssignmentMetadata { group: group_id.clone(), value: Some(metadata.clone()) });
+    let mut records = Vec::new();
+    for (member_id, partitions) in targets {
+        if stored(member_id) != Some(partitions) {
+            records.push(member_record(group_id, member_id, partitions.clone()));
+        }
+    }
+    let value = Some(metadata.clone());
+    records.push(Record::ConsumerGroupTargetAssignmentMetadata { group: group_id.clone(), value });
     records
 }
 

@@ -2,13 +2,12 @@
 //! load.
 
 use super::member::session_timeout_ms;
-use super::reconcile::MemberState;
 use super::{ConsumerGroup, leave};
 use crate::state::coordinator::members::config::group_config;
 use crate::state::coordinator::members::timers::{arm, cancel_member, rebalance, session};
 use crate::state::coordinator::{Coordinator, Soft, TimerKey};
 use crate::state::{Decision, Env};
-use crate::types::{GroupId, MemberId};
+use crate::types::GroupId;
 
 /// Arms the timers of a group that was just loaded.
 pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &ConsumerGroup) {
@@ -50,12 +49,4 @@ pub(in crate::state::coordinator) fn fence_on_timeout(
         return Decision::empty();
     }
     Decision { records: leave::fence_member(group, soft, env, group_id, member_id), ..Decision::empty() }
-}
-
-impl ConsumerGroup {
-    /// Whether the member has partitions whose revocation it has not acknowledged.
-    pub(super) fn is_revoking(&self, member_id: &MemberId) -> bool {
-        let state = self.current.get(member_id).map(|current| MemberState::from_byte(current.state));
-        state == Some(MemberState::UnrevokedPartitions)
-    }
 }

@@ -8,13 +8,14 @@ use crate::protocol::consumer::{assigned_partitions, has_user_data, subscription
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::state::coordinator::classic::records::{GroupMetadataValue, MemberMetadata};
 use crate::state::coordinator::consumer::classic_members::{
-    PROTOCOL_TYPE, partitions_by_id, reconciled_member_records,
+    ClassicMember, partitions_by_id, reconciled_member_records,
 };
 use crate::state::coordinator::consumer::records::{
     ClassicMemberMetadata, ConsumerGroupMemberMetadataValue, ConsumerGroupMetadataValue,
     ConsumerGroupTargetAssignmentMetadataValue,
 };
 use crate::state::coordinator::consumer::{self, ConsumerGroup, ConsumerGroupState, Partitions};
+use crate::state::coordinator::members::classic_requests::CONSUMER;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
 use crate::state::coordinator::{ClassicGroupState, Coordinator, GroupError, GroupKind, Record, Soft, classic};
 use crate::state::{Decision, Env, RequestContext};
@@ -80,7 +81,7 @@ pub(super) fn upgrade(
 fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(ConsumerGroup, Vec<Record>), &'static str> {
     let live_group = soft.classic.get(group_id).ok_or(NOT_CONSUMER_PROTOCOL)?;
     let stored = live_group.to_record();
-    if stored.protocol_type != PROTOCOL_TYPE {
+    if stored.protocol_type != CONSUMER {
         return Err(NOT_CONSUMER_PROTOCOL);
     }
     if !MigrationPolicy::of(&env.config).upgrades {
@@ -90,6 +91,7 @@ fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(Cons
     if stored.members.len() > size_max {
         return Err("the group size exceeds the consumer group maximum size (group.consumer.max.size)");
     }
+
     let epoch = stored.generation.max(FIRST_EPOCH);
     let mut records = Vec::new();
     for member in &stored.members {
@@ -101,11 +103,11 @@ fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(Cons
     for record in &records {
         group.apply(record);
     }
+
     // If the group is stable and fully assigned, store the current metadata hash of its subscribed topics, so that a
-    // static member can change its protocol without a new assignment. A hash
-    // of 0 forces a new assignment.
+    // static member can change its protocol without a new assignment. A hash of 0 forces a new assignment.
     let is_stable = soft.classic.state_of(group_id) == ClassicGroupState::Stable;
-    let metadata_hash = group.hash_if_fully_assigned(&env.image).filter(|_| is_stable).unwrap_or(0);
+    let metadata_hash = if is_stable { group.hash_if_fully_assigned(&env.image).unwrap_or(0) } else { 0 };
     let group_records = [
         Record::ConsumerGroupMetadata {
             group: group_id.clone(),
@@ -183,29 +185,16 @@ pub(in crate::state::coordinator) fn downgrade(
     let is_member_record = |record: &&Record| matches!(record, Record::ConsumerGroupMemberMetadata { .. });
     let Some(group_id) = records.iter().find(is_member_record).map(|record| record.group().clone()) else { return };
     let Some(GroupKind::Consumer(group)) = coordinator.groups.get(&group_id).map(|group| &group.kind) else { return };
-    let Some(remaining) =
-        group.remaining_if_all_classic(records).filter(|_| MigrationPolicy::of(&env.config).downgrades)
-    else {
+    let Some(remaining) = group.remaining_if_all_classic(records) else { return };
+    if !MigrationPolicy::of(&env.config).downgrades {
         return;
-    };
-    let members =
-        remaining.classic_members(&env.image).map(|(member_id, metadata, classic, assignment)| MemberMetadata {
-            member_id: member_id.clone(),
-            group_instance_id: metadata.instance_id.clone(),
-            client_id: metadata.client_id.clone(),
-            client_host: metadata.client_host.clone(),
-            rebalance_timeout: metadata.rebalance_timeout_ms,
-            session_timeout: classic.session_timeout_ms,
-            supported_protocols: classic.supported_protocols.clone(),
-            assignment,
-        });
-    let members: Vec<MemberMetadata> = members.collect();
+    }
+    let members: Vec<MemberMetadata> = remaining.classic_members(&env.image).map(to_classic_member).collect();
     if members.len() > usize::try_from(env.config.group_max_size).unwrap_or(usize::MAX) {
         return;
     }
-    let is_supported_by_all = |name: &String| members.iter().all(|member| protocol_metadata(member, name).is_some());
-    let mut offered = members.iter().flat_map(|member| &member.supported_protocols).map(|(name, _)| name);
-    let protocol = offered.find(|name| is_supported_by_all(name)).cloned();
+
+    let protocol = first_common_protocol(&members);
     // In a consumer group, each classic member uses the first protocol in its own list. The assignment can be kept only
     // if every member already uses the protocol selected for the classic group.
     let uses_protocol =
@@ -213,21 +202,44 @@ pub(in crate::state::coordinator) fn downgrade(
     let keeps_assignment = remaining.epoch() == group.epoch()
         && remaining.state() == ConsumerGroupState::Stable
         && members.iter().all(uses_protocol);
+    // Omitting the leader makes the group rebalance, even after a restart.
+    let leader = if keeps_assignment { members.first().map(|member| member.member_id.clone()) } else { None };
     let member_epochs: BTreeMap<_, _> =
         members.iter().map(|member| (member.member_id.clone(), remaining.epoch_of(&member.member_id))).collect();
     let value = GroupMetadataValue {
-        protocol_type: PROTOCOL_TYPE.to_owned(),
+        protocol_type: CONSUMER.to_owned(),
         // Start from the group epoch before `records`. If a leave caused the downgrade, it bumped the epoch, but no
         // member has seen the new value.
         generation: member_epochs.values().copied().fold(group.epoch(), i32::max),
         protocol,
-        // Omitting the leader makes the group rebalance, even after a restart.
-        leader: members.first().filter(|_| keeps_assignment).map(|member| member.member_id.clone()),
+        leader,
         current_state_timestamp: env.wall(),
         members,
     };
+
     *records = group.tombstones(&group_id);
     consumer::timers::clear_group(soft, &group_id, group);
     classic::groups::load_downgraded(coordinator, soft, env, &group_id, &value, member_epochs);
     records.push(Record::GroupMetadata { group: group_id, value: Some(value) });
+}
+
+fn to_classic_member(member: ClassicMember<'_>) -> MemberMetadata {
+    let ClassicMember { member_id, metadata, classic, assignment } = member;
+    MemberMetadata {
+        member_id: member_id.clone(),
+        group_instance_id: metadata.instance_id.clone(),
+        client_id: metadata.client_id.clone(),
+        client_host: metadata.client_host.clone(),
+        rebalance_timeout: metadata.rebalance_timeout_ms,
+        session_timeout: classic.session_timeout_ms,
+        supported_protocols: classic.supported_protocols.clone(),
+        assignment,
+    }
+}
+
+/// The first protocol that all members support, in the order of the members and their preferences.
+fn first_common_protocol(members: &[MemberMetadata]) -> Option<String> {
+    let is_supported_by_all = |name: &String| members.iter().all(|member| protocol_metadata(member, name).is_some());
+    let mut offered = members.iter().flat_map(|member| &member.supported_protocols).map(|(name, _)| name);
+    offered.find(|name| is_supported_by_all(name)).cloned()
 }

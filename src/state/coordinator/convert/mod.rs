@@ -11,7 +11,8 @@ mod tests;
 pub(super) use migration::downgrade;
 
 use self::migration::MigrationPolicy;
-use super::consumer::{self, ConsumerGroup, classic_members};
+use super::consumer::classic_members::{self, JoinError};
+use super::consumer::{self, ConsumerGroup};
 use super::group::GroupType;
 use super::{Coordinator, GroupError, GroupKind, Record, Soft, classic, streams};
 use crate::protocol::member_epoch::JOIN_EPOCH;
@@ -23,19 +24,6 @@ use crate::protocol::messages::{
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId};
 
-/// Whether a group of this type may be created under the id, replacing any existing group.
-pub(super) fn can_create(coordinator: &Coordinator, soft: &Soft, group_id: &str, group_type: GroupType) -> bool {
-    let Some(group) = coordinator.groups.get(group_id) else { return true };
-    match &group.kind {
-        GroupKind::Simple => true,
-        GroupKind::Share(_) => false,
-        GroupKind::Classic(_) => soft.is_group_empty(group_id, group),
-        GroupKind::Consumer(_) | GroupKind::Streams(_) => {
-            group_type == GroupType::Classic && soft.is_group_empty(group_id, group)
-        }
-    }
-}
-
 /// If the records create a group under the id of an empty group of another type, prepends the tombstones of the old
 /// group.
 pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, records: &mut Vec<Record>) {
@@ -46,6 +34,7 @@ pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, re
     if Some(group.kind.group_type()) == first_record.group_type() || !soft.is_group_empty(&group_id, group) {
         return;
     }
+
     let tombstones = match &group.kind {
         GroupKind::Simple | GroupKind::Share(_) => return,
         GroupKind::Classic(_) => {
@@ -94,7 +83,7 @@ pub(super) fn join_group(
         Some(GroupKind::Simple | GroupKind::Classic(_)) => true,
         Some(GroupKind::Consumer(_) | GroupKind::Share(_) | GroupKind::Streams(_)) | None => false,
     };
-    if !is_classic && !can_create(coordinator, soft, &request.group_id, GroupType::Classic) {
+    if !is_classic && !coordinator.can_create(soft, &request.group_id, GroupType::Classic) {
         return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
     }
     if !is_classic && !request.member_id.is_empty() {
@@ -123,8 +112,11 @@ fn join_consumer_group(
     }
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
     match classic_members::join(group, soft, env, context) {
-        (_, Ok((response, records))) => Decision { records, ..Decision::respond(context, response, required_lsn) },
-        (member_id, Err(code)) => classic::join::reject_with_member_id(coordinator, context, &member_id, code),
+        Ok((response, records)) => Decision { records, ..Decision::respond(context, response, required_lsn) },
+        Err(JoinError::MemberIdRequired(member_id)) => {
+            classic::join::reject_with_member_id(coordinator, context, &member_id, ErrorCode::MemberIdRequired)
+        }
+        Err(JoinError::Rejected(code)) => classic::join::reject_with_member_id(coordinator, context, "", code),
     }
 }
 
@@ -192,13 +184,12 @@ pub(super) fn consumer_heartbeat(
 ) -> Decision<Coordinator> {
     let group_id = &*context.request.group_id;
     let is_join = context.request.member_epoch == JOIN_EPOCH;
-    let not_found = |text: String| Err(GroupError::new(ErrorCode::GroupIdNotFound, text));
     let found = match coordinator.groups.get(group_id).map(|group| &group.kind) {
         Some(GroupKind::Consumer(group)) => Ok(Some(&**group)),
-        _ if is_join && can_create(coordinator, soft, group_id, GroupType::Consumer) => Ok(None),
+        _ if is_join && coordinator.can_create(soft, group_id, GroupType::Consumer) => Ok(None),
         Some(GroupKind::Classic(_)) if is_join => return migration::upgrade(coordinator, soft, env, context),
-        Some(_) => not_found(format!("Group {group_id} is not a consumer group.")),
-        None => not_found(format!("Consumer group {group_id} not found.")),
+        Some(_) => Err(GroupError::wrong_group_type(group_id, GroupType::Consumer.name())),
+        None => Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Consumer group {group_id} not found."))),
     };
     consumer::heartbeat::decide(coordinator, soft, env, context, found)
 }

@@ -7,23 +7,40 @@ use crate::types::ErrorCode;
 /// The initial epoch of a new group and of its empty target assignment (KAFKA-20268).
 pub(in crate::state::coordinator) const FIRST_EPOCH: i32 = 1;
 
+/// The epochs that are stored with a member's current assignment.
+#[derive(Clone, Copy)]
+pub(in crate::state::coordinator) struct MemberEpochs {
+    pub(in crate::state::coordinator) current: i32,
+    pub(in crate::state::coordinator) previous: i32,
+}
+
+/// Why the member epoch of a request was accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(in crate::state::coordinator) enum AcceptedEpoch {
+    /// It is the join epoch or the member's current epoch.
+    Expected,
+    /// It is the member's previous epoch, which means that the last response was lost.
+    LostResponse,
+}
+
 /// Validates the member epoch of a request, and fences the member with `FENCED_MEMBER_EPOCH` if it is invalid.
 ///
-/// The join epoch and the `stored` epoch are accepted with `Ok(false)`. The `previous` epoch means that the last
-/// response was lost. It is accepted with `Ok(true)` if `owns_only_assigned` confirms that the member owns nothing
-/// outside its current assignment. `group_type` is only used in the error message.
+/// The previous epoch is accepted only if `owns_only_assigned` confirms that the member owns nothing outside its
+/// current assignment. `group_type` is only used in the error message.
 pub(in crate::state::coordinator) fn accept_or_fence(
     group_type: &str,
     epoch: i32,
-    (stored, previous): (i32, i32),
+    member: MemberEpochs,
     owns_only_assigned: impl FnOnce() -> bool,
-) -> Result<bool, GroupError> {
+) -> Result<AcceptedEpoch, GroupError> {
+    let stored = member.current;
     if epoch == JOIN_EPOCH || epoch == stored {
-        return Ok(false);
+        return Ok(AcceptedEpoch::Expected);
     }
-    if epoch < stored && epoch == previous && owns_only_assigned() {
-        return Ok(true);
+    if epoch < stored && epoch == member.previous && owns_only_assigned() {
+        return Ok(AcceptedEpoch::LostResponse);
     }
+
     let comparison = if epoch > stored { "greater" } else { "smaller" };
     Err(GroupError::new(
         ErrorCode::FencedMemberEpoch,

@@ -139,7 +139,8 @@ impl History {
 
     /// The entries added since the last call.
     pub(in crate::state::coordinator) fn take_new(&mut self) -> impl Iterator<Item = &HistoryEntry> {
-        let first_new_index = self.decisions.len().saturating_sub(std::mem::take(&mut self.new_count));
+        let new_count = std::mem::take(&mut self.new_count);
+        let first_new_index = self.decisions.len().saturating_sub(new_count);
         self.decisions.range(first_new_index..)
     }
 

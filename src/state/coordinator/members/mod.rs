@@ -4,18 +4,23 @@
 //! These are data structures and functions on plain values, and none depends on a group type. Logic that would need a
 //! flag to serve several types stays in each type's module.
 
+pub(super) mod classic_requests;
 pub(super) mod config;
 pub(super) mod epochs;
 pub(crate) mod findings;
 pub(crate) mod history;
 mod holders;
 pub(super) mod invariants;
+pub(crate) mod membership;
+pub(super) mod offset_rules;
 pub(crate) mod partitions;
 mod reconciled;
+pub(super) mod replay;
 pub(super) mod schedule;
 pub(super) mod static_members;
 pub(super) mod timers;
 pub(super) mod topics;
+pub(super) mod validation;
 
 pub(super) use holders::Holders;
 pub(super) use reconciled::ReconciledCounts;

@@ -122,7 +122,7 @@ impl<K: PartitionKey> PartitionSet<K> {
         let filter_key = |(key, partitions): (&K, &BTreeSet<i32>)| {
             let is_kept = |partition: &i32| predicate(key.borrow(), *partition);
             let kept: BTreeSet<i32> = partitions.iter().copied().filter(is_kept).collect();
-            (!kept.is_empty()).then(|| (key.clone(), kept))
+            if kept.is_empty() { None } else { Some((key.clone(), kept)) }
         };
         Self(self.0.iter().filter_map(filter_key).collect())
     }
@@ -158,9 +158,10 @@ impl<K: PartitionKey> PartitionSet<K> {
 impl PartitionSet<TopicId> {
     /// The partitions of each topic, with the topic's metadata. Deleted topics are omitted because they have no name.
     pub(crate) fn with_topics<'a>(&self, image: &'a MetadataImage) -> impl Iterator<Item = (&'a TopicImage, Vec<i32>)> {
-        self.0
-            .iter()
-            .filter_map(|(id, partitions)| Some((&**image.topic_by_id(*id)?, partitions.iter().copied().collect())))
+        self.0.iter().filter_map(|(id, partitions)| {
+            let topic: &TopicImage = image.topic_by_id(*id)?;
+            Some((topic, partitions.iter().copied().collect()))
+        })
     }
 }
 
@@ -216,7 +217,7 @@ impl<K: PartitionKey> PartitionEpochs<K> {
             let entries = partitions.iter().map(|(partition, epoch)| (*partition, *epoch));
             let kept: BTreeMap<i32, i32> =
                 entries.filter(|(partition, _)| predicate(key.borrow(), *partition)).collect();
-            (!kept.is_empty()).then(|| (key.clone(), kept))
+            if kept.is_empty() { None } else { Some((key.clone(), kept)) }
         };
         Self(self.0.iter().filter_map(filter_key).collect())
     }

@@ -5,5 +5,9 @@ use crate::types::TimestampMs;
 /// Whether the assignment interval has elapsed since the assignment at `last`. Also returns `true` if `last` is 0 (no
 /// assignment since the group was last empty) or is later than the wall-clock time `wall` (the clock went backwards).
 pub(in crate::state::coordinator) fn is_interval_over(last: TimestampMs, interval_ms: i32, wall: TimestampMs) -> bool {
-    last == TimestampMs(0) || interval_ms == 0 || wall < last || wall >= last.plus_ms(i64::from(interval_ms))
+    if last == TimestampMs(0) || interval_ms == 0 {
+        return true;
+    }
+    let clock_went_backwards = wall < last;
+    clock_went_backwards || wall >= last.plus_ms(i64::from(interval_ms))
 }

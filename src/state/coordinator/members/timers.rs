@@ -20,7 +20,8 @@ pub(in crate::state::coordinator) fn last_heartbeat_if_overdue(
 ) -> Option<TimestampMs> {
     let last_heartbeat_at = fenced_at.plus_ms(-i64::from(session_timeout_ms));
     let grace_ms = i64::from(heartbeat_interval_ms).saturating_mul(MISSED_HEARTBEATS);
-    (now > last_heartbeat_at.plus_ms(grace_ms)).then_some(last_heartbeat_at)
+    let is_overdue = now > last_heartbeat_at.plus_ms(grace_ms);
+    is_overdue.then_some(last_heartbeat_at)
 }
 
 /// The key of a member's session timer.

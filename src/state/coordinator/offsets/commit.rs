@@ -6,12 +6,13 @@
 use std::collections::BTreeMap;
 
 use super::entry_size;
-use super::group_rules::{self, Committer};
+use super::group_rules;
 use super::topic_lookup::{TopicLookup, check_partition};
 use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
 use crate::protocol::messages::offset_commit_response::{OffsetCommitResponsePartition, OffsetCommitResponseTopic};
 use crate::protocol::messages::{OffsetCommitRequest, OffsetCommitResponse};
 use crate::protocol::{message, topic_id};
+use crate::state::coordinator::members::offset_rules::Committer;
 use crate::state::coordinator::{Coordinator, OffsetCommitValue, Record, Soft, classic};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, TopicImage, TopicName};
@@ -29,30 +30,31 @@ pub(crate) fn decide(
     env: &Env,
     context: &RequestContext<OffsetCommitRequest>,
 ) -> Decision<Coordinator> {
-    let commit = CommitHandler { request: &context.request, lookup: TopicLookup::for_version(context.version), env };
+    let commit = CommitHandler {
+        request: &context.request,
+        version: context.version,
+        is_transactional: false,
+        lookup: TopicLookup::for_version(context.version),
+        env,
+    };
     let required_lsn = env.image.lsn.max(coordinator.lsn_of(&context.request.group_id));
-    let group_error = commit.validate(coordinator, soft, context.version, false).err();
+    let group_error = commit.validate(coordinator, soft).err();
     if group_error.is_none() {
         classic::heartbeat::on_offset_commit(soft, env, &context.request.group_id, &context.request.member_id);
     }
     let (response, accepted_offsets) = commit.evaluate(group_error);
 
     let group = GroupId::from(&*context.request.group_id);
-    let records = accepted_offsets
-        .into_iter()
-        .map(|((topic, partition), value)| Record::OffsetCommit {
-            group: group.clone(),
-            topic,
-            partition,
-            value: Some(value),
-        })
-        .collect::<Vec<_>>();
+    let records = accepted_offsets.into_iter().map(|((topic, partition), value)| Record::OffsetCommit {
+        group: group.clone(),
+        topic,
+        partition,
+        value: Some(value),
+    });
+    let records: Vec<Record> = records.collect();
     if entry_size::is_too_large(&records) {
-        return Decision::respond(
-            context,
-            error_response(&context.request, ErrorCode::UnknownServerError),
-            required_lsn,
-        );
+        let response = error_response(&context.request, ErrorCode::UnknownServerError);
+        return Decision::respond(context, response, required_lsn);
     }
     Decision { records, ..Decision::respond(context, response, required_lsn) }
 }
@@ -66,6 +68,10 @@ pub(crate) fn error_response(request: &OffsetCommitRequest, code: ErrorCode) -> 
 /// An offset commit and the metadata image to resolve its topics in. Also used for `TxnOffsetCommit`.
 pub(super) struct CommitHandler<'a> {
     pub(super) request: &'a OffsetCommitRequest,
+    /// The API version of the request that the client sent.
+    pub(super) version: i16,
+    /// Whether the client sent a `TxnOffsetCommit`.
+    pub(super) is_transactional: bool,
     pub(super) lookup: TopicLookup,
     pub(super) env: &'a Env,
 }
@@ -89,8 +95,17 @@ impl<'a> CommitHandler<'a> {
 
     /// Whether the request names at least one existing partition. If not, the transaction is not verified, as in Kafka.
     pub(super) fn has_known_partition(&self) -> bool {
-        let mut topics = self.request.topics.iter();
-        topics.any(|topic| topic.partitions.iter().any(|partition| self.find_topic(topic, partition).is_ok()))
+        self.known_partitions().next().is_some()
+    }
+
+    /// The requested partitions that exist, each with its topic.
+    fn known_partitions(&self) -> impl Iterator<Item = (&'a TopicImage, i32)> {
+        let topics = self.request.topics.iter();
+        let requested = topics.flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)));
+        requested.filter_map(|(topic, partition)| {
+            let topic = self.find_topic(topic, partition).ok()?;
+            Some((topic, partition.partition_index))
+        })
     }
 
     /// Builds the response and collects the offsets to store. If `group_error` is set, every existing partition gets
@@ -111,38 +126,25 @@ impl<'a> CommitHandler<'a> {
         });
         if !accepted_offsets.is_sorted_by(|(key, _), (next, _)| key < next) {
             // If a partition appears twice, the later offset wins and only one record is written.
-            accepted_offsets = accepted_offsets.into_iter().collect::<BTreeMap<_, _>>().into_iter().collect();
+            let by_partition: BTreeMap<_, _> = accepted_offsets.into_iter().collect();
+            accepted_offsets = by_partition.into_iter().collect();
         }
         (response, accepted_offsets)
     }
 
     /// Validates the committer's member id and epoch. An error is reported only on partitions that exist.
-    pub(super) fn validate(
-        &self,
-        coordinator: &Coordinator,
-        soft: &Soft,
-        version: i16,
-        is_transactional: bool,
-    ) -> Result<(), ErrorCode> {
-        let partitions = self
-            .request
-            .topics
-            .iter()
-            .flat_map(|topic| topic.partitions.iter().map(move |partition| (topic, partition)))
-            .filter_map(|(topic, partition)| {
-                Some((self.find_topic(topic, partition).ok()?, partition.partition_index))
-            });
-
+    pub(super) fn validate(&self, coordinator: &Coordinator, soft: &Soft) -> Result<(), ErrorCode> {
         let committer = Committer {
             member_id: &self.request.member_id,
             instance_id: self.request.group_instance_id.as_deref(),
             epoch: self.request.generation_id_or_member_epoch,
-            version,
-            is_transactional,
+            version: self.version,
+            is_transactional: self.is_transactional,
         };
         let group_id = &*self.request.group_id;
-        let (group, live) = (coordinator.find(soft, group_id), soft.classic.get(group_id));
-        group_rules::validate_commit(group, live, &committer, partitions).map_err(|error| error.code)
+        let group = coordinator.find(soft, group_id);
+        let live = soft.classic.get(group_id);
+        group_rules::validate_commit(group, live, &committer, self.known_partitions()).map_err(|error| error.code)
     }
 
     /// Builds the response. Unknown partitions get a lookup error, and existing ones get the result of
@@ -168,13 +170,16 @@ impl<'a> CommitHandler<'a> {
 
     fn offset_value(&self, topic: &TopicImage, partition: &OffsetCommitRequestPartition) -> OffsetCommitValue {
         let retention_time_ms = self.request.retention_time_ms;
-        let has_custom_retention = retention_time_ms != NO_RETENTION_TIME_MS;
+        let expire_timestamp = match retention_time_ms {
+            NO_RETENTION_TIME_MS => None,
+            _ => Some(self.env.wall().plus_ms(retention_time_ms)),
+        };
         OffsetCommitValue {
             offset: partition.committed_offset,
             leader_epoch: partition.committed_leader_epoch,
             metadata: partition.committed_metadata.as_deref().unwrap_or_default().to_owned(),
             commit_timestamp: self.env.wall(),
-            expire_timestamp: has_custom_retention.then(|| self.env.wall().plus_ms(retention_time_ms)),
+            expire_timestamp,
             topic_id: topic.id,
             sent: None,
         }

@@ -36,21 +36,22 @@ pub(crate) fn decide(
     }
 
     let mut to_delete = BTreeSet::new();
-    // As in Kafka, a topic without partitions appears in the response only if it is unknown.
-    let is_reported =
-        |topic: &&OffsetDeleteRequestTopic| !topic.partitions.is_empty() || env.image.topic(&topic.name).is_none();
-    let topics = request.topics.iter().filter(is_reported);
-    let topics = topics.map(|topic| delete_topic_offsets((group, live), &env.image, topic, &mut to_delete)).collect();
+    let mut topics = Vec::new();
+    for topic in &request.topics {
+        // As in Kafka, a topic without partitions appears in the response only if it is unknown.
+        if topic.partitions.is_empty() && env.image.topic(&topic.name).is_some() {
+            continue;
+        }
+        topics.push(delete_topic_offsets(group, live, &env.image, topic, &mut to_delete));
+    }
+
     let group_id = GroupId::from(&*request.group_id);
-    // Also delete pending transactional offsets, so that committing their transaction cannot restore the offset.
-    let records = to_delete
-        .into_iter()
-        .flat_map(|(topic, partition)| {
-            let mut records = group.pending.tombstones(&group_id, &topic, partition);
-            records.push(Record::OffsetCommit { group: group_id.clone(), topic, partition, value: None });
-            records
-        })
-        .collect::<Vec<_>>();
+    let mut records = Vec::new();
+    for (topic, partition) in to_delete {
+        // Also delete pending transactional offsets, so that committing their transaction cannot restore the offset.
+        records.extend(group.pending.tombstones(&group_id, &topic, partition));
+        records.push(Record::OffsetCommit { group: group_id.clone(), topic, partition, value: None });
+    }
     if entry_size::is_too_large(&records) {
         return Decision::respond(context, error_response(ErrorCode::UnknownServerError), required_lsn);
     }
@@ -64,29 +65,37 @@ pub(crate) fn error_response(code: ErrorCode) -> OffsetDeleteResponse {
 
 /// Builds one topic's response and adds the partitions whose offsets must be removed to `to_delete`.
 fn delete_topic_offsets(
-    (group, live): (&Group, Option<&LiveGroup>),
+    group: &Group,
+    live: Option<&LiveGroup>,
     image: &MetadataImage,
     topic: &OffsetDeleteRequestTopic,
     to_delete: &mut BTreeSet<(TopicName, i32)>,
 ) -> OffsetDeleteResponseTopic {
     let lookup_result = TopicLookup::ByName.find(image, &topic.name, TopicId::ZERO);
     let is_subscribed = group_rules::is_subscribed_to(group, live, &topic.name);
-    let mut delete = |partition: i32| {
+    let deletable_topic = |partition: i32| {
         let topic_image = lookup_result?;
         check_partition(topic_image, partition)?;
         if is_subscribed {
             return Err(ErrorCode::GroupSubscribedToTopic);
         }
-        if group.offsets.contains(&topic_image.name, partition)
-            || group.pending.contains_by_name(&topic_image.name, partition)
-        {
-            to_delete.insert((topic_image.name.clone(), partition));
-        }
-        Ok(())
+        Ok(&topic_image.name)
     };
-    let partitions = topic.partitions.iter().map(|partition| {
-        let code = delete(partition.partition_index).err().unwrap_or(ErrorCode::None);
-        message!(OffsetDeleteResponsePartition { partition_index: partition.partition_index, error_code: code.code() })
-    });
-    message!(OffsetDeleteResponseTopic { name: topic.name.clone(), partitions: partitions.collect() })
+
+    let mut partitions = Vec::with_capacity(topic.partitions.len());
+    for requested in &topic.partitions {
+        let partition = requested.partition_index;
+        let code = match deletable_topic(partition) {
+            Ok(name) => {
+                if group.offsets.contains(name, partition) || group.pending.contains_by_name(name, partition) {
+                    to_delete.insert((name.clone(), partition));
+                }
+                ErrorCode::None
+            }
+            Err(code) => code,
+        };
+        partitions
+            .push(message!(OffsetDeleteResponsePartition { partition_index: partition, error_code: code.code() }));
+    }
+    message!(OffsetDeleteResponseTopic { name: topic.name.clone(), partitions: partitions })
 }

@@ -42,7 +42,9 @@ impl DrainedGroups {
                 | Record::PendingOffset { group, value: Some(_), .. } => {
                     self.track(coordinator, group);
                 }
-                Record::GroupDeleted { group } => drop(self.ids.remove(group)),
+                Record::GroupDeleted { group } => {
+                    self.ids.remove(group);
+                }
                 _ => {}
             }
         }

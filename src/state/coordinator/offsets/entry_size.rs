@@ -14,11 +14,13 @@ const RECORD_BYTES_ALLOWANCE: usize = 640;
 /// Maximum size of any entry. It fits 100,000 records of `RECORD_BYTES_ALLOWANCE` bytes and is well within the
 /// journal's own entry size limit.
 const LARGE_ENTRY_BYTES_MAX: usize = 64 << 20;
+/// An upper bound on the journal bytes of one offset, without its names and its metadata.
+const OFFSET_OVERHEAD_BYTES: usize = 128;
 
 /// Whether `records` exceed the size limit for one entry.
 pub(super) fn is_too_large(records: &[Record]) -> bool {
-    bytes_of(records)
-        > records.len().saturating_mul(RECORD_BYTES_ALLOWANCE).clamp(ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX)
+    let allowance = records.len().saturating_mul(RECORD_BYTES_ALLOWANCE);
+    bytes_of(records) > allowance.clamp(ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX)
 }
 
 /// An upper bound on the journal bytes that `records` take.
@@ -34,5 +36,7 @@ pub(super) fn bytes_of(records: &[Record]) -> usize {
 
 /// An upper bound on the journal bytes that one offset takes. Escaping can double the length of a name.
 pub(super) fn offset_bytes(group: &GroupId, topic: &TopicName, value: Option<&OffsetCommitValue>) -> usize {
-    2 * (group.len() + topic.len()) + value.map_or(0, |value| value.metadata.len()) + 128
+    let name_bytes = 2 * (group.len() + topic.len());
+    let metadata_bytes = value.map_or(0, |value| value.metadata.len());
+    name_bytes + metadata_bytes + OFFSET_OVERHEAD_BYTES
 }

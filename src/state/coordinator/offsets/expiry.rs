@@ -45,6 +45,7 @@ pub(crate) fn decide(coordinator: &Coordinator, soft: &mut Soft, env: &Env) -> D
         Some(Cursor { group, before: None }) => Bound::Excluded(group),
         Some(Cursor { group, before: Some(_) }) => Bound::Included(group),
     };
+
     let mut step = Step::new();
     soft.drained_groups.expire(coordinator, &mut step);
     let mut cursor = start.clone();
@@ -52,10 +53,14 @@ pub(crate) fn decide(coordinator: &Coordinator, soft: &mut Soft, env: &Env) -> D
         if step.is_exhausted() {
             break;
         }
-        let before = start.as_ref().filter(|cursor| cursor.group == *id).and_then(|cursor| cursor.before.as_ref());
-        let stopped_at = sweep.sweep_group(id, (group, soft.classic.get(id)), before, &mut step);
+        let before = match &start {
+            Some(start) if start.group == *id => start.before.as_ref(),
+            _ => None,
+        };
+        let stopped_at = sweep.sweep_group(id, group, soft.classic.get(id), before, &mut step);
         cursor = Some(Cursor { group: id.clone(), before: stopped_at });
     }
+
     if step.is_exhausted() {
         soft.expiry_cursor = cursor;
         soft.timers.set(TimerKey::OffsetRetention, env.now.plus_ms(STEP_INTERVAL_MS));
@@ -66,17 +71,20 @@ pub(crate) fn decide(coordinator: &Coordinator, soft: &mut Soft, env: &Env) -> D
 /// Whether a sweep would remove an offset now. This scans all groups without yielding, so only the test clock uses it.
 pub(crate) fn has_expired_offsets(coordinator: &Coordinator, soft: &Soft, env: &Env) -> bool {
     let sweep = Sweep::new(env);
-    coordinator.groups.iter().any(|(id, group)| {
+    for (id, group) in &coordinator.groups {
         let mut before = None;
         loop {
             let mut step = Step::new();
-            before = sweep.sweep_group(id, (group, soft.classic.get(id)), before.as_ref(), &mut step);
-            let has_expired = matches!(step.records.first(), Some(Record::OffsetCommit { .. }));
-            if has_expired || before.is_none() {
-                return has_expired;
+            before = sweep.sweep_group(id, group, soft.classic.get(id), before.as_ref(), &mut step);
+            if matches!(step.records.first(), Some(Record::OffsetCommit { .. })) {
+                return true;
+            }
+            if before.is_none() {
+                break;
             }
         }
-    })
+    }
+    false
 }
 
 struct Sweep<'a> {
@@ -100,7 +108,8 @@ impl<'a> Sweep<'a> {
     fn sweep_group(
         &self,
         id: &GroupId,
-        (group, live): (&Group, Option<&LiveGroup>),
+        group: &Group,
+        live: Option<&LiveGroup>,
         before: Option<&Position>,
         step: &mut Step,
     ) -> Option<Position> {
@@ -125,7 +134,8 @@ impl<'a> Sweep<'a> {
             }
         }
         let removed_count = step.records.len() - records_before;
-        if removed_count == group.offsets.len() && group.pending.is_empty() && group_rules::is_removable(group, live) {
+        let has_no_offsets_left = removed_count == group.offsets.len() && group.pending.is_empty();
+        if has_no_offsets_left && group_rules::is_removable(group, live) {
             step.records.push(Record::GroupDeleted { group: id.clone() });
         }
         None
@@ -141,7 +151,10 @@ impl<'a> Sweep<'a> {
     fn is_expired(&self, offset: &CommittedOffset, retention_start: TimestampMs) -> bool {
         match offset.expire_timestamp() {
             Some(expire_timestamp) => self.wall >= expire_timestamp,
-            None => self.wall.0.saturating_sub(offset.commit_timestamp.max(retention_start).0) >= self.retention_ms,
+            None => {
+                let retained_since = offset.commit_timestamp.max(retention_start);
+                self.wall.0.saturating_sub(retained_since.0) >= self.retention_ms
+            }
         }
     }
 }

@@ -24,6 +24,9 @@ use crate::types::{ErrorCode, MetadataImage, TopicImage};
 const FIRST_BATCHED_VERSION: i16 = 8;
 /// The first version with a top-level error code.
 const FIRST_VERSION_WITH_TOP_LEVEL_ERROR: i16 = 2;
+/// The offset and the leader epoch of a partition without a committed offset.
+const NO_OFFSET: i64 = -1;
+const NO_LEADER_EPOCH: i32 = -1;
 
 /// Handles an `OffsetFetch` request.
 pub(crate) fn decide(
@@ -88,22 +91,26 @@ impl OffsetFetcher<'_> {
                 .map_err(|error| error.code)?;
         }
         let topics = match &request.topics {
-            Some(topics) => {
-                let is_unknown = |topic: &&OffsetFetchRequestTopics| {
-                    self.lookup == TopicLookup::ById
-                        && self.lookup.find(self.image, &topic.name, topic_id(topic.topic_id)).is_err()
-                };
-                // As in Kafka, unknown topic ids come last.
-                let (unknown_topics, known_topics): (Vec<_>, Vec<_>) = topics.iter().partition(is_unknown);
-                known_topics
-                    .into_iter()
-                    .chain(unknown_topics)
-                    .map(|topic| self.fetch_topic(group, topic, meter))
-                    .collect()
-            }
+            Some(topics) => self.fetch_topics(group, topics, meter),
             None => self.fetch_all_topics(group, meter),
         };
         topics.map_err(|TooLarge| TooLarge::CODE)
+    }
+
+    fn fetch_topics(
+        &self,
+        group: Option<&Group>,
+        topics: &[OffsetFetchRequestTopics],
+        meter: &mut ResponseMeter,
+    ) -> Result<Vec<OffsetFetchResponseTopics>, TooLarge> {
+        let is_unknown = |topic: &&OffsetFetchRequestTopics| {
+            self.lookup == TopicLookup::ById
+                && self.lookup.find(self.image, &topic.name, topic_id(topic.topic_id)).is_err()
+        };
+        // As in Kafka, unknown topic ids come last.
+        let (unknown_topics, known_topics): (Vec<_>, Vec<_>) = topics.iter().partition(is_unknown);
+        let ordered = known_topics.into_iter().chain(unknown_topics);
+        ordered.map(|topic| self.fetch_topic(group, topic, meter)).collect()
     }
 
     fn fetch_topic(
@@ -114,13 +121,7 @@ impl OffsetFetcher<'_> {
     ) -> Result<OffsetFetchResponseTopics, TooLarge> {
         let lookup_result = self.lookup.find(self.image, &topic.name, topic_id(topic.topic_id));
         let partitions = topic.partition_indexes.iter().map(|&partition| match lookup_result {
-            Ok(topic_image) if group.is_some_and(|group| self.is_unstable(group, topic_image, partition)) => {
-                no_offset_response(partition, ErrorCode::UnstableOffsetCommit)
-            }
-            Ok(topic_image) => match group.and_then(|group| group.offsets.get(topic_image, partition)) {
-                Some(offset) => committed_offset_response(offset),
-                None => no_offset_response(partition, ErrorCode::None),
-            },
+            Ok(topic_image) => self.fetch_partition(group, topic_image, partition),
             Err(code) if self.lookup == TopicLookup::ById => no_offset_response(partition, code),
             Err(_) => no_offset_response(partition, ErrorCode::None),
         });
@@ -129,6 +130,22 @@ impl OffsetFetcher<'_> {
             topic_id: topic.topic_id,
             partitions: meter.collect(partitions)?,
         }))
+    }
+
+    fn fetch_partition(
+        &self,
+        group: Option<&Group>,
+        topic: &TopicImage,
+        partition: i32,
+    ) -> OffsetFetchResponsePartitions {
+        let Some(group) = group else { return no_offset_response(partition, ErrorCode::None) };
+        if self.is_unstable(group, topic, partition) {
+            return no_offset_response(partition, ErrorCode::UnstableOffsetCommit);
+        }
+        match group.offsets.get(topic, partition) {
+            Some(offset) => committed_offset_response(offset),
+            None => no_offset_response(partition, ErrorCode::None),
+        }
     }
 
     fn fetch_all_topics(
@@ -141,7 +158,7 @@ impl OffsetFetcher<'_> {
         for (key, partitions) in group.offsets.iter() {
             // A deleted topic's offsets stay stored until they are swept, and must not be returned meanwhile.
             let Some(topic) = self.image.topic(&key.name) else { continue };
-            if !key.id.is_zero() && key.id != topic.id {
+            if !key.refers_to(topic.id) {
                 continue;
             }
             let partitions = partitions.map(|offset| {
@@ -188,8 +205,8 @@ fn committed_offset_response(offset: &CommittedOffset) -> OffsetFetchResponsePar
 fn no_offset_response(partition: i32, code: ErrorCode) -> OffsetFetchResponsePartitions {
     message!(OffsetFetchResponsePartitions {
         partition_index: partition,
-        committed_offset: -1,
-        committed_leader_epoch: -1,
+        committed_offset: NO_OFFSET,
+        committed_leader_epoch: NO_LEADER_EPOCH,
         metadata: Some(StrBytes::default()),
         error_code: code.code(),
     })

@@ -4,26 +4,9 @@
 
 use crate::state::coordinator::classic::{LiveGroup, offset_rules};
 use crate::state::coordinator::error::GroupError;
+use crate::state::coordinator::members::offset_rules::Committer;
 use crate::state::coordinator::{Group, GroupKind};
 use crate::types::{ErrorCode, TimestampMs, TopicImage};
-
-/// The sender of an `OffsetCommit` or `TxnOffsetCommit` request.
-pub(super) struct Committer<'a> {
-    pub(super) member_id: &'a str,
-    pub(super) instance_id: Option<&'a str>,
-    /// The generation id for a classic group, otherwise the member epoch.
-    pub(super) epoch: i32,
-    /// The request's API version.
-    pub(super) version: i16,
-    /// Whether the request is a `TxnOffsetCommit`.
-    pub(super) is_transactional: bool,
-}
-
-/// The first `OffsetCommit` version that supports member epochs, and so non-classic groups.
-const FIRST_VERSION_WITH_MEMBER_EPOCH: i16 = 9;
-/// The first `TxnOffsetCommit` version that reports an unknown group as `GROUP_ID_NOT_FOUND` instead of
-/// `ILLEGAL_GENERATION`.
-const FIRST_TXN_VERSION_WITH_MEMBER_EPOCH: i16 = 6;
 
 /// Checks that the committer may commit offsets for these partitions in this group.
 pub(super) fn validate_commit<'a>(
@@ -39,38 +22,25 @@ pub(super) fn validate_commit<'a>(
     match &group.kind {
         GroupKind::Simple | GroupKind::Classic(_) => validate_classic_commit(live, committer),
         GroupKind::Share(_) => Err(GroupError::new(ErrorCode::GroupIdNotFound, "a share group commits no offsets")),
-        GroupKind::Consumer(consumers) => consumers.validate_offset_commit(
-            committer.member_id,
-            committer.epoch,
-            committer.version,
-            partitions.map(|(topic, partition)| (topic.id, partition)),
-            committer.is_transactional,
-        ),
-        GroupKind::Streams(streams) => streams.validate_offset_commit(
-            committer.member_id,
-            committer.epoch,
-            committer.version,
-            partitions.map(|(topic, partition)| (&*topic.name, partition)),
-            committer.is_transactional,
-        ),
+        GroupKind::Consumer(consumers) => {
+            consumers.validate_offset_commit(committer, partitions.map(|(topic, partition)| (topic.id, partition)))
+        }
+        GroupKind::Streams(streams) => {
+            streams.validate_offset_commit(committer, partitions.map(|(topic, partition)| (&*topic.name, partition)))
+        }
     }
 }
 
 fn unknown_group_error(committer: &Committer<'_>) -> GroupError {
-    let supports_member_epochs = if committer.is_transactional {
-        committer.version >= FIRST_TXN_VERSION_WITH_MEMBER_EPOCH
-    } else {
-        committer.version >= FIRST_VERSION_WITH_MEMBER_EPOCH
-    };
-    let code = if supports_member_epochs { ErrorCode::GroupIdNotFound } else { ErrorCode::IllegalGeneration };
+    let code =
+        if committer.supports_member_epochs() { ErrorCode::GroupIdNotFound } else { ErrorCode::IllegalGeneration };
     GroupError::new(code, "the group does not exist")
 }
 
 /// A simple group behaves like an `Empty` classic group: it has no members and accepts any commit without a generation.
 fn validate_classic_commit(live: Option<&LiveGroup>, committer: &Committer<'_>) -> Result<(), GroupError> {
     let Committer { member_id, instance_id, epoch, is_transactional, .. } = *committer;
-    offset_rules::validate_commit(live, member_id, instance_id, epoch, is_transactional)
-        .map_err(|code| GroupError { code, message: None })
+    offset_rules::validate_commit(live, member_id, instance_id, epoch, is_transactional).map_err(GroupError::from)
 }
 
 /// Checks the member id and epoch of an `OffsetFetch` request.

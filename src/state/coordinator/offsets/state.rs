@@ -19,6 +19,14 @@ pub(crate) struct TopicKey {
     pub(crate) id: TopicId,
 }
 
+impl TopicKey {
+    /// Whether the offsets under this key belong to the topic that has the key's name and this id. Offsets that were
+    /// stored without an id belong to any topic of that name.
+    pub(crate) fn refers_to(&self, id: TopicId) -> bool {
+        self.id == id || self.id.is_zero()
+    }
+}
+
 /// Group, topic and partition.
 pub(in crate::state::coordinator) type OffsetKey<'a> = (&'a GroupId, &'a TopicName, i32);
 
@@ -49,7 +57,7 @@ impl GroupOffsets {
 
     /// Returns a partition's committed offset, ignoring offsets of a deleted topic that had the same name.
     pub(crate) fn get(&self, topic: &TopicImage, partition: i32) -> Option<&CommittedOffset> {
-        let mut entries = self.by_name(&topic.name).filter(|(key, _)| key.id == topic.id || key.id.is_zero());
+        let mut entries = self.by_name(&topic.name).filter(|(key, _)| key.refers_to(topic.id));
         entries.find_map(|(_, offsets)| offsets.get(partition))
     }
 
@@ -76,8 +84,10 @@ impl GroupOffsets {
     ) -> impl Iterator<Item = (&'a TopicKey, &'a CommittedOffset)> {
         let start = first.map_or(0, |(topic, _)| self.topics.partition_point(|(key, _)| key < topic));
         self.topics.range(start..).flat_map(move |(key, offsets)| {
-            let skipped =
-                first.filter(|(topic, _)| topic == key).map_or(0, |(_, partition)| offsets.below(*partition).len());
+            let skipped = match first {
+                Some((topic, partition)) if topic == key => offsets.below(*partition).len(),
+                _ => 0,
+            };
             offsets.iter().skip(skipped).map(move |offset| (key, offset))
         })
     }
@@ -93,8 +103,10 @@ impl GroupOffsets {
         &'a self,
         before: Option<&'a Position>,
     ) -> impl Iterator<Item = (&'a TopicKey, &'a CommittedOffset)> {
-        let end =
-            before.map_or(self.topics.len(), |position| self.topics.partition_point(|(key, _)| *key <= position.topic));
+        let end = match before {
+            Some(position) => self.topics.partition_point(|(key, _)| *key <= position.topic),
+            None => self.topics.len(),
+        };
         self.topics.range(..end).rev().flat_map(move |(key, offsets)| {
             let remaining = match before {
                 Some(position) if position.topic == *key => offsets.below(position.partition),
@@ -120,7 +132,8 @@ impl GroupOffsets {
     /// The index range of all entries with this topic name.
     fn index_range(&self, name: &TopicName) -> Range<usize> {
         let start = self.topics.partition_point(|(key, _)| key.name < *name);
-        start..start + self.topics.range(start..).take_while(|(key, _)| key.name == *name).count()
+        let count = self.topics.range(start..).take_while(|(key, _)| key.name == *name).count();
+        start..start + count
     }
 
     fn position(&self, name: &TopicName, id: TopicId) -> Result<usize, usize> {
@@ -148,9 +161,12 @@ impl GroupOffsets {
             // The topic may have been re-created. Replace the offset stored under the old id instead of keeping both.
             self.remove(offset_index, (group, name, partition));
         }
-        let position = self.position(name, value.topic_id);
-        let is_new = match position.map(|index| self.topics.get_mut(index)) {
-            Ok(entry) => entry.is_some_and(|(_, offsets)| offsets.insert(offset)),
+
+        let is_new = match self.position(name, value.topic_id) {
+            Ok(index) => {
+                let (_, offsets) = self.topics.get_mut(index).expect("the search has found this index");
+                offsets.insert(offset)
+            }
             Err(index) => {
                 let key = TopicKey { name: offset_index.add_group(name, group), id: value.topic_id };
                 if self.topics.len() == self.topics.capacity() {
@@ -236,7 +252,9 @@ impl OffsetIndex {
     }
 
     fn remove_group(&mut self, name: &TopicName, group: &GroupId) {
-        if self.groups.get_mut(name).is_some_and(|groups| groups.remove(group) && groups.is_empty()) {
+        let Some(groups) = self.groups.get_mut(name) else { return };
+        groups.remove(group);
+        if groups.is_empty() {
             self.groups.remove(name);
         }
     }

@@ -6,6 +6,10 @@ use crate::types::{GroupId, TopicName};
 
 /// The work budget of one step. Visiting an offset costs one unit, and removing it costs about ten.
 pub(super) const STEP_WORK_MAX: usize = 10_000;
+/// The cost of one removal.
+const REMOVAL_WORK: usize = 10;
+/// Long names make larger records, so a removal costs one more unit for each this many bytes of its names.
+const NAME_BYTES_PER_WORK: usize = 32;
 
 /// One step of a sweep: its remaining budget and the tombstones it has produced.
 #[derive(Debug)]
@@ -27,15 +31,15 @@ impl Step {
         self.remaining_work = self.remaining_work.saturating_sub(work);
     }
 
-    /// Deletes a group. A long id makes a larger record, so it costs more.
+    /// Deletes a group.
     pub(super) fn remove_group(&mut self, group: GroupId) {
-        self.spend(10 + group.len() / 32);
+        self.spend(REMOVAL_WORK + group.len() / NAME_BYTES_PER_WORK);
         self.records.push(Record::GroupDeleted { group });
     }
 
-    /// Adds a tombstone for a partition's offset. Long names make larger records, so they cost more.
+    /// Adds a tombstone for a partition's offset.
     pub(super) fn remove_offset(&mut self, group: &GroupId, topic: &TopicName, partition: i32) {
-        self.spend(10 + (group.len() + topic.len()) / 32);
+        self.spend(REMOVAL_WORK + (group.len() + topic.len()) / NAME_BYTES_PER_WORK);
         self.records.push(Record::OffsetCommit { group: group.clone(), topic: topic.clone(), partition, value: None });
     }
 }

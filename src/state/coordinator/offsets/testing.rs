@@ -80,7 +80,8 @@ impl Fixture {
             topic_id: self.id_of(topic),
             sent: None,
         };
-        let (group, topic) = (group.into(), topic.into());
+        let group = group.into();
+        let topic = topic.into();
         self.harness.coordinator.replay(Lsn(1), &Record::OffsetCommit { group, topic, partition, value: Some(value) });
     }
 
@@ -283,7 +284,8 @@ pub(super) fn show_fetch(response: &OffsetFetchResponse) -> String {
     };
     for topic in &response.topics {
         for partition in &topic.partitions {
-            let (offset, epoch) = (partition.committed_offset, partition.committed_leader_epoch);
+            let offset = partition.committed_offset;
+            let epoch = partition.committed_leader_epoch;
             show(
                 &topic.name,
                 partition.partition_index,
@@ -301,7 +303,8 @@ pub(super) fn show_fetch(response: &OffsetFetchResponse) -> String {
         for topic in &group.topics {
             let name = show_topic(&topic.name, topic_id(topic.topic_id));
             for partition in &topic.partitions {
-                let (offset, epoch) = (partition.committed_offset, partition.committed_leader_epoch);
+                let offset = partition.committed_offset;
+                let epoch = partition.committed_leader_epoch;
                 show(
                     &name,
                     partition.partition_index,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::step::Step;
 use crate::state::Decision;
-use crate::state::coordinator::{Coordinator, Effect, Group, Input};
+use crate::state::coordinator::{Coordinator, Effect, Input};
 use crate::types::{GroupId, MetadataImage, TopicId, TopicName};
 
 /// Runs one step of the sweep, starting at the last entry of `topics` and the first group after `after`. If work
@@ -20,9 +20,8 @@ pub(crate) fn decide(
     let mut step = Step::new();
     while let Some(topic @ (_, name)) = topics.last() {
         for id in coordinator.offset_index.groups_of(name, after.as_ref()) {
-            if step.is_exhausted()
-                || coordinator.groups.get(id).is_some_and(|group| !sweep_group(id, group, topic, &mut step))
-            {
+            let is_finished = sweep_group(coordinator, id, topic, &mut step);
+            if !is_finished {
                 let effects = vec![Effect::ContinueTopicsDeleted { topics, after }];
                 return Decision { records: step.records, effects, ..Decision::empty() };
             }
@@ -35,9 +34,19 @@ pub(crate) fn decide(
 }
 
 /// Removes one group's offsets for a topic. Returns `false` if the step's budget ran out first.
-fn sweep_group(id: &GroupId, group: &Group, (topic_id, name): &(TopicId, TopicName), step: &mut Step) -> bool {
+fn sweep_group(
+    coordinator: &Coordinator,
+    id: &GroupId,
+    (topic_id, name): &(TopicId, TopicName),
+    step: &mut Step,
+) -> bool {
+    if step.is_exhausted() {
+        return false;
+    }
+    let Some(group) = coordinator.groups.get(id) else { return true };
+
     step.spend(1);
-    let entries = group.offsets.by_name(name).filter(|(key, _)| key.id == *topic_id || key.id.is_zero());
+    let entries = group.offsets.by_name(name).filter(|(key, _)| key.refers_to(*topic_id));
     // Iterate in reverse, so that removals do not shift the remaining entries.
     for offset in entries.flat_map(|(_, offsets)| offsets.iter().rev()) {
         if step.is_exhausted() {
@@ -54,6 +63,9 @@ impl Coordinator {
         let keys = self.groups.values().flat_map(|group| group.offsets.iter()).map(|(key, _)| key);
         let deleted = keys.filter(|key| !key.id.is_zero() && image.topic_by_id(key.id).is_none());
         let topics: BTreeSet<_> = deleted.map(|key| (key.id, key.name.clone())).collect();
-        (!topics.is_empty()).then(|| Input::TopicsDeleted { topics: topics.into_iter().collect(), after: None })
+        if topics.is_empty() {
+            return None;
+        }
+        Some(Input::TopicsDeleted { topics: topics.into_iter().collect(), after: None })
     }
 }

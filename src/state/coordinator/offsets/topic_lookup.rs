@@ -6,6 +6,9 @@ use std::sync::Arc;
 use crate::protocol::StrBytes;
 use crate::types::{ErrorCode, MetadataImage, TopicId, TopicImage};
 
+/// The first version of `OffsetCommit` and `OffsetFetch` that identifies topics by id.
+const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
+
 /// How a request identifies its topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum TopicLookup {
@@ -16,7 +19,7 @@ pub(super) enum TopicLookup {
 impl TopicLookup {
     /// The lookup used by this version of `OffsetCommit` and `OffsetFetch`.
     pub(super) fn for_version(version: i16) -> Self {
-        if version >= 10 { Self::ById } else { Self::ByName }
+        if version >= FIRST_VERSION_WITH_TOPIC_IDS { Self::ById } else { Self::ByName }
     }
 
     /// Returns the topic, or the error code to report for each of its partitions.

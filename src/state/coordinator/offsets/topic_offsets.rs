@@ -100,9 +100,7 @@ impl TopicOffsets {
     pub(super) fn insert(&mut self, offset: CommittedOffset) -> bool {
         match self.position(offset.partition) {
             Ok(index) => {
-                if let Some(slot) = self.0.get_mut(index) {
-                    *slot = offset;
-                }
+                *self.0.get_mut(index).expect("the search has found this index") = offset;
                 false
             }
             Err(index) => {
@@ -130,7 +128,7 @@ impl TopicOffsets {
     /// Returns the offsets of all partitions with a lower index than `partition`.
     pub(super) fn below(&self, partition: i32) -> &[CommittedOffset] {
         let (Ok(end) | Err(end)) = self.position(partition);
-        self.0.get(..end).unwrap_or_default()
+        self.0.split_at(end).0
     }
 
     pub(super) fn as_slice(&self) -> &[CommittedOffset] {

@@ -40,7 +40,7 @@ pub(crate) fn decide(
     let group_error = if request.group_id.is_empty() {
         Some(ErrorCode::InvalidGroupId)
     } else {
-        txn_error.or_else(|| commit.validate(coordinator, soft, context.version, true).err())
+        txn_error.or_else(|| commit.validate(coordinator, soft).err())
     };
     let (mut response, accepted_offsets) = commit.evaluate(group_error);
 
@@ -63,7 +63,7 @@ pub(crate) fn decide(
 
 fn commit_handler<'a>(env: &'a Env, version: i16, request: &'a OffsetCommitRequest) -> CommitHandler<'a> {
     let lookup = if version >= FIRST_VERSION_WITH_TOPIC_IDS { TopicLookup::ById } else { TopicLookup::ByName };
-    CommitHandler { request, lookup, env }
+    CommitHandler { request, version, is_transactional: true, lookup, env }
 }
 
 /// Converts the request to an `OffsetCommit`, dropping the transactional fields.

@@ -17,6 +17,9 @@ const VALUE_VERSION: i16 = 3;
 /// The only version of `OffsetCommitValue` that has an expiration time. It has no leader epoch.
 const EXPIRING_OFFSET_VERSION: i16 = 1;
 
+/// The length prefix of a null string.
+const NULL_LENGTH: i16 = -1;
+
 /// The largest group metadata that includes the members. Kafka's default `message.max.bytes` is about the same.
 const GROUP_BYTES_MAX: usize = 1 << 20;
 
@@ -53,10 +56,13 @@ impl<'a> Key<'a> {
 
     /// Returns `None` for anything that [`Key::encode`] cannot have written.
     pub(super) fn decode(mut bytes: &'a [u8]) -> Option<Self> {
-        let (record_type, group) = (bytes.try_get_i16().ok()?, take_string(&mut bytes)?);
+        let record_type = bytes.try_get_i16().ok()?;
+        let group = take_string(&mut bytes)?;
         let key = match record_type {
             OFFSET_COMMIT => {
-                Self::Offset { group, topic: take_string(&mut bytes)?, partition: bytes.try_get_i32().ok()? }
+                let topic = take_string(&mut bytes)?;
+                let partition = bytes.try_get_i32().ok()?;
+                Self::Offset { group, topic, partition }
             }
             GROUP_METADATA => Self::Group(group),
             _ => return None,
@@ -116,8 +122,12 @@ fn encode_group(group: &GroupMetadataValue, leader: Option<&str>, members: &[Mem
 }
 
 fn put_string(out: &mut Vec<u8>, text: Option<&str>) -> Option<()> {
-    out.put_i16(text.map_or(Ok(-1), |text| i16::try_from(text.len())).ok()?);
-    out.put_slice(text.unwrap_or_default().as_bytes());
+    let Some(text) = text else {
+        out.put_i16(NULL_LENGTH);
+        return Some(());
+    };
+    out.put_i16(i16::try_from(text.len()).ok()?);
+    out.put_slice(text.as_bytes());
     Some(())
 }
 

@@ -53,7 +53,8 @@ impl SeenKeys {
     pub(crate) fn add(&mut self, encoded: &[u8], is_tombstone: bool) {
         let Some(key) = Key::decode(encoded) else { return };
         if is_tombstone {
-            if self.with_value.remove(encoded) {
+            let had_value = self.with_value.remove(encoded);
+            if had_value {
                 self.bytes -= encoded.len();
             }
         } else if !self.with_value.contains(encoded) {
@@ -134,8 +135,14 @@ impl Page {
             if group.lsn < since {
                 continue;
             }
-            let first = cursor.filter(|cursor| cursor.group == *id).and_then(|cursor| cursor.offset.as_ref());
-            if let Some(metadata) = classic_metadata(group).filter(|_| first.is_none()) {
+
+            let first = match cursor {
+                Some(cursor) if cursor.group == *id => cursor.offset.as_ref(),
+                _ => None,
+            };
+            if first.is_none()
+                && let Some(metadata) = classic_metadata(group)
+            {
                 self.add_group(id, Some(metadata));
             }
             for (topic, offset) in group.offsets.iter_from(first) {
@@ -155,12 +162,9 @@ impl Page {
         candidates.extend(deleted_groups.filter_map(|id| Key::Group(id).encode()));
         for encoded in &candidates {
             let Some(key) = Key::decode(encoded) else { continue };
-            let has_value = coordinator.groups.get(key.group()).is_some_and(|group| match key {
-                Key::Offset { topic, partition, .. } => group.offsets.contains(&topic.into(), partition),
-                Key::Group(_) => classic_metadata(group).is_some(),
-            });
             // A group moves to another partition if partitions are added to the topic.
-            if !has_value || offsets_partition_of(key.group(), self.partition_count) != partition {
+            let has_moved = offsets_partition_of(key.group(), self.partition_count) != partition;
+            if has_moved || !has_value(coordinator, key) {
                 self.push(partition, encoded, None);
             }
         }
@@ -172,10 +176,16 @@ impl Page {
 
     /// As in Kafka, the tombstones of the offsets precede that of the group.
     fn add_tombstones_of(&mut self, id: &GroupId, group: &Group) -> bool {
-        let mut offsets = group.offsets.iter_from(None);
-        offsets.all(|(key, offset)| {
-            self.add(Key::Offset { group: id, topic: &key.name, partition: offset.partition }, None)
-        }) && (group.kind.group_type() != GroupType::Classic || self.add_group(id, None))
+        for (key, offset) in group.offsets.iter_from(None) {
+            let fits = self.add(Key::Offset { group: id, topic: &key.name, partition: offset.partition }, None);
+            if !fits {
+                return false;
+            }
+        }
+        if group.kind.group_type() != GroupType::Classic {
+            return true;
+        }
+        self.add_group(id, None)
     }
 
     fn add_offset(&mut self, group: &str, topic: &str, offset: &CommittedOffset) -> bool {
@@ -203,6 +213,15 @@ impl Page {
         let record = NewRecord { timestamp: self.timestamp, key: Some(key), value, headers: &[] };
         let batch = self.batches.entry(partition).or_default();
         batch.push(&record).expect("a record that fits in a journal entry fits in a batch");
+    }
+}
+
+/// Whether the coordinator's state has a value for this key.
+fn has_value(coordinator: &Coordinator, key: Key<'_>) -> bool {
+    let Some(group) = coordinator.groups.get(key.group()) else { return false };
+    match key {
+        Key::Offset { topic, partition, .. } => group.offsets.contains(&topic.into(), partition),
+        Key::Group(_) => classic_metadata(group).is_some(),
     }
 }
 

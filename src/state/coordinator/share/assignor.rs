@@ -26,8 +26,12 @@ pub(super) fn assign<'a>(
         let partitions = group.initialized.of_key(&topic.id).iter().map(|partition| (topic.id, *partition));
         pools.entry(members.collect()).or_default().extend(partitions);
     }
+
     let mut targets: BTreeMap<_, _> = subscriptions.keys().map(|member| (*member, Partitions::default())).collect();
-    for (members, partitions) in pools.iter().filter(|(_, partitions)| !partitions.is_empty()) {
+    for (members, partitions) in &pools {
+        if partitions.is_empty() {
+            continue;
+        }
         for (member, assigned) in spread(group, members, partitions) {
             targets.entry(member).or_default().extend(&assigned.into_iter().collect());
         }
@@ -45,25 +49,42 @@ fn spread<'a>(
     let slot_count = slots_per_partition * partitions.len();
     let quota = |rank: usize| slot_count / members.len() + usize::from(rank < slot_count % members.len());
     let mut slots = FreeSlots(partitions.iter().map(|partition| (*partition, slots_per_partition)).collect());
-    let previous_target = |member: &MemberId| -> Vec<_> {
+
+    let mut assignments = Vec::with_capacity(members.len());
+    for member in members {
         let previous = group.target_of(member).into_iter().flat_map(Partitions::iter);
-        previous
-            .map(|(topic, partition)| (*topic, partition))
-            .filter(|candidate| slots.0.contains_key(candidate))
-            .collect()
-    };
-    let mut assignments: Vec<_> = members.iter().map(|member| (*member, previous_target(member))).collect();
+        let mut previous: Vec<_> = previous.map(|(topic, partition)| (*topic, partition)).collect();
+        previous.retain(|partition| slots.0.contains_key(partition));
+        assignments.push((*member, previous));
+    }
     // The members that already have the most partitions get the larger quotas.
     assignments.sort_by_key(|(_, previous)| Reverse(previous.len()));
+
+    // Each member keeps its previous partitions, the highest first, as far as its quota and the free slots allow.
     for (rank, (_, assigned)) in assignments.iter_mut().enumerate() {
-        *assigned =
-            assigned.iter().rev().copied().filter(|candidate| slots.take(*candidate)).take(quota(rank)).collect();
+        let previous = std::mem::take(assigned);
+        for partition in previous.into_iter().rev() {
+            if assigned.len() == quota(rank) {
+                break;
+            }
+            if slots.take(partition) {
+                assigned.push(partition);
+            }
+        }
     }
+
+    // Each member fills its quota with partitions that it does not have yet. A partition with a single slot is free
+    // only if no member has it, which saves the search.
     for (rank, (_, assigned)) in assignments.iter_mut().enumerate() {
         let free = slots.0.keys().copied().filter(|free| slots_per_partition == 1 || !assigned.contains(free));
         let additional: Vec<_> = free.take(quota(rank) - assigned.len()).collect();
-        assigned.extend(additional.into_iter().filter(|partition| slots.take(*partition)));
+        for partition in additional {
+            let was_free = slots.take(partition);
+            assert!(was_free, "only partitions with a free slot have an entry");
+            assigned.push(partition);
+        }
     }
+
     assert!(slots.0.values().all(|free| *free < slots_per_partition), "every partition has a member");
     assert!(assignments.iter().all(|(_, assigned)| !assigned.is_empty()), "every member has a partition");
     assignments

@@ -4,13 +4,14 @@ use std::collections::BTreeSet;
 
 use super::group::subscribed_topics;
 use super::{ShareGroup, ShareGroupState};
+use crate::config::GroupConfig;
 use crate::state::Env;
 use crate::state::coordinator::Soft;
 use crate::state::coordinator::members::config::group_config;
 use crate::state::coordinator::members::findings::{Findings, NameSample};
 use crate::state::coordinator::members::history::History;
+use crate::state::coordinator::members::membership::Membership;
 use crate::state::coordinator::members::timers;
-use crate::state::coordinator::stats::Membership;
 use crate::types::{GroupId, MemberId, ShareProgress, TimestampMs, TopicName};
 
 /// The explanation of a share group.
@@ -49,12 +50,10 @@ impl ExplainedShareGroup {
     pub(crate) fn is_ready(&self) -> bool {
         let assigned_topics: BTreeSet<_> =
             self.members.iter().flat_map(|member| &member.partitions).map(|(name, _)| name).collect();
-        !self.is_assignment_due
-            && self.members.iter().all(|member| !member.is_behind)
-            && self
-                .progress
-                .iter()
-                .all(|progress| progress.start_offset.is_some() || !assigned_topics.contains(&progress.topic))
+        let is_any_behind = self.members.iter().any(|member| member.is_behind);
+        let lacks_start_offset =
+            |progress: &ShareProgress| progress.start_offset.is_none() && assigned_topics.contains(&progress.topic);
+        !self.is_assignment_due && !is_any_behind && !self.progress.iter().any(lacks_start_offset)
     }
 }
 
@@ -82,10 +81,6 @@ pub(in crate::state::coordinator) fn group(
     let members = group.members.iter().map(|(member_id, metadata)| {
         let current = group.current.get(member_id).cloned().unwrap_or_default();
         let partitions = current.assigned_partitions.with_topics(&env.image);
-        let missed_heartbeats = soft.timers.deadline(&timers::session(id, member_id)).and_then(|fenced_at| {
-            let (session_ms, heartbeat_ms) = (config.share_session_timeout_ms, config.share_heartbeat_interval_ms);
-            Some((timers::last_heartbeat_if_overdue(env.now, fenced_at, session_ms, heartbeat_ms)?, fenced_at))
-        });
         ExplainedShareMember {
             member_id: member_id.clone(),
             client_id: metadata.client_id.clone(),
@@ -93,10 +88,10 @@ pub(in crate::state::coordinator) fn group(
             epoch: current.member_epoch,
             partitions: partitions.map(|(topic, partitions)| (topic.name.clone(), partitions)).collect(),
             is_behind: current.member_epoch < assignment_epoch,
-            missed_heartbeats,
+            missed_heartbeats: missed_heartbeats(soft, env, &config, id, member_id),
         }
     });
-    let subscriptions = group.subscriptions_without("");
+    let subscriptions = group.subscriptions();
     let topics_changed = group.hash_of(&subscribed_topics(&subscriptions, &env.image)) != group.metadata.metadata_hash;
     let names = subscriptions.into_values().flatten();
     ExplainedShareGroup {
@@ -108,4 +103,19 @@ pub(in crate::state::coordinator) fn group(
         progress: Vec::new(),
         history: soft.shares.get(id).map(|soft| soft.history.clone()).unwrap_or_default(),
     }
+}
+
+/// If the member's heartbeat is overdue, the time of its last heartbeat and the time it will be fenced.
+fn missed_heartbeats(
+    soft: &Soft,
+    env: &Env,
+    config: &GroupConfig,
+    group_id: &GroupId,
+    member_id: &MemberId,
+) -> Option<(TimestampMs, TimestampMs)> {
+    let fenced_at = soft.timers.deadline(&timers::session(group_id, member_id))?;
+    let session_ms = config.share_session_timeout_ms;
+    let heartbeat_ms = config.share_heartbeat_interval_ms;
+    let last_heartbeat_at = timers::last_heartbeat_if_overdue(env.now, fenced_at, session_ms, heartbeat_ms)?;
+    Some((last_heartbeat_at, fenced_at))
 }

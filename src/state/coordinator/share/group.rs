@@ -9,8 +9,8 @@ use super::records::{
     ShareGroupTargetAssignmentMetadataValue,
 };
 use crate::state::coordinator::Record;
-use crate::state::coordinator::group::put;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
+use crate::state::coordinator::members::replay::put;
 use crate::state::coordinator::members::topics::metadata_hash;
 use crate::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicImage, TopicName};
 
@@ -105,10 +105,16 @@ impl ShareGroup {
         self.member_targets.get(member_id).map(|target| &target.topic_partitions)
     }
 
+    /// The subscriptions of all members.
+    pub(super) fn subscriptions(&self) -> Subscriptions<'_> {
+        self.members.iter().map(|(member_id, metadata)| (member_id, &metadata.subscribed_topic_names)).collect()
+    }
+
     /// The subscriptions of all members except the given one.
-    pub(super) fn subscriptions_without(&self, member_id: &str) -> Subscriptions<'_> {
-        let others = self.members.iter().filter(|(other, _)| other.as_str() != member_id);
-        others.map(|(other, metadata)| (other, &metadata.subscribed_topic_names)).collect()
+    pub(super) fn subscriptions_without(&self, member_id: &MemberId) -> Subscriptions<'_> {
+        let mut subscriptions = self.subscriptions();
+        subscriptions.remove(member_id);
+        subscriptions
     }
 
     /// A hash that changes whenever the assignable partitions of these topics change.

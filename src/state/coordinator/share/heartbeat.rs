@@ -12,13 +12,14 @@ use crate::protocol::messages::share_group_heartbeat_response::{Assignment, Topi
 use crate::protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
 use crate::protocol::{is_share_member_id, message, wire_uuid};
 use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::members::epochs::{self, unknown_member};
+use crate::state::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;
+use crate::state::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
 use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft};
 use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MemberId, TopicId, TopicName};
+use crate::types::{ErrorCode, GroupId, MemberId, TopicName};
 
 /// Handles a join, a regular heartbeat or a leave.
 pub(in crate::state::coordinator) fn decide(
@@ -31,7 +32,9 @@ pub(in crate::state::coordinator) fn decide(
     let required_lsn = coordinator.lsn_of(&request.group_id).max(env.image.lsn);
     let mut decision = Decision { required_lsn, ..Decision::empty() };
     let response = handle(coordinator, soft, env, context, &mut decision).unwrap_or_else(|error| {
-        if let Some(group) = soft.shares.get_mut(&*request.group_id).filter(|_| request.member_epoch == JOIN_EPOCH) {
+        if request.member_epoch == JOIN_EPOCH
+            && let Some(group) = soft.shares.get_mut(&*request.group_id)
+        {
             group.history.record_rejected_join(env.now, &request.member_id, &error);
         }
         message!(ShareGroupHeartbeatResponse {
@@ -51,58 +54,62 @@ fn handle(
     decision: &mut Decision<Coordinator>,
 ) -> Result<ShareGroupHeartbeatResponse, GroupError> {
     let request = &context.request;
-    validate(request).map_err(|text| GroupError::new(ErrorCode::InvalidRequest, text))?;
-    let (group_id, member_id) = (&GroupId::from(&*request.group_id), &MemberId::from(&*request.member_id));
+    validate(request)?;
+    let group_id = &GroupId::from(&*request.group_id);
+    let member_id = &MemberId::from(&*request.member_id);
     let empty_group = ShareGroup::default();
     let group = match request.member_epoch {
         JOIN_EPOCH => find(coordinator, soft, group_id)?.unwrap_or(&empty_group),
         _ => find_existing(coordinator, soft, group_id)?,
     };
     admit(group, request, env.config.group_share_max_size)?;
+
     let mut response =
         message!(ShareGroupHeartbeatResponse { member_id: Some(request.member_id.clone()), member_epoch: LEAVE_EPOCH });
     if request.member_epoch == LEAVE_EPOCH {
-        decision.records = leave::fence_member(group, soft, env, (group_id, member_id), Cause::Left);
+        decision.records = leave::fence_member(group, soft, env, group_id, member_id, Cause::Left);
         return Ok(response);
     }
+
     let empty_assignment = ShareGroupCurrentMemberAssignmentValue::default();
     let current = group.current.get(member_id).unwrap_or(&empty_assignment);
-    let stored_epochs = (current.member_epoch, current.previous_member_epoch);
-    let lost_response = epochs::accept_or_fence(GroupType::Share.name(), request.member_epoch, stored_epochs, || true)?;
+    let stored_epochs = MemberEpochs { current: current.member_epoch, previous: current.previous_member_epoch };
+    // Partitions are shared, so a member that missed a response cannot own one that it must not have.
+    let owns_only_assigned = || true;
+    let accepted =
+        epochs::accept_or_fence(GroupType::Share.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
 
     let config = group_config(env, group_id);
     timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, config.share_session_timeout_ms);
     let metadata = &updated_metadata(group.members.get(member_id), context);
     let mut heartbeat = Heartbeat { env, group, group_id, member_id, metadata, decision };
-    let next =
-        heartbeat.run(soft.shares.entry(group_id.clone()).or_default(), current, config.share_assignment_interval_ms);
+    let soft_group = soft.shares.entry(group_id.clone()).or_default();
+    let next = heartbeat.run(soft_group, current, config.share_assignment_interval_ms);
+
     let latest_assignment = next.as_ref().unwrap_or(current);
     let includes_assignment = request.subscribed_topic_names.is_some()
-        || lost_response
+        || accepted == AcceptedEpoch::LostResponse
         || latest_assignment.assigned_partitions != current.assigned_partitions;
     response.member_epoch = latest_assignment.member_epoch;
     response.heartbeat_interval_ms = config.share_heartbeat_interval_ms;
-    response.assignment = includes_assignment.then(|| assignment(&latest_assignment.assigned_partitions));
+    if includes_assignment {
+        response.assignment = Some(assignment(&latest_assignment.assigned_partitions));
+    }
     Ok(response)
 }
 
 /// Stateless validation of the request.
-fn validate(request: &ShareGroupHeartbeatRequest) -> Result<(), &'static str> {
-    let is_blank = |text: &str| text.trim().is_empty();
+fn validate(request: &ShareGroupHeartbeatRequest) -> Result<(), GroupError> {
     if is_blank(&request.member_id) || !is_share_member_id(&request.member_id) {
-        return Err("MemberId must have 1 to 36 characters.");
+        return invalid("MemberId must have 1 to 36 characters.");
     }
-    if is_blank(&request.group_id) {
-        return Err("GroupId can't be empty.");
-    }
-    if request.rack_id.as_deref().is_some_and(is_blank) {
-        return Err("RackId can't be empty.");
-    }
+    check_not_blank("GroupId", &request.group_id)?;
+    check_null_or_not_blank("RackId", request.rack_id.as_deref())?;
     if request.member_epoch == JOIN_EPOCH && request.subscribed_topic_names.as_ref().is_none_or(Vec::is_empty) {
-        return Err("SubscribedTopicNames must be set in first request.");
+        return invalid("SubscribedTopicNames must be set in first request.");
     }
     if request.member_epoch < LEAVE_EPOCH {
-        return Err("MemberEpoch is invalid.");
+        return invalid("MemberEpoch is invalid.");
     }
     Ok(())
 }
@@ -130,13 +137,19 @@ fn updated_metadata(
     context: &RequestContext<ShareGroupHeartbeatRequest>,
 ) -> ShareGroupMemberMetadataValue {
     let request = &context.request;
-    let names = request.subscribed_topic_names.as_ref();
-    let names = names.map(|names| names.iter().map(|name| TopicName::from(&**name)).collect());
+    let rack_id = match &request.rack_id {
+        Some(rack_id) => Some(rack_id.as_str().to_owned()),
+        None => stored.and_then(|stored| stored.rack_id.clone()),
+    };
+    let subscribed_topic_names = match &request.subscribed_topic_names {
+        Some(names) => names.iter().map(|name| TopicName::from(&**name)).collect(),
+        None => stored.map(|stored| stored.subscribed_topic_names.clone()).unwrap_or_default(),
+    };
     ShareGroupMemberMetadataValue {
-        rack_id: request.rack_id.as_deref().map(str::to_owned).or_else(|| stored?.rack_id.clone()),
+        rack_id,
         client_id: context.client_id.to_string(),
         client_host: context.client_host.to_string(),
-        subscribed_topic_names: names.or_else(|| Some(stored?.subscribed_topic_names.clone())).unwrap_or_default(),
+        subscribed_topic_names,
     }
 }
 
@@ -159,7 +172,8 @@ impl<'a> Heartbeat<'a> {
         current: &ShareGroupCurrentMemberAssignmentValue,
         interval_ms: i32,
     ) -> Option<ShareGroupCurrentMemberAssignmentValue> {
-        let (env, group) = (self.env, self.group);
+        let env = self.env;
+        let group = self.group;
         let member_cause = self.write_member();
         let subscription_changed = member_cause.is_some();
         let (epoch, cause) = self.write_epoch(soft, member_cause);
@@ -169,14 +183,11 @@ impl<'a> Heartbeat<'a> {
             let causes = vec![cause.unwrap_or(Cause::AssignmentDue)];
             soft.history.push(HistoryEntry { at: env.now, epoch, causes, is_assigned });
         }
+
         let (member_epoch, assigned_partitions) = if is_assigned {
             (epoch, self.write_target(epoch))
         } else if subscription_changed || current.member_epoch != group.target.assignment_epoch {
-            let names = &self.metadata.subscribed_topic_names;
-            let is_subscribed =
-                |topic: &TopicId, _| env.image.topic_name(*topic).is_some_and(|name| names.contains(name));
-            let target = group.target_of(self.member_id).map(|target| target.filter(is_subscribed));
-            (group.target.assignment_epoch, target.unwrap_or_default())
+            (group.target.assignment_epoch, self.subscribed_part_of_target())
         } else {
             return None;
         };
@@ -184,18 +195,30 @@ impl<'a> Heartbeat<'a> {
             if member_epoch == current.member_epoch { current.previous_member_epoch } else { current.member_epoch };
         let value =
             Some(ShareGroupCurrentMemberAssignmentValue { member_epoch, previous_member_epoch, assigned_partitions });
-        let (group, member) = (self.group_id.clone(), self.member_id.clone());
-        self.decision.records.push(Record::ShareGroupCurrentMemberAssignment { group, member, value: value.clone() });
+        self.decision.records.push(Record::ShareGroupCurrentMemberAssignment {
+            group: self.group_id.clone(),
+            member: self.member_id.clone(),
+            value: value.clone(),
+        });
         value
+    }
+
+    /// The member's stored target assignment, without the topics that it no longer subscribes to.
+    fn subscribed_part_of_target(&self) -> Partitions {
+        let Some(target) = self.group.target_of(self.member_id) else { return Partitions::default() };
+        let names = &self.metadata.subscribed_topic_names;
+        target.filter(|topic, _| self.env.image.topic_name(*topic).is_some_and(|name| names.contains(name)))
     }
 
     /// Writes the member's metadata if it changed. Returns the cause if the member needs a new assignment.
     fn write_member(&mut self) -> Option<Cause> {
         let stored = self.group.members.get(self.member_id);
         if stored != Some(self.metadata) {
-            let (group, member) = (self.group_id.clone(), self.member_id.clone());
-            let value = Some(self.metadata.clone());
-            self.decision.records.push(Record::ShareGroupMemberMetadata { group, member, value });
+            self.decision.records.push(Record::ShareGroupMemberMetadata {
+                group: self.group_id.clone(),
+                member: self.member_id.clone(),
+                value: Some(self.metadata.clone()),
+            });
         }
         let Some(stored) = stored else { return Some(Cause::Joined(self.member_id.clone())) };
         let is_changed = stored.subscribed_topic_names != self.metadata.subscribed_topic_names;
@@ -208,26 +231,37 @@ impl<'a> Heartbeat<'a> {
     /// As in Kafka, newly initialized partitions are assigned by the next heartbeat, which bumps the epoch again. That
     /// bump is skipped if an assignment is already pending.
     fn write_epoch(&mut self, soft: &mut SoftGroup, member_cause: Option<Cause>) -> (i32, Option<Cause>) {
-        let (image, stored) = (&self.env.image, self.group.metadata);
+        let image = &self.env.image;
+        let stored = self.group.metadata;
         if member_cause.is_none() && soft.verified_at == Some((image.topics_version, stored.epoch)) {
             return (stored.epoch, None);
         }
+
         let topics = subscribed_topics(&self.subscriptions(), image);
         let metadata_hash = self.group.hash_of(&topics);
         let hash_changed = metadata_hash != stored.metadata_hash;
         // Whether the only change to the hash is that the previous heartbeat initialized partitions.
         let was_just_initialized = soft.initialized_at == Some((metadata_hash, stored.epoch));
         let is_already_due = was_just_initialized && stored.epoch > self.group.target.assignment_epoch;
-        let cause = member_cause.or((hash_changed && !is_already_due).then_some(Cause::TopicsChanged));
-        let epoch = stored.epoch.saturating_add(cause.is_some().into());
+        let cause = match member_cause {
+            None if hash_changed && !is_already_due => Some(Cause::TopicsChanged),
+            cause => cause,
+        };
+        let epoch = if cause.is_some() { stored.epoch.saturating_add(1) } else { stored.epoch };
         if cause.is_some() || hash_changed {
             let value = Some(ShareGroupMetadataValue { epoch, metadata_hash });
             self.decision.records.push(Record::ShareGroupMetadata { group: self.group_id.clone(), value });
         }
+
         let starts = offsets::initial_start_offsets(self.group, self.group_id, &topics);
-        soft.verified_at = starts.is_empty().then_some((image.topics_version, epoch));
-        let next_hash = ShareGroup::hash_with_initialized(metadata_hash, starts.len());
-        soft.initialized_at = (!starts.is_empty()).then_some((next_hash, epoch));
+        if starts.is_empty() {
+            soft.verified_at = Some((image.topics_version, epoch));
+            soft.initialized_at = None;
+        } else {
+            let next_hash = ShareGroup::hash_with_initialized(metadata_hash, starts.len());
+            soft.verified_at = None;
+            soft.initialized_at = Some((next_hash, epoch));
+        }
         offsets::initialize(self.group, self.group_id, image, starts, self.decision);
         (epoch, cause)
     }
@@ -235,7 +269,10 @@ impl<'a> Heartbeat<'a> {
     /// Computes and writes the target assignment. Returns this member's part of it.
     fn write_target(&mut self, assignment_epoch: i32) -> Partitions {
         let mut targets = assignor::assign(self.group, &self.subscriptions(), &self.env.image);
-        for (member, target) in targets.iter().filter(|(member, target)| self.group.target_of(member) != Some(target)) {
+        for (member, target) in &targets {
+            if self.group.target_of(member) == Some(target) {
+                continue;
+            }
             self.decision.records.push(Record::ShareGroupTargetAssignmentMember {
                 group: self.group_id.clone(),
                 member: (*member).clone(),
@@ -245,11 +282,11 @@ impl<'a> Heartbeat<'a> {
         let value =
             Some(ShareGroupTargetAssignmentMetadataValue { assignment_epoch, assignment_timestamp: self.env.wall() });
         self.decision.records.push(Record::ShareGroupTargetAssignmentMetadata { group: self.group_id.clone(), value });
-        targets.remove(self.member_id).unwrap_or_default()
+        targets.remove(self.member_id).expect("the assignor returns a target for every member")
     }
 
     fn subscriptions(&self) -> Subscriptions<'a> {
-        let mut subscriptions = self.group.subscriptions_without(self.member_id);
+        let mut subscriptions = self.group.subscriptions();
         subscriptions.insert(self.member_id, &self.metadata.subscribed_topic_names);
         subscriptions
     }

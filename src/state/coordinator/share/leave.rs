@@ -29,10 +29,8 @@ pub(in crate::state::coordinator) fn session_expired(
     if !group.has_member(member_id) {
         return Decision::empty();
     }
-    Decision {
-        records: fence_member(group, soft, env, (group_id, member_id), Cause::SessionTimedOut),
-        ..Decision::empty()
-    }
+    let records = fence_member(group, soft, env, group_id, member_id, Cause::SessionTimedOut);
+    Decision { records, ..Decision::empty() }
 }
 
 /// Removes a member that left or timed out (Kafka's `shareGroupFenceMember`). Its partitions are reassigned when a
@@ -41,16 +39,19 @@ pub(super) fn fence_member(
     group: &ShareGroup,
     soft: &mut Soft,
     env: &Env,
-    (group_id, member_id): (&GroupId, &MemberId),
+    group_id: &GroupId,
+    member_id: &MemberId,
     cause: fn(MemberId) -> Cause,
 ) -> Vec<Record> {
     timers::cancel_member(&mut soft.timers, group_id, member_id);
     let others = group.subscriptions_without(member_id);
     let epoch = group.metadata.epoch.saturating_add(1);
     let metadata_hash = group.hash_of(&subscribed_topics(&others, &env.image));
-    let (group, member) = (|| group_id.clone(), || member_id.clone());
-    let entry = HistoryEntry { at: env.now, epoch, causes: vec![cause(member())], is_assigned: false };
-    soft.shares.entry(group()).or_default().history.push(entry);
+    let entry = HistoryEntry { at: env.now, epoch, causes: vec![cause(member_id.clone())], is_assigned: false };
+    soft.shares.entry(group_id.clone()).or_default().history.push(entry);
+
+    let group = || group_id.clone();
+    let member = || member_id.clone();
     let mut records = vec![
         Record::ShareGroupCurrentMemberAssignment { group: group(), member: member(), value: None },
         Record::ShareGroupTargetAssignmentMember { group: group(), member: member(), value: None },

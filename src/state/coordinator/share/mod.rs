@@ -24,8 +24,8 @@ pub(crate) use group::{ShareGroup, ShareGroupState};
 
 use super::members::history::History;
 use super::members::partitions::PartitionSet;
-use super::{Coordinator, GroupError, GroupKind, Soft};
-use crate::types::{ErrorCode, TopicId};
+use super::{Coordinator, GroupError, GroupKind, GroupType, Soft};
+use crate::types::TopicId;
 
 /// Partitions by topic.
 pub(crate) type Partitions = PartitionSet<TopicId>;
@@ -51,7 +51,7 @@ pub(super) fn find<'a>(
     match coordinator.groups.get(group_id).map(|group| &group.kind) {
         Some(GroupKind::Share(group)) => Ok(Some(group)),
         _ if coordinator.find(soft, group_id).is_none() => Ok(None),
-        _ => Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} is not a share group."))),
+        _ => Err(GroupError::wrong_group_type(group_id, GroupType::Share.name())),
     }
 }
 
@@ -61,6 +61,5 @@ pub(super) fn find_existing<'a>(
     soft: &Soft,
     group_id: &str,
 ) -> Result<&'a ShareGroup, GroupError> {
-    let not_found = || GroupError::new(ErrorCode::GroupIdNotFound, format!("Group {group_id} not found."));
-    find(coordinator, soft, group_id)?.ok_or_else(not_found)
+    find(coordinator, soft, group_id)?.ok_or_else(|| GroupError::group_not_found(group_id))
 }

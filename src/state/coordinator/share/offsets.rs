@@ -37,7 +37,8 @@ fn start_offsets_max(group_id: &str) -> usize {
 /// further topics are left to later heartbeats. Partitions added to an already initialized topic start at 0, so that
 /// no record is missed.
 pub(super) fn initial_start_offsets(group: &ShareGroup, group_id: &str, topics: &[&TopicImage]) -> StartOffsets {
-    let (mut starts, limit) = (StartOffsets::new(), start_offsets_max(group_id));
+    let limit = start_offsets_max(group_id);
+    let mut starts = StartOffsets::new();
     for topic in topics {
         let initialized = group.initialized.of_key(&topic.id);
         let start = if initialized.is_empty() { AUTO_OFFSET_RESET } else { 0 };
@@ -75,53 +76,12 @@ pub(in crate::state::coordinator) fn alter(
     env: &Env,
     context: &RequestContext<AlterShareGroupOffsetsRequest>,
 ) -> Decision<Coordinator> {
-    let (request, mut error_messages) = (&context.request, ErrorMessages::new());
-    let group_id = GroupId::from(&*request.group_id);
-    let mut starts = BTreeMap::new();
-    let responses = request.topics.iter().map(|topic| {
-        let topic_id = env.image.topic(&topic.topic_name).map_or(TopicId::ZERO, |topic| topic.id);
-        let partitions = topic.partitions.iter().map(|requested| {
-            let partition = TopicPartition { topic_id, partition: requested.partition_index };
-            let mut response =
-                message!(AlterShareGroupOffsetsResponsePartition { partition_index: partition.partition });
-            if env.image.has_partition(partition) {
-                starts.insert(
-                    partition,
-                    if requested.start_offset < AUTO_OFFSET_RESET { 0 } else { requested.start_offset },
-                );
-            } else {
-                response.error_code = ErrorCode::UnknownTopicOrPartition.code();
-                response.error_message = error_messages.add(|| UNKNOWN_PARTITION_MESSAGE.to_owned());
-            }
-            response
-        });
-        message!(AlterShareGroupOffsetsResponseTopic {
-            topic_name: topic.topic_name.clone(),
-            topic_id: wire_uuid(topic_id),
-            partitions: partitions.collect(),
-        })
-    });
-    let responses = responses.collect();
-    let mut decision = Decision { required_lsn: coordinator.lsn_of(&group_id).max(env.image.lsn), ..Decision::empty() };
-    let result = check_id(&group_id).and_then(|()| {
-        if !request.topics.iter().any(|topic| env.image.topic(&topic.topic_name).is_some()) {
-            return Ok(());
-        }
-        let (existing_group, empty) = (find(coordinator, soft, &group_id)?, ShareGroup::default());
-        let group = check_empty(existing_group.unwrap_or(&empty))?;
-        if starts.len() > start_offsets_max(&group_id) {
-            return Err(GroupError::new(
-                ErrorCode::InvalidRequest,
-                "Too many partitions: alter them in several requests.",
-            ));
-        }
-        if existing_group.is_none() {
-            decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });
-        }
-        initialize(group, &group_id, &env.image, starts.into_iter().collect(), &mut decision);
-        Ok(())
-    });
-    let response = match result {
+    let request = &context.request;
+    let required_lsn = coordinator.lsn_of(&request.group_id).max(env.image.lsn);
+    let mut decision = Decision { required_lsn, ..Decision::empty() };
+
+    let (responses, starts) = requested_start_offsets(request, &env.image);
+    let response = match store_start_offsets(coordinator, soft, env, request, starts, &mut decision) {
         Ok(()) => message!(AlterShareGroupOffsetsResponse { responses: responses }),
         Err(GroupError { code, message }) => {
             message!(AlterShareGroupOffsetsResponse { error_code: code.code(), error_message: message.map(Into::into) })
@@ -131,6 +91,72 @@ pub(in crate::state::coordinator) fn alter(
     decision
 }
 
+/// Returns the result for each topic of the request, and the start offsets of the partitions that exist. If a partition
+/// is listed twice, the later start offset wins.
+fn requested_start_offsets(
+    request: &AlterShareGroupOffsetsRequest,
+    image: &MetadataImage,
+) -> (Vec<AlterShareGroupOffsetsResponseTopic>, StartOffsets) {
+    let mut error_messages = ErrorMessages::new();
+    let mut starts = BTreeMap::new();
+    let mut responses = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
+        let topic_id = image.topic(&topic.topic_name).map_or(TopicId::ZERO, |topic| topic.id);
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for requested in &topic.partitions {
+            let partition = TopicPartition { topic_id, partition: requested.partition_index };
+            let mut response =
+                message!(AlterShareGroupOffsetsResponsePartition { partition_index: partition.partition });
+            if image.has_partition(partition) {
+                let start = if requested.start_offset < AUTO_OFFSET_RESET { 0 } else { requested.start_offset };
+                starts.insert(partition, start);
+            } else {
+                response.error_code = ErrorCode::UnknownTopicOrPartition.code();
+                response.error_message = error_messages.add(|| UNKNOWN_PARTITION_MESSAGE.to_owned());
+            }
+            partitions.push(response);
+        }
+        responses.push(message!(AlterShareGroupOffsetsResponseTopic {
+            topic_name: topic.topic_name.clone(),
+            topic_id: wire_uuid(topic_id),
+            partitions: partitions,
+        }));
+    }
+    (responses, starts.into_iter().collect())
+}
+
+/// Checks that the group can be altered, and adds the start offsets to `decision`. A request without an existing topic
+/// succeeds without looking at the group.
+fn store_start_offsets(
+    coordinator: &Coordinator,
+    soft: &Soft,
+    env: &Env,
+    request: &AlterShareGroupOffsetsRequest,
+    starts: StartOffsets,
+    decision: &mut Decision<Coordinator>,
+) -> Result<(), GroupError> {
+    let group_id = GroupId::from(&*request.group_id);
+    check_id(&group_id)?;
+    let has_existing_topic = request.topics.iter().any(|topic| env.image.topic(&topic.topic_name).is_some());
+    if !has_existing_topic {
+        return Ok(());
+    }
+
+    let existing_group = find(coordinator, soft, &group_id)?;
+    let new_group = ShareGroup::default();
+    let group = existing_group.unwrap_or(&new_group);
+    check_empty(group)?;
+    if starts.len() > start_offsets_max(&group_id) {
+        return Err(GroupError::invalid_request("Too many partitions: alter them in several requests."));
+    }
+
+    if existing_group.is_none() {
+        decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });
+    }
+    initialize(group, &group_id, &env.image, starts, decision);
+    Ok(())
+}
+
 /// Handles `DeleteShareGroupOffsets`.
 pub(in crate::state::coordinator) fn delete(
     coordinator: &Coordinator,
@@ -138,36 +164,39 @@ pub(in crate::state::coordinator) fn delete(
     env: &Env,
     context: &RequestContext<DeleteShareGroupOffsetsRequest>,
 ) -> Decision<Coordinator> {
-    let (request, mut error_messages) = (&context.request, ErrorMessages::new());
+    let request = &context.request;
     let group_id = GroupId::from(&*request.group_id);
     let required_lsn = coordinator.lsn_of(&group_id).max(env.image.lsn);
-    let group = match check_id(&group_id).and_then(|()| check_empty(find_existing(coordinator, soft, &group_id)?)) {
+    let group = match find_deletable(coordinator, soft, &group_id) {
         Ok(group) => group,
-        Err(GroupError { code, message }) => {
-            let (code, text) = (code.code(), message.map(Into::into));
-            let response = message!(DeleteShareGroupOffsetsResponse { error_code: code, error_message: text });
+        Err(error) => {
+            let response = message!(DeleteShareGroupOffsetsResponse {
+                error_code: error.code.code(),
+                error_message: error.message.map(Into::into),
+            });
             return Decision::respond(context, response, required_lsn);
         }
     };
+
+    let mut error_messages = ErrorMessages::new();
     let mut deleted = BTreeSet::new();
-    let responses = request.topics.iter().map(|topic| {
+    let mut responses = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
         let mut response = message!(DeleteShareGroupOffsetsResponseTopic { topic_name: topic.topic_name.clone() });
-        let topic_image = env.image.topic(&topic.topic_name);
-        if let Some(existing) = topic_image.filter(|found| !group.initialized.of_key(&found.id).is_empty()) {
-            deleted.insert(existing.id);
-            response.topic_id = wire_uuid(existing.id);
-        } else {
-            let text = if topic_image.is_some() {
-                "There is no offset information to delete."
-            } else {
-                UNKNOWN_PARTITION_MESSAGE
-            };
-            response.error_code = ErrorCode::UnknownTopicOrPartition.code();
-            response.error_message = error_messages.add(|| text.to_owned());
+        match initialized_topic_id(group, &env.image, &topic.topic_name) {
+            Ok(topic_id) => {
+                deleted.insert(topic_id);
+                response.topic_id = wire_uuid(topic_id);
+            }
+            Err(text) => {
+                response.error_code = ErrorCode::UnknownTopicOrPartition.code();
+                response.error_message = error_messages.add(|| text.to_owned());
+            }
         }
-        response
-    });
-    let response = message!(DeleteShareGroupOffsetsResponse { responses: responses.collect() });
+        responses.push(response);
+    }
+
+    let response = message!(DeleteShareGroupOffsetsResponse { responses: responses });
     let mut decision = Decision::respond(context, response, required_lsn);
     if !deleted.is_empty() {
         let remove_deleted =
@@ -179,6 +208,23 @@ pub(in crate::state::coordinator) fn delete(
     decision
 }
 
+/// Looks up a group whose offsets may be deleted.
+fn find_deletable<'a>(coordinator: &'a Coordinator, soft: &Soft, group_id: &str) -> Result<&'a ShareGroup, GroupError> {
+    check_id(group_id)?;
+    let group = find_existing(coordinator, soft, group_id)?;
+    check_empty(group)?;
+    Ok(group)
+}
+
+/// Returns the id of a topic that has share state in the group, and otherwise the error message for the client.
+fn initialized_topic_id(group: &ShareGroup, image: &MetadataImage, name: &str) -> Result<TopicId, &'static str> {
+    let topic = image.topic(name).ok_or(UNKNOWN_PARTITION_MESSAGE)?;
+    if group.initialized.of_key(&topic.id).is_empty() {
+        return Err("There is no offset information to delete.");
+    }
+    Ok(topic.id)
+}
+
 fn check_id(group_id: &str) -> Result<(), GroupError> {
     if group_id.is_empty() {
         Err(GroupError::new(ErrorCode::InvalidGroupId, "The group id is invalid."))
@@ -187,6 +233,6 @@ fn check_id(group_id: &str) -> Result<(), GroupError> {
     }
 }
 
-fn check_empty(group: &ShareGroup) -> Result<&ShareGroup, GroupError> {
-    if group.is_empty() { Ok(group) } else { Err(GroupError::new(ErrorCode::NonEmptyGroup, "The group is not empty.")) }
+fn check_empty(group: &ShareGroup) -> Result<(), GroupError> {
+    if group.is_empty() { Ok(()) } else { Err(GroupError::new(ErrorCode::NonEmptyGroup, "The group is not empty.")) }
 }

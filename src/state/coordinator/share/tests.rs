@@ -105,8 +105,8 @@ fn every_member_has_a_partition_and_every_partition_a_member() {
                 let members = assignment.values().filter(|partitions| partitions.contains(&partition)).count();
                 assert!((1..=members_max).contains(&members), "{assignment:?}");
             }
-            let (least, most) =
-                (assignment.values().map(Vec::len).min().unwrap(), assignment.values().map(Vec::len).max().unwrap());
+            let least = assignment.values().map(Vec::len).min().unwrap();
+            let most = assignment.values().map(Vec::len).max().unwrap();
             assert!(least >= 1 && most <= least + 1, "{assignment:?}");
             if members_max == 1 && member_count > before.len() {
                 let is_sticky = before

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::StreamsGroup;
 use super::assignor::AssignmentSettings;
 use crate::config::GroupConfig;
 use crate::state::Env;
@@ -16,13 +17,15 @@ const RACK_AWARE_ASSIGNMENT_TAGS: &str = "rack.aware.assignment.tags";
 const DRAFT_WARMUP_REPLICAS: &str = "group.streams.max.warmup.replicas";
 const DEFAULT_ASSIGNOR: &str = "sticky";
 
-/// Returns the group's effective config. For a group that uses the KIP-1071 draft dialect, the draft's names for broker
+/// Returns the effective config of an existing group.
+pub(super) fn effective(env: &Env, group_id: &str, group: &StreamsGroup) -> GroupConfig {
+    if group.uses_draft() { effective_in_draft(env, group_id) } else { group_config(env, group_id) }
+}
+
+/// Returns the effective config of a group that uses the KIP-1071 draft dialect, for which the draft's names for broker
 /// settings apply too. Group-level overrides take precedence.
-pub(super) fn effective(env: &Env, group_id: &str, uses_draft: bool) -> GroupConfig {
+pub(super) fn effective_in_draft(env: &Env, group_id: &str) -> GroupConfig {
     let mut config = group_config(env, group_id);
-    if !uses_draft {
-        return config;
-    }
     let is_overridden = |key| env.image.group_config(group_id, key).is_some();
     if env.config.explicit_text(DRAFT_WARMUP_REPLICAS).is_some() && !is_overridden("streams.num.warmup.replicas") {
         config.streams_num_warmup_replicas = env.config.group_streams_max_warmup_replicas;

@@ -3,8 +3,8 @@
 use super::configure::{ConfiguredSubtopology, ConfiguredTopology};
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue, Subtopology, TopicInfo};
-use super::soft::{self, SoftGroup};
-use super::tasks::Tasks;
+use super::soft::{self, SoftGroup, SoftMember};
+use super::tasks::{AssignedTasks, SubtopologyId, Tasks};
 use super::{StreamsGroup, config, wire};
 use crate::protocol::messages::{DescribedStreamsGroup, streams_group_describe_response as response};
 use crate::protocol::{StrBytes, message};
@@ -19,15 +19,17 @@ pub(in crate::state::coordinator) fn group(
     soft: Option<&SoftGroup>,
     env: &Env,
 ) -> DescribedStreamsGroup {
-    let config = config::effective(env, group_id, group.uses_draft());
+    let config = config::effective(env, group_id, group);
     let members = group.members.iter().map(|(member_id, metadata)| member(group, soft, member_id, metadata));
+    let topology = match &group.topology {
+        Some(stored) => topology(group, stored, soft, env),
+        None => no_topology(),
+    };
     message!(DescribedStreamsGroup {
         group_state: group.state().name().into(),
         group_epoch: group.epoch(),
         assignment_epoch: group.assignment_epoch(),
-        topology: Some(
-            group.topology.as_ref().map_or_else(no_topology, |topology| self::topology(group, topology, soft, env))
-        ),
+        topology: Some(topology),
         members: members.collect(),
         assignor_name: Some(config::assignor_name(&config).into()),
     })
@@ -47,14 +49,17 @@ fn topology(
     soft: Option<&SoftGroup>,
     env: &Env,
 ) -> response::Topology {
-    let configured = soft::configured(soft, topology, &env.image).ok();
-    let ready = configured.as_deref().filter(|configured| configured.is_ready() && group.has_validated(topology));
-    let subtopologies = ready.and_then(configured_subtopologies).unwrap_or_else(|| sent_subtopologies(topology));
+    let subtopologies = match soft::configured(soft, topology, &env.image) {
+        Ok(configured) if configured.is_ready() && group.has_validated(topology) => {
+            configured_subtopologies(&configured)
+        }
+        _ => sent_subtopologies(topology),
+    };
     message!(response::Topology { epoch: topology.epoch, subtopologies: Some(subtopologies) })
 }
 
-fn configured_subtopologies(configured: &ConfiguredTopology) -> Option<Vec<response::Subtopology>> {
-    let convert = |(id, subtopology): (&super::tasks::SubtopologyId, &ConfiguredSubtopology)| {
+fn configured_subtopologies(configured: &ConfiguredTopology) -> Vec<response::Subtopology> {
+    let convert = |(id, subtopology): (&SubtopologyId, &ConfiguredSubtopology)| {
         message!(response::Subtopology {
             subtopology_id: (&**id).into(),
             source_topics: topic_names(&subtopology.source_topics),
@@ -63,7 +68,7 @@ fn configured_subtopologies(configured: &ConfiguredTopology) -> Option<Vec<respo
             repartition_source_topics: subtopology.repartition_source_topics.values().map(configured_topic).collect(),
         })
     };
-    Some(configured.subtopologies.as_ref()?.iter().map(convert).collect())
+    configured.subtopologies.iter().flatten().map(convert).collect()
 }
 
 /// Describes the subtopologies as the client sent them, with each topic list sorted by name.
@@ -123,7 +128,8 @@ fn member(
     metadata: &StreamsGroupMemberMetadataValue,
 ) -> response::Member {
     let current = group.current.get(member_id);
-    let soft_member = soft.and_then(|soft| soft.members.get(member_id));
+    let no_reports = SoftMember::default();
+    let soft_member = soft.and_then(|soft| soft.members.get(member_id)).unwrap_or(&no_reports);
     let endpoint = metadata.user_endpoint.as_ref();
     message!(response::Member {
         member_id: member_id.as_str().into(),
@@ -138,18 +144,18 @@ fn member(
             message!(response::Endpoint { host: endpoint.host.as_str().into(), port: endpoint.port })
         }),
         client_tags: metadata.client_tags.iter().map(|(key, value)| key_value(key, value)).collect(),
-        task_offsets: soft_member.map(|state| wire::described_offsets(&state.task_offsets)).unwrap_or_default(),
-        task_end_offsets: soft_member
-            .map(|soft_member| wire::described_offsets(&soft_member.task_end_offsets))
-            .unwrap_or_default(),
-        assignment: current.map_or_else(response::Assignment::default, |current| {
-            message!(response::Assignment {
-                active_tasks: wire::described_tasks(&current.assigned.active.to_set()),
-                standby_tasks: wire::described_tasks(&current.assigned.standby),
-                warmup_tasks: wire::described_tasks(&current.assigned.warmup),
-            })
-        }),
-        target_assignment: group.target_of(member_id).map_or_else(response::Assignment::default, target),
+        task_offsets: wire::described_offsets(&soft_member.task_offsets),
+        task_end_offsets: wire::described_offsets(&soft_member.task_end_offsets),
+        assignment: current.map(|current| assigned(&current.assigned)).unwrap_or_default(),
+        target_assignment: group.target_of(member_id).map(target).unwrap_or_default(),
+    })
+}
+
+fn assigned(tasks: &AssignedTasks) -> response::Assignment {
+    message!(response::Assignment {
+        active_tasks: wire::described_tasks(&tasks.active.to_set()),
+        standby_tasks: wire::described_tasks(&tasks.standby),
+        warmup_tasks: wire::described_tasks(&tasks.warmup),
     })
 }
 

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::history::History;
 use super::reconcile::MemberState;
-use super::records::StreamsGroupCurrentMemberAssignmentValue;
+use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
 use super::soft::configured;
 use super::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
 use super::{StreamsGroup, StreamsGroupState, config};
@@ -91,7 +91,7 @@ pub(in crate::state::coordinator) fn group(
     soft: &Soft,
     env: &Env,
 ) -> ExplainedGroup {
-    let config = config::effective(env, group_id, group.uses_draft());
+    let config = config::effective(env, group_id, group);
     let explainer = Explainer { group_id, group, soft, env, config: &config };
     ExplainedGroup {
         state: group.state(),
@@ -125,13 +125,14 @@ impl Explainer<'_> {
         if let Some(requested_by) = soft.and_then(|soft| soft.shutdown_requested_by.clone()) {
             waits.push(StreamsGroupWait::Shutdown { requested_by });
         }
-        let topology = self.group.topology.as_ref();
-        if let Some(configured) = topology.and_then(|topology| configured(soft, topology, &self.env.image).ok())
+        if let Some(topology) = &self.group.topology
+            && let Ok(configured) = configured(soft, topology, &self.env.image)
             && let Some(problem) = &configured.problem
         {
             let failures = soft.map(|soft| soft.creations.failure_detail(&configured.missing_internal));
             waits.push(StreamsGroupWait::Topics(format!("{}{}", problem.detail, failures.unwrap_or_default())));
         }
+
         let is_behind = self.group.epoch() > self.group.assignment_epoch();
         let awaits_heartbeat = self.group.state() == StreamsGroupState::NotReady && waits.is_empty();
         if is_behind || awaits_heartbeat {
@@ -141,28 +142,29 @@ impl Explainer<'_> {
     }
 
     fn assignment_wait(&self) -> StreamsGroupWait {
-        let (assigned_at, interval_ms) =
-            (self.group.assignment_timestamp(), self.config.streams_assignment_interval_ms);
         if let Some(until) = self.soft.timers.deadline(&TimerKey::StreamsInitialRebalance(self.group_id.clone())) {
-            StreamsGroupWait::InitialDelay { until }
-        } else if !is_interval_over(assigned_at, interval_ms, self.env.wall()) {
-            StreamsGroupWait::AssignmentInterval {
-                until: self.env.timer_at(assigned_at.plus_ms(i64::from(interval_ms))),
-            }
-        } else {
-            let soft = self.soft.streams.get(self.group_id);
-            let reason = soft.and_then(|soft| soft.offload.delay_reason(self.group.epoch(), self.env.now));
-            reason.map_or(StreamsGroupWait::Heartbeat, |reason| StreamsGroupWait::Assignor { reason })
+            return StreamsGroupWait::InitialDelay { until };
+        }
+
+        let assigned_at = self.group.assignment_timestamp();
+        let interval_ms = self.config.streams_assignment_interval_ms;
+        if !is_interval_over(assigned_at, interval_ms, self.env.wall()) {
+            let until = self.env.timer_at(assigned_at.plus_ms(i64::from(interval_ms)));
+            return StreamsGroupWait::AssignmentInterval { until };
+        }
+
+        let soft = self.soft.streams.get(self.group_id);
+        match soft.and_then(|soft| soft.offload.delay_reason(self.group.epoch(), self.env.now)) {
+            Some(reason) => StreamsGroupWait::Assignor { reason },
+            None => StreamsGroupWait::Heartbeat,
         }
     }
 
     fn sources(&self) -> BTreeMap<SubtopologyId, Vec<TopicName>> {
         let subtopologies = self.group.topology.iter().flat_map(|topology| &topology.subtopologies);
-        let sources = subtopologies.map(|subtopology| {
-            let internal = subtopology.repartition_source_topics.iter().map(|topic| &topic.name);
-            (subtopology.subtopology_id.clone(), subtopology.sources().chain(internal).cloned().collect())
-        });
-        sources.collect()
+        subtopologies
+            .map(|subtopology| (subtopology.subtopology_id.clone(), subtopology.inputs().cloned().collect()))
+            .collect()
     }
 
     fn members(&self) -> Vec<ExplainedMember> {
@@ -170,29 +172,35 @@ impl Explainer<'_> {
             MemberState::from_byte(current.state) == MemberState::UnreleasedTasks
         };
         let holders = if self.group.current.values().any(waits_for_others) { self.holders() } else { Holders::new() };
-        let members = self.group.members.iter().map(|(member_id, metadata)| {
-            let current = self.group.current.get(member_id);
-            let mut waits: Vec<MemberWait> = current
-                .and_then(|current| self.reconciliation_wait(member_id, current, &holders))
-                .into_iter()
-                .collect();
-            let group_topology =
-                self.group.topology.as_ref().map_or(metadata.topology_epoch, |topology| topology.epoch);
-            if metadata.topology_epoch < group_topology {
-                waits.push(MemberWait::StaleTopology { own: metadata.topology_epoch, group: group_topology });
-            }
-            let has_left = current.is_some_and(|current| current.member_epoch == LEAVE_STATIC_EPOCH);
-            waits.extend(self.session_wait(member_id, has_left));
-            ExplainedMember {
-                member_id: member_id.clone(),
-                client_id: metadata.client_id.clone(),
-                client_host: metadata.client_host.clone(),
-                epoch: current.map_or(0, |current| current.member_epoch),
-                tasks: current.map(|current| current.assigned.clone()).unwrap_or_default(),
-                waits,
-            }
-        });
-        members.collect()
+        self.group.members.iter().map(|(member_id, metadata)| self.member(member_id, metadata, &holders)).collect()
+    }
+
+    fn member(
+        &self,
+        member_id: &MemberId,
+        metadata: &StreamsGroupMemberMetadataValue,
+        holders: &Holders<'_>,
+    ) -> ExplainedMember {
+        let current = self.group.current.get(member_id);
+        let mut waits = Vec::new();
+        if let Some(current) = current {
+            waits.extend(self.reconciliation_wait(member_id, current, holders));
+        }
+        if let Some(topology) = &self.group.topology
+            && metadata.topology_epoch < topology.epoch
+        {
+            waits.push(MemberWait::StaleTopology { own: metadata.topology_epoch, group: topology.epoch });
+        }
+        waits.extend(self.session_wait(member_id));
+
+        ExplainedMember {
+            member_id: member_id.clone(),
+            client_id: metadata.client_id.clone(),
+            client_host: metadata.client_host.clone(),
+            epoch: self.group.epoch_of(member_id),
+            tasks: current.map(|current| current.assigned.clone()).unwrap_or_default(),
+            waits,
+        }
     }
 
     /// Returns what keeps a member from reaching its target assignment.
@@ -244,13 +252,13 @@ impl Explainer<'_> {
         holders
     }
 
-    fn session_wait(&self, member_id: &MemberId, has_left: bool) -> Option<MemberWait> {
+    fn session_wait(&self, member_id: &MemberId) -> Option<MemberWait> {
         let fenced_at = self.soft.timers.deadline(&timers::session(self.group_id, member_id))?;
-        if has_left {
+        if self.group.epoch_of(member_id) == LEAVE_STATIC_EPOCH {
             return Some(MemberWait::LeftTemporarily { fenced_at });
         }
-        let (session_ms, heartbeat_ms) =
-            (self.config.streams_session_timeout_ms, self.config.streams_heartbeat_interval_ms);
+        let session_ms = self.config.streams_session_timeout_ms;
+        let heartbeat_ms = self.config.streams_heartbeat_interval_ms;
         let last_heartbeat_at = timers::last_heartbeat_if_overdue(self.env.now, fenced_at, session_ms, heartbeat_ms)?;
         Some(MemberWait::MissedHeartbeats { last_heartbeat_at, fenced_at })
     }

@@ -118,6 +118,11 @@ impl StreamsGroup {
         self.member_targets.get(member_id).map(|target| &target.tasks)
     }
 
+    /// The member epoch, or 0 if the member has none yet.
+    pub(super) fn epoch_of(&self, member_id: &str) -> i32 {
+        self.current.get(member_id).map_or(0, |current| current.member_epoch)
+    }
+
     /// Whether a member using the KIP-1071 draft dialect has initialized or confirmed the topology.
     pub(super) fn uses_draft(&self) -> bool {
         self.topology.as_ref().is_some_and(|topology| topology.topology_id.is_some())
@@ -125,8 +130,19 @@ impl StreamsGroup {
 
     /// Returns the topology epoch if the group's topology has this id, otherwise -1.
     pub(super) fn epoch_of_topology(&self, topology_id: &str) -> i32 {
-        let topology = self.topology.as_ref().filter(|topology| topology.topology_id.as_deref() == Some(topology_id));
-        topology.map_or(NO_TOPOLOGY_EPOCH, |topology| topology.epoch)
+        match &self.topology {
+            Some(topology) if topology.topology_id.as_deref() == Some(topology_id) => topology.epoch,
+            _ => NO_TOPOLOGY_EPOCH,
+        }
+    }
+
+    /// Returns the stored description if it belongs to the group's current topology epoch.
+    pub(super) fn current_description(&self) -> Option<&StreamsGroupTopologyDescriptionValue> {
+        let described_epoch = self.metadata.as_ref()?.stored_description_topology_epoch;
+        if described_epoch != self.topology.as_ref()?.epoch {
+            return None;
+        }
+        self.topology_description.as_ref()
     }
 
     /// Whether the topology's topics were ready at the last heartbeat.

@@ -8,52 +8,24 @@
 //! If the member sends another heartbeat or is removed in the meantime, the join gets the response that it would have
 //! got immediately. Every held join has its own timer, so it gets a response even if its group is deleted.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::heartbeat::{self, Origin};
-use super::member::NO_REBALANCE_TIMEOUT;
-use super::response::NO_ENDPOINT_EPOCH;
+use super::soft::held_joins::HeldJoin;
+pub(in crate::state::coordinator) use super::soft::held_joins::HeldJoins;
 use super::timers;
+use super::wire::NO_ENDPOINT_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 use crate::state::coordinator::{Coordinator, Soft, TimerKey};
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext};
+use crate::state::{Decision, Env, RequestContext};
 use crate::types::{GroupId, MemberId, TimestampMs};
 
 /// The longest time for which a response is held. A broker whose initial rebalance delay is longer holds none.
 const HOLD_MS_MAX: i64 = 500;
 /// The maximum number of held joins in all groups. Further joins get their response immediately.
 const HELD_JOINS_MAX: usize = 1_000;
-
-/// The joins that wait for their response.
-#[derive(Debug, Default)]
-pub(in crate::state::coordinator) struct HeldJoins(BTreeMap<(GroupId, MemberId), HeldJoin>);
-
-#[derive(Debug)]
-struct HeldJoin {
-    /// The heartbeat that the member would send after `response`, addressed like the join.
-    next_heartbeat: RequestContext<StreamsGroupHeartbeatRequest>,
-    /// The response as of the join.
-    response: StreamsGroupHeartbeatResponse,
-}
-
-impl HeldJoins {
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    pub(super) fn has_group(&self, group_id: &GroupId) -> bool {
-        let first = self.0.range((group_id.clone(), MemberId::from(""))..).next();
-        first.is_some_and(|((group, _), _)| group == group_id)
-    }
-
-    /// Drops the held joins of a group without a response, and returns their callers.
-    pub(in crate::state::coordinator) fn remove_group(&mut self, group_id: &GroupId) -> Vec<ReplyTo> {
-        let removed = self.0.extract_if(.., |(group, _), _| group == group_id);
-        removed.map(|(_, held)| held.next_heartbeat.to).collect()
-    }
-}
 
 /// Handles a join whose sender can wait for the response.
 pub(in crate::state::coordinator) fn join(
@@ -74,6 +46,7 @@ pub(in crate::state::coordinator) fn join(
         Ok(accepted) => accepted,
         Err(error) => return heartbeat::reject(coordinator, soft, env, context, error),
     };
+
     decision.required_lsn = heartbeat::required_lsn(coordinator, env, &group_id);
     match hold_deadline(soft, env, &group_id) {
         Some(deadline) => {
@@ -105,20 +78,6 @@ fn hold_deadline(soft: &Soft, env: &Env, group_id: &GroupId) -> Option<Timestamp
     Some(deadline)
 }
 
-/// Ends the hold of a member that has sent another heartbeat. Returns the reply to its join, if that was held.
-pub(super) fn release_early(
-    soft: &mut Soft,
-    request: &StreamsGroupHeartbeatRequest,
-) -> Option<(ReplyTo, CheckedResponse)> {
-    if soft.held_joins.is_empty() {
-        return None;
-    }
-    let key = (GroupId::from(&*request.group_id), MemberId::from(&*request.member_id));
-    let held = soft.held_joins.0.remove(&key)?;
-    soft.timers.cancel(&TimerKey::StreamsHeldJoin(key.0, key.1));
-    Some(held.next_heartbeat.reply(held.response))
-}
-
 /// Responds to a held join when the initial rebalance delay has ended.
 pub(in crate::state::coordinator) fn release(
     coordinator: &Coordinator,
@@ -132,6 +91,7 @@ pub(in crate::state::coordinator) fn release(
     let Some(context) = soft.held_joins.0.get(&key).map(|held| held.next_heartbeat.clone()) else {
         return Decision::empty();
     };
+
     let outcome = heartbeat::handle(coordinator, soft, env, &context, Origin::HeldJoin);
     let Some(held) = soft.held_joins.0.remove(&key) else { return Decision::empty() };
     let (response, mut decision) = match outcome {

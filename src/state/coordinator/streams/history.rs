@@ -41,7 +41,8 @@ pub(super) fn record_rejected_join(
 
 fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, records: &[Record]) -> Option<HistoryEntry> {
     let mut causes: Vec<Cause> = member_cause(group, trigger, records).into_iter().collect();
-    let (mut metadata, mut is_assigned) = (None, false);
+    let mut metadata = None;
+    let mut is_assigned = false;
     for record in records {
         match record {
             Record::StreamsGroupMetadata { value: Some(value), .. } => metadata = Some(value),
@@ -55,6 +56,7 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
     if let (Some(before), Some(after)) = (&group.metadata, metadata) {
         causes.extend(metadata_causes(before, after));
     }
+
     let has_left_temporarily = matches!(causes.first(), Some(Cause::LeftTemporarily(_)));
     if metadata.is_none() && !is_assigned && !has_left_temporarily {
         return None;
@@ -72,7 +74,8 @@ fn member_cause(group: &StreamsGroup, trigger: Trigger, records: &[Record]) -> O
     if trigger == Trigger::Topology {
         return Some(Cause::TopologyInitialized);
     }
-    let (mut removed, mut updated) = (None, None);
+    let mut removed = None;
+    let mut updated = None;
     for record in records {
         match record {
             Record::StreamsGroupMemberMetadata { member, value: None, .. } => removed = Some(member),
@@ -97,7 +100,9 @@ fn metadata_causes(before: &StreamsGroupMetadataValue, after: &StreamsGroupMetad
     } else if before.metadata_hash != after.metadata_hash {
         causes.push(Cause::TopicsChanged);
     }
-    let (before, after) = (&before.last_assignment_configs, &after.last_assignment_configs);
+
+    let before = &before.last_assignment_configs;
+    let after = &after.last_assignment_configs;
     let names = before.keys().chain(after.keys().filter(|name| !before.contains_key(*name)));
     let changed = names.filter(|name| before.get(*name) != after.get(*name));
     causes.extend(changed.cloned().map(Cause::ConfigChanged));

@@ -47,15 +47,12 @@ impl TopicCreations {
         now: TimestampMs,
     ) -> Option<Effect> {
         self.failed.retain(|_, failure| failure.expires > now);
-        self.unauthorized = missing
-            .iter()
-            .map(|topic| &topic.name)
-            .filter(|name| !authorizer.can_create_topic(name))
-            .cloned()
-            .collect();
+        let missing_names = missing.iter().map(|topic| &topic.name);
+        self.unauthorized = missing_names.filter(|name| !authorizer.can_create_topic(name)).cloned().collect();
         if !self.unauthorized.is_empty() {
             return None;
         }
+
         let is_due =
             |topic: &&InternalTopic| !self.in_flight.contains(&topic.name) && !self.failed.contains_key(&topic.name);
         let topics: Vec<InternalTopic> = missing.iter().filter(is_due).cloned().collect();
@@ -73,16 +70,17 @@ impl TopicCreations {
             let names: Vec<&str> = self.unauthorized.iter().map(TopicName::as_str).collect();
             return shortened(format!("; Unauthorized to CREATE on topics {}.", names.join(", ")));
         }
-        let topic_failure = |topic: &InternalTopic| Some((topic.name.clone(), self.failed.get(&topic.name)?));
-        let failures: BTreeMap<TopicName, &Failure> = missing.iter().filter_map(topic_failure).collect();
+
+        let mut failures: BTreeMap<&TopicName, &Failure> = BTreeMap::new();
+        for topic in missing {
+            failures.extend(self.failed.get_key_value(&topic.name));
+        }
         if failures.is_empty() {
             return String::new();
         }
-        let listed: Vec<String> = failures
-            .iter()
-            .take(LISTED_FAILURES_MAX)
-            .map(|(topic, failure)| format!("{topic} ({})", failure.text))
-            .collect();
+
+        let listed = failures.iter().take(LISTED_FAILURES_MAX);
+        let listed: Vec<String> = listed.map(|(topic, failure)| format!("{topic} ({})", failure.text)).collect();
         let mut text = format!("; Creation failed: {}", listed.join(", "));
         if failures.len() > LISTED_FAILURES_MAX {
             // Writing to a string cannot fail.
@@ -93,7 +91,8 @@ impl TopicCreations {
     }
 
     fn record_result(&mut self, topic: TopicName, failure: Option<Failure>) {
-        if !self.in_flight.remove(&topic) {
+        let was_in_flight = self.in_flight.remove(&topic);
+        if !was_in_flight {
             return;
         }
         if let Some(failure) = failure {

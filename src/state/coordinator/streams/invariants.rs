@@ -44,6 +44,7 @@ impl StreamsGroup {
         check_no_orphans(&self.members, &self.current)?;
         let static_members = self.members.values().filter(|metadata| metadata.instance_id.is_some());
         require(static_members.count() == self.instances.len(), "each instance id belongs to one member")?;
+
         let mut claim_count = 0;
         for current in self.current.values() {
             require(current.member_epoch <= self.assignment_epoch(), "no member is ahead of the target assignment")?;

@@ -2,18 +2,20 @@
 //! expired.
 
 use super::group::initial_assignment;
-use super::heartbeat::lookup;
-use super::heartbeat::records::tombstones;
+use super::member::tombstones;
 use super::reconcile::MemberState;
 use super::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue,
 };
 use super::tasks::{ActiveTasks, TaskSet};
-use super::{StreamsGroup, group, response, timers};
-use crate::protocol::member_epoch::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+use super::{StreamsGroup, group};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+use crate::protocol::message;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::state::Decision;
-use crate::state::coordinator::{Coordinator, GroupError, Record, Soft, TimerKey};
+use crate::state::coordinator::members::epochs::unknown_member;
+use crate::state::coordinator::members::{static_members, timers};
+use crate::state::coordinator::{Coordinator, GroupError, Record, Soft};
 use crate::types::{GroupId, MemberId, TimestampMs};
 
 /// Handles a heartbeat with member epoch -1 (leave) or -2 (temporary leave of a static member).
@@ -27,15 +29,33 @@ pub(super) fn handle(
     if request.shutdown_application && !group.members.is_empty() {
         request_shutdown(soft, &group_id, &MemberId::from(&*request.member_id));
     }
-    let member_id = lookup::resolve_leaving_member(group, request)?;
-    let records = if request.member_epoch == LEAVE_STATIC_EPOCH {
-        soft.timers.cancel(&TimerKey::Rebalance(group_id.clone(), member_id.clone()));
-        leave_temporarily(group, &group_id, &member_id)
+
+    let member_id = resolve_member(group, request)?;
+    let is_temporary = request.member_epoch == LEAVE_STATIC_EPOCH;
+    let records = if is_temporary {
+        soft.timers.cancel(&timers::rebalance(&group_id, member_id));
+        leave_temporarily(group, &group_id, member_id)
     } else {
-        fence_member(group, soft, &group_id, &member_id)
+        fence_member(group, soft, &group_id, member_id)
     };
-    let epoch = if request.member_epoch == LEAVE_STATIC_EPOCH { LEAVE_STATIC_EPOCH } else { LEAVE_EPOCH };
-    Ok((response::for_leave(&member_id, epoch), Decision { records, ..Decision::empty() }))
+    let response = message!(StreamsGroupHeartbeatResponse {
+        member_id: member_id.as_str().into(),
+        member_epoch: if is_temporary { LEAVE_STATIC_EPOCH } else { LEAVE_EPOCH },
+    });
+    Ok((response, Decision { records, ..Decision::empty() }))
+}
+
+fn resolve_member<'a>(
+    group: &'a StreamsGroup,
+    request: &StreamsGroupHeartbeatRequest,
+) -> Result<&'a MemberId, GroupError> {
+    if let Some(instance_id) = request.instance_id.as_deref() {
+        return static_members::check_not_fenced(&group.instances, instance_id, &request.member_id);
+    }
+    match group.members.get_key_value(&*request.member_id) {
+        Some((member_id, _)) => Ok(member_id),
+        None => Err(unknown_member(&request.member_id, &request.group_id)),
+    }
 }
 
 fn request_shutdown(soft: &mut Soft, group_id: &GroupId, member_id: &MemberId) {
@@ -54,7 +74,10 @@ pub(super) fn fence_member(
     member_id: &MemberId,
 ) -> Vec<Record> {
     let is_last = group.members.len() == 1;
-    timers::clear_member(soft, group_id, member_id);
+    timers::cancel_member(&mut soft.timers, group_id, member_id);
+    if let Some(soft_group) = soft.streams.get_mut(group_id) {
+        soft_group.members.remove(member_id);
+    }
     if is_last {
         if let Some(soft_group) = soft.streams.get_mut(group_id) {
             soft_group.shutdown_requested_by = None;
@@ -65,6 +88,7 @@ pub(super) fn fence_member(
         // Kafka 4.4.0 bumps it only if the tasks move to a member with an endpoint.
         soft.streams.entry(group_id.clone()).or_default().endpoint_has_left = true;
     }
+
     let metadata = group.metadata.clone().unwrap_or_else(group::initial_metadata);
     let epoch = metadata.epoch.saturating_add(1);
     let mut records = Vec::from(tombstones(group_id, member_id));
@@ -91,7 +115,7 @@ pub(super) fn fence_member(
 fn leave_temporarily(group: &StreamsGroup, group_id: &GroupId, member_id: &MemberId) -> Vec<Record> {
     let stored = group.current.get(member_id).cloned().unwrap_or_else(initial_assignment);
     let mut assigned = stored.assigned.clone();
-    assigned.active = ActiveTasks::at_epoch(&assigned.active.to_set(), 0);
+    assigned.active = ActiveTasks::at_epoch(&assigned.active.to_set(), JOIN_EPOCH);
     let next = StreamsGroupCurrentMemberAssignmentValue {
         member_epoch: LEAVE_STATIC_EPOCH,
         previous_member_epoch: stored.previous_member_epoch,

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use super::group::{NO_TOPOLOGY_EPOCH, StreamsGroup};
 use super::records::{Endpoint, StreamsGroupMemberMetadataValue};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::RequestContext;
-use crate::types::ProcessId;
-
-/// The rebalance timeout of a request that does not set one.
-pub(super) const NO_REBALANCE_TIMEOUT: i32 = -1;
+use crate::state::coordinator::Record;
+use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
+use crate::types::{GroupId, MemberId, ProcessId};
 
 /// Returns the metadata of a new member before its first heartbeat is applied.
 pub(super) fn initial_metadata() -> StreamsGroupMemberMetadataValue {
@@ -39,7 +39,7 @@ pub(super) fn updated(
     topology_id: Option<&str>,
 ) -> Option<StreamsGroupMemberMetadataValue> {
     let request = &context.request;
-    let is_join = request.member_epoch == 0;
+    let is_join = request.member_epoch == JOIN_EPOCH;
     let mut next = Cow::Borrowed(stored);
     if let Some(instance_id) = request.instance_id.as_deref()
         && stored.instance_id.as_deref() != Some(instance_id)
@@ -92,16 +92,24 @@ pub(super) fn updated(
     }
 }
 
-/// Whether a metadata change triggers a new assignment. As in Kafka 4.4.0, any change triggers one for a dynamic
-/// member. For a static member, only changes that can affect the assignment count (KAFKA-20169).
-pub(super) fn triggers_assignment(
+/// Whether a metadata change can affect the assignment.
+pub(super) fn affects_assignment(
     before: &StreamsGroupMemberMetadataValue,
     after: &StreamsGroupMemberMetadataValue,
-    is_static: bool,
 ) -> bool {
-    let assignment_may_change = before.topology_epoch != after.topology_epoch
+    before.topology_epoch != after.topology_epoch
         || before.rack_id != after.rack_id
         || before.client_tags != after.client_tags
-        || before.process_id != after.process_id;
-    assignment_may_change || (!is_static && before != after)
+        || before.process_id != after.process_id
+}
+
+/// Returns the tombstones that delete a member.
+pub(super) fn tombstones(group_id: &GroupId, member_id: &MemberId) -> [Record; 3] {
+    let group = group_id.clone();
+    let member = member_id.clone();
+    [
+        Record::StreamsGroupCurrentMemberAssignment { group: group.clone(), member: member.clone(), value: None },
+        Record::StreamsGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value: None },
+        Record::StreamsGroupMemberMetadata { group, member, value: None },
+    ]
 }

@@ -96,7 +96,8 @@ mod tests {
 
     #[test]
     fn removing_one_of_two_holders_keeps_the_other() {
-        let (old, new) = (ProcessId::from("p1"), ProcessId::from("p2"));
+        let old = ProcessId::from("p1");
+        let new = ProcessId::from("p2");
         let mut ownership = Ownership::default();
         ownership.add(&old, &holding(&[0], &[], &[]));
         ownership.add(&new, &holding(&[0], &[], &[]));
@@ -109,7 +110,8 @@ mod tests {
     fn the_order_of_members_makes_no_difference() {
         let assignments =
             [("p1", holding(&[0], &[], &[1])), ("p2", holding(&[1], &[0], &[])), ("p1", holding(&[], &[], &[1, 2]))];
-        let (mut forward, mut backward) = (Ownership::default(), Ownership::default());
+        let mut forward = Ownership::default();
+        let mut backward = Ownership::default();
         for (process, current) in &assignments {
             forward.add(&ProcessId::from(*process), current);
         }

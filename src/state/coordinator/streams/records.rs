@@ -144,6 +144,11 @@ impl Subtopology {
     pub(crate) fn sources(&self) -> impl Iterator<Item = &TopicName> {
         self.source_topics.iter().chain(&self.matched_topics)
     }
+
+    /// Returns all topics that the subtopology reads: its external source topics, then its repartition source topics.
+    pub(crate) fn inputs(&self) -> impl Iterator<Item = &TopicName> {
+        self.sources().chain(self.repartition_source_topics.iter().map(|topic| &topic.name))
+    }
 }
 
 /// An internal topic as the client describes it.

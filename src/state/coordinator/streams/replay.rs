@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 
 use super::group::{StreamsGroup, initial_assignment};
 use super::reconcile::MemberState;
-use super::records::StreamsGroupTopologyValue;
+use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyValue};
 use super::tasks::SubtopologyId;
 use crate::state::coordinator::Record;
-use crate::state::coordinator::group::put;
+use crate::state::coordinator::members::replay::put;
 use crate::state::coordinator::members::static_members;
 use crate::types::{MemberId, TopicName};
 
@@ -66,19 +66,16 @@ impl StreamsGroup {
 }
 
 /// Returns the member epoch if the member is `Stable`.
-fn stable_epoch(current: Option<&super::records::StreamsGroupCurrentMemberAssignmentValue>) -> Option<i32> {
-    let (state, epoch) = match current {
-        Some(current) => (current.state, current.member_epoch),
-        None => (initial_assignment().state, initial_assignment().member_epoch),
-    };
-    (state == MemberState::Stable.to_byte()).then_some(epoch)
+fn stable_epoch(current: Option<&StreamsGroupCurrentMemberAssignmentValue>) -> Option<i32> {
+    let Some(current) = current else { return stable_epoch(Some(&initial_assignment())) };
+    let is_stable = current.state == MemberState::Stable.to_byte();
+    is_stable.then_some(current.member_epoch)
 }
 
 fn readers(topology: &StreamsGroupTopologyValue) -> BTreeMap<TopicName, Vec<SubtopologyId>> {
     let mut readers: BTreeMap<TopicName, Vec<SubtopologyId>> = BTreeMap::new();
     for subtopology in &topology.subtopologies {
-        let repartition = subtopology.repartition_source_topics.iter().map(|topic| &topic.name);
-        for topic in subtopology.sources().chain(repartition) {
+        for topic in subtopology.inputs() {
             readers.entry(topic.clone()).or_default().push(subtopology.subtopology_id.clone());
         }
     }

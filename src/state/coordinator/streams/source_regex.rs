@@ -27,15 +27,17 @@ pub(super) fn check(topology: &StreamsGroupTopologyValue) -> Result<(), GroupErr
             patterns.len()
         ));
     }
-    match patterns.into_iter().find_map(|pattern| Some((pattern, compile_anchored(pattern).err()?))) {
-        Some((pattern, regex::Error::CompiledTooBig(_))) => {
-            reject(format!("The source topic pattern {pattern} is too complex."))
+
+    for pattern in patterns {
+        let Err(error) = compile_anchored(pattern) else { continue };
+        if matches!(error, regex::Error::CompiledTooBig(_)) {
+            return reject(format!("The source topic pattern {pattern} is too complex."));
         }
-        Some((pattern, _)) => reject(format!(
+        return reject(format!(
             "The source topic pattern {pattern} is not a valid regular expression; look-around and back-references are not supported."
-        )),
-        None => Ok(()),
+        ));
     }
+    Ok(())
 }
 
 /// Returns the topology with its regexes resolved against `image`, or `None` if the matching topics are unchanged.
@@ -62,13 +64,16 @@ pub(super) fn resolve(
         subtopology.matched_topics =
             if patterns.is_empty() { Vec::new() } else { image.topics.keys().filter(is_source).cloned().collect() };
     }
-    (next != *topology).then_some(next)
+    if next == *topology { None } else { Some(next) }
 }
 
 /// Returns the subtopology's first regex if no topic matches its regexes and it has no other input.
 pub(super) fn unmatched_regex(subtopology: &Subtopology) -> Option<&str> {
     let has_input = subtopology.sources().next().is_some() || !subtopology.repartition_source_topics.is_empty();
-    subtopology.source_topic_regex.first().filter(|_| !has_input).map(String::as_str)
+    if has_input {
+        return None;
+    }
+    subtopology.source_topic_regex.first().map(String::as_str)
 }
 
 /// Returns the subtopology's internal topics, which never count as source topics even if a regex matches them.
@@ -82,5 +87,6 @@ fn compile_anchored(pattern: &str) -> Result<Regex, regex::Error> {
     let build = |pattern: &str| RegexBuilder::new(pattern).size_limit(PATTERN_BYTES_MAX).build();
     // Compile the bare pattern first, because the parentheses added for anchoring would make an invalid one such as
     // `a)(b` valid.
-    build(pattern).and_then(|_| build(&format!("^(?:{pattern})$")))
+    build(pattern)?;
+    build(&format!("^(?:{pattern})$"))
 }

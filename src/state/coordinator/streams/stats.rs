@@ -3,15 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyDescriptionValue, Subtopology};
-use super::soft::{SoftMember, configured};
+use super::records::{
+    StreamsGroupMemberMetadataValue, StreamsGroupTopologyDescriptionValue, StreamsGroupTopologyValue, Subtopology,
+};
+use super::soft::{SoftGroup, SoftMember, configured};
 use super::status::Status;
 use super::tasks::{AssignedTasks, SubtopologyId, Tasks};
 use super::{StreamsGroup, StreamsGroupState, assignor, config};
 use crate::state::Env;
 use crate::state::coordinator::Soft;
 use crate::state::coordinator::members::findings::{Findings, NameSample};
-use crate::state::coordinator::stats::Membership;
+use crate::state::coordinator::members::membership::Membership;
 use crate::types::{GroupId, MemberId, ProcessId, TopicName};
 
 /// How long a rejected join counts as recent, in milliseconds.
@@ -88,8 +90,10 @@ impl Role {
             Some(Self::Active)
         } else if assigned.standby.contains(subtopology, partition) {
             Some(Self::Standby)
+        } else if assigned.warmup.contains(subtopology, partition) {
+            Some(Self::Warmup)
         } else {
-            assigned.warmup.contains(subtopology, partition).then_some(Self::Warmup)
+            None
         }
     }
 }
@@ -107,9 +111,7 @@ pub(in crate::state::coordinator) fn findings(group: &StreamsGroup, env: &Env) -
         findings.missing_topics = NameSample::missing(sources.into_iter(), &env.image);
     }
     if group.state() == StreamsGroupState::Stable {
-        let is_idle =
-            |tasks: &AssignedTasks| tasks.active.is_empty() && tasks.standby.is_empty() && tasks.warmup.is_empty();
-        let idle = group.current.iter().filter(|(_, current)| is_idle(&current.assigned));
+        let idle = group.current.iter().filter(|(_, current)| current.assigned.is_empty());
         findings.idle_members = idle.map(|(member_id, _)| member_id.as_str()).collect();
     }
     if findings.idle_members.count > 0 {
@@ -126,29 +128,38 @@ pub(in crate::state::coordinator) fn health(
 ) -> Health {
     let soft = soft.streams.get(group_id);
     let Some(topology) = &group.topology else {
-        return Health { not_ready: (!group.is_empty()).then_some("missing_topology"), ..Health::default() };
+        let not_ready = if group.is_empty() { None } else { Some("missing_topology") };
+        return Health { not_ready, ..Health::default() };
     };
-    let not_ready = (group.state() == StreamsGroupState::NotReady).then(|| {
-        match configured(soft, topology, &env.image)
-            .map(|configured| configured.problem.as_ref().map(|problem| problem.status))
-        {
-            Ok(Some(Status::MissingSourceTopics)) => "missing_source_topics",
-            Ok(Some(Status::MissingInternalTopics)) => "missing_internal_topics",
-            Ok(Some(_)) => "incorrectly_partitioned_topics",
-            Ok(None) => "awaiting_heartbeat",
-            Err(_) => "invalid_topology",
-        }
-    });
-    let soft_members = soft.into_iter().flat_map(|soft| &soft.members);
-    let restores = soft_members.filter_map(|(member_id, soft_member)| {
-        Some(restores(soft_member, &group.members.get(member_id)?.process_id, &group.current.get(member_id)?.assigned))
-    });
+    let not_ready = match group.state() {
+        StreamsGroupState::NotReady => Some(not_ready_reason(soft, topology, env)),
+        _ => None,
+    };
+
+    let mut all_restores = Vec::new();
+    for (member_id, soft_member) in soft.into_iter().flat_map(|soft| &soft.members) {
+        let Some(metadata) = group.members.get(member_id) else { continue };
+        let Some(current) = group.current.get(member_id) else { continue };
+        all_restores.extend(restores(soft_member, &metadata.process_id, &current.assigned));
+    }
+
     let rejected = soft.and_then(|soft| soft.history.rejected_join.as_ref());
     Health {
         not_ready,
         has_rejected_join: rejected.is_some_and(|rejected| env.now < rejected.at.plus_ms(RECENT_REJECTION_MS)),
         stale_member_count: group.members.values().filter(|member| member.topology_epoch < topology.epoch).count(),
-        restores: restores.flatten().collect(),
+        restores: all_restores,
+    }
+}
+
+/// Why a group with a topology is not ready, as a metric label value.
+fn not_ready_reason(soft: Option<&SoftGroup>, topology: &StreamsGroupTopologyValue, env: &Env) -> &'static str {
+    let Ok(configured) = configured(soft, topology, &env.image) else { return "invalid_topology" };
+    let Some(problem) = &configured.problem else { return "awaiting_heartbeat" };
+    match problem.status {
+        Status::MissingSourceTopics => "missing_source_topics",
+        Status::MissingInternalTopics => "missing_internal_topics",
+        _ => "incorrectly_partitioned_topics",
     }
 }
 
@@ -179,36 +190,39 @@ pub(in crate::state::coordinator) fn details(
     let topology = group.topology.as_ref();
     let configured = topology.and_then(|topology| configured(soft.streams.get(group_id), topology, &env.image).ok());
     let configured_subtopologies = configured.iter().flat_map(|configured| configured.subtopologies.iter().flatten());
-    let described_epoch = group.metadata.as_ref().map(|metadata| metadata.stored_description_topology_epoch);
-    let topology_epoch = topology.map(|topology| topology.epoch);
-    let members = group.members.iter().map(|(id, metadata)| {
-        let current = group.current.get(id);
-        let assigned = current.map(|current| Tasks {
-            active: current.assigned.active.to_set(),
-            standby: current.assigned.standby.clone(),
-            warmup: current.assigned.warmup.clone(),
-        });
-        let revoking = current.map(|current| Tasks {
-            active: current.active_pending_revocation.to_set(),
-            standby: current.standby_pending_revocation.clone(),
-            warmup: current.warmup_pending_revocation.clone(),
-        });
-        StreamsMemberDetails {
-            id: id.clone(),
-            metadata: metadata.clone(),
-            assigned: assigned.unwrap_or_default(),
-            revoking: revoking.unwrap_or_default(),
-            target: group.target_of(id).cloned().unwrap_or_default(),
-        }
-    });
+    let task_counts =
+        configured_subtopologies.map(|(id, subtopology)| (SubtopologyId::clone(id), subtopology.task_count));
     StreamsDetails {
-        topology_epoch,
+        topology_epoch: topology.map(|topology| topology.epoch),
         subtopologies: topology.map(|topology| topology.subtopologies.clone()).unwrap_or_default(),
-        task_counts: configured_subtopologies
-            .map(|(id, subtopology)| (SubtopologyId::clone(id), subtopology.task_count))
-            .collect(),
-        description: group.topology_description.as_ref().filter(|_| described_epoch == topology_epoch).cloned(),
-        members: members.collect(),
-        task_offset_interval_ms: config::effective(env, group_id, group.uses_draft()).streams_task_offset_interval_ms,
+        task_counts: task_counts.collect(),
+        description: group.current_description().cloned(),
+        members: group.members.iter().map(|(id, metadata)| member_details(group, id, metadata)).collect(),
+        task_offset_interval_ms: config::effective(env, group_id, group).streams_task_offset_interval_ms,
+    }
+}
+
+fn member_details(
+    group: &StreamsGroup,
+    id: &MemberId,
+    metadata: &StreamsGroupMemberMetadataValue,
+) -> StreamsMemberDetails {
+    let current = group.current.get(id);
+    let assigned = current.map(|current| Tasks {
+        active: current.assigned.active.to_set(),
+        standby: current.assigned.standby.clone(),
+        warmup: current.assigned.warmup.clone(),
+    });
+    let revoking = current.map(|current| Tasks {
+        active: current.active_pending_revocation.to_set(),
+        standby: current.standby_pending_revocation.clone(),
+        warmup: current.warmup_pending_revocation.clone(),
+    });
+    StreamsMemberDetails {
+        id: id.clone(),
+        metadata: metadata.clone(),
+        assigned: assigned.unwrap_or_default(),
+        revoking: revoking.unwrap_or_default(),
+        target: group.target_of(id).cloned().unwrap_or_default(),
     }
 }

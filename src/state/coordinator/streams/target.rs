@@ -11,10 +11,13 @@ use super::records::{
 };
 use super::soft::{SoftGroup, SoftMember};
 use super::tasks::{SubtopologyId, Tasks};
-use super::{StreamsGroup, offload};
+use super::{StreamsGroup, config};
 use crate::config::GroupConfig;
 use crate::state::coordinator::{GroupError, Record};
 use crate::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
+
+/// The maximum product of member count and task count for which a built-in assignor runs inline on the sequencer.
+const INLINE_SIZE_MAX: usize = 1_000_000;
 
 /// The reason a due target assignment has not been computed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -66,12 +69,17 @@ pub(super) fn build(
     config: &GroupConfig,
     wall: TimestampMs,
 ) -> Result<Option<Target>, GroupError> {
-    let is_offloaded = offload::is_needed(config, candidates.len(), configured.total_task_count());
-    if is_offloaded && can_assign(candidates, configured) {
+    if must_offload(config, candidates.len(), configured.total_task_count()) && can_assign(candidates, configured) {
         return Ok(None);
     }
     let targets = compute(candidates, configured, &metadata.last_assignment_configs, config)?;
     Ok(Some(with_epoch(targets, metadata.epoch, wall)))
+}
+
+/// Whether the assignment must be computed on a background thread.
+fn must_offload(config: &GroupConfig, member_count: usize, task_count: usize) -> bool {
+    let is_custom = built_in(config::assignor_name(config)).is_none();
+    is_custom || member_count.saturating_mul(task_count) > INLINE_SIZE_MAX
 }
 
 /// Attaches the assignment epoch and timestamp to a computed assignment.
@@ -91,7 +99,7 @@ fn compute(
     if !can_assign(candidates, configured) {
         return Ok(add_missing_members(Assignment::new(), candidates.keys()));
     }
-    let assignor = built_in(super::config::assignor_name(config)).ok_or_else(assignor_failed)?;
+    let assignor = built_in(config::assignor_name(config)).ok_or_else(assignor_failed)?;
     let spec = spec(candidates, configured, assignment_configs, config);
     let mut targets = assignor.assign(&spec).map_err(|_| assignor_failed())?;
     if IS_CHECKED_BUILD {
@@ -134,7 +142,7 @@ pub(super) fn spec(
     GroupSpec {
         members: eligible.map(|(member_id, candidate)| (member_id.clone(), candidate.spec())).collect(),
         subtopologies: subtopologies.collect(),
-        settings: super::config::assignment_settings(assignment_configs, config),
+        settings: config::assignment_settings(assignment_configs, config),
     }
 }
 
@@ -145,11 +153,14 @@ pub(super) fn records<'a>(
     (targets, metadata): &Target,
     stored: impl Fn(&MemberId) -> Option<&'a Tasks>,
 ) -> Vec<Record> {
-    let changed = targets.iter().filter(|(member_id, tasks)| stored(member_id) != Some(*tasks));
-    let mut records: Vec<Record> =
-        changed.map(|(member_id, tasks)| member_record(group_id, member_id, tasks.clone())).collect();
-    records
-        .push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value: Some(metadata.clone()) });
+    let mut records = Vec::new();
+    for (member_id, tasks) in targets {
+        if stored(member_id) != Some(tasks) {
+            records.push(member_record(group_id, member_id, tasks.clone()));
+        }
+    }
+    let value = Some(metadata.clone());
+    records.push(Record::StreamsGroupTargetAssignmentMetadata { group: group_id.clone(), value });
     records
 }
 
@@ -164,7 +175,7 @@ pub(super) fn member_record(group_id: &GroupId, member_id: &MemberId, tasks: Tas
 
 /// The error for a failed assignor. Like Kafka's, it has no message.
 fn assignor_failed() -> GroupError {
-    GroupError { code: ErrorCode::UnknownServerError, message: None }
+    ErrorCode::UnknownServerError.into()
 }
 
 impl Candidate<'_> {

@@ -7,20 +7,19 @@
 use super::reconcile::MemberState;
 use super::soft::SoftGroup;
 use super::{StreamsGroup, config, leave, target};
-use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey, members};
+use crate::state::coordinator::members::timers::{arm, rebalance, session};
+use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
 use crate::state::{Decision, Env};
 use crate::types::{GroupId, MemberId};
 
 /// Arms the timers of a group that was just loaded.
 pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_id: &GroupId, group: &StreamsGroup) {
-    let session_timeout_ms = i64::from(config::group_config(env, group_id).streams_session_timeout_ms);
+    let session_timeout_ms = config::group_config(env, group_id).streams_session_timeout_ms;
     for (member_id, metadata) in &group.members {
-        let session = TimerKey::Session(group_id.clone(), member_id.clone());
-        soft.timers.set(session, env.now.plus_ms(session_timeout_ms));
+        arm(&mut soft.timers, session(group_id, member_id), env.now, session_timeout_ms);
         let Some(current) = group.current.get(member_id) else { continue };
         if MemberState::from_byte(current.state) == MemberState::UnrevokedTasks {
-            let rebalance = TimerKey::Rebalance(group_id.clone(), member_id.clone());
-            soft.timers.set(rebalance, env.now.plus_ms(i64::from(metadata.rebalance_timeout_ms)));
+            arm(&mut soft.timers, rebalance(group_id, member_id), env.now, metadata.rebalance_timeout_ms);
             let soft_group = soft.streams.entry(group_id.clone()).or_default();
             soft_group.members.entry(member_id.clone()).or_default().rebalance_epoch = Some(current.member_epoch);
         }
@@ -30,14 +29,6 @@ pub(in crate::state::coordinator) fn arm_all(soft: &mut Soft, env: &Env, group_i
 /// Whether the initial rebalance delay is running.
 pub(super) fn initial_delay_is_running(soft: &Soft, group_id: &GroupId) -> bool {
     soft.timers.deadline(&TimerKey::StreamsInitialRebalance(group_id.clone())).is_some()
-}
-
-/// Drops the timers and soft state of a removed member.
-pub(super) fn clear_member(soft: &mut Soft, group_id: &GroupId, member_id: &MemberId) {
-    members::timers::cancel_member(&mut soft.timers, group_id, member_id);
-    if let Some(group) = soft.streams.get_mut(group_id) {
-        group.members.remove(member_id);
-    }
 }
 
 /// Drops the timer and soft state of a deleted group, which has no members.
@@ -53,9 +44,8 @@ pub(in crate::state::coordinator) fn fence_on_session_timeout(
     group_id: &GroupId,
     member_id: &MemberId,
 ) -> Decision<Coordinator> {
-    let key = TimerKey::Session(group_id.clone(), member_id.clone());
     let Some(group) = group_with_member(coordinator, group_id, member_id) else { return Decision::empty() };
-    if soft.timers.deadline(&key).is_some() {
+    if soft.timers.deadline(&session(group_id, member_id)).is_some() {
         // A heartbeat re-armed the timer after it fired but before this input was processed.
         return Decision::empty();
     }
@@ -70,12 +60,14 @@ pub(in crate::state::coordinator) fn fence_on_rebalance_timeout(
     group_id: &GroupId,
     member_id: &MemberId,
 ) -> Decision<Coordinator> {
-    let key = TimerKey::Rebalance(group_id.clone(), member_id.clone());
     let Some(group) = group_with_member(coordinator, group_id, member_id) else { return Decision::empty() };
+    if soft.timers.deadline(&rebalance(group_id, member_id)).is_some() {
+        return Decision::empty();
+    }
     let soft_member = soft.streams.get(group_id).and_then(|group| group.members.get(member_id));
     let armed_epoch = soft_member.and_then(|member| member.rebalance_epoch);
     let epoch = group.current.get(member_id).map(|current| current.member_epoch);
-    if soft.timers.deadline(&key).is_some() || armed_epoch.is_none() || armed_epoch != epoch {
+    if armed_epoch.is_none() || armed_epoch != epoch {
         return Decision::empty();
     }
     Decision { records: leave::fence_member(group, soft, group_id, member_id), ..Decision::empty() }
@@ -114,8 +106,8 @@ fn first_assignment(
         return None;
     }
     let configured = &soft?.configured.as_ref()?.topology;
-    let config = config::effective(env, group_id, group.uses_draft());
+    let config = config::effective(env, group_id, group);
     let candidates = target::candidates(group, soft);
-    let target = target::build(&candidates, configured, metadata, &config, env.wall()).ok()??;
+    let Ok(Some(target)) = target::build(&candidates, configured, metadata, &config, env.wall()) else { return None };
     Some(target::records(group_id, &target, |member_id| group.target_of(member_id)))
 }

@@ -1,17 +1,22 @@
 //! Converts tasks and task offsets between the coordinator's types and the protocol messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::assignor::TaskOffsets;
 use super::tasks::{SubtopologyId, TaskSet, Tasks};
-use crate::protocol::message;
 use crate::protocol::messages::{
     StreamsGroupHeartbeatRequest, streams_group_describe_response as describe,
     streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
 };
+use crate::protocol::{StrBytes, message};
 use crate::state::coordinator::GroupError;
-use crate::types::ErrorCode;
+
+/// The first `StreamsGroupHeartbeat` version whose response has the 64-bit `acceptable_recovery_lag` field.
+pub(super) const FIRST_VERSION_WITH_LAG: i16 = 1;
+
+/// An endpoint information epoch that differs from the group's, which makes the response include the endpoints.
+pub(super) const NO_ENDPOINT_EPOCH: i32 = -1;
 
 /// Returns the tasks that a member reports as owned, or `None` unless all three roles are present.
 pub(super) fn owned_tasks(request: &StreamsGroupHeartbeatRequest) -> Option<Tasks> {
@@ -34,11 +39,13 @@ fn task_set(tasks: &[request::TaskIds]) -> TaskSet {
 pub(super) fn task_offsets(offsets: &[request::TaskOffset]) -> Result<TaskOffsets, GroupError> {
     let mut by_task = BTreeMap::new();
     for offset in offsets {
-        let (id, partition) = (&*offset.subtopology_id, offset.partition);
-        if by_task.insert((SubtopologyId::from(id), partition), offset.offset).is_some() {
+        let id = &*offset.subtopology_id;
+        let partition = offset.partition;
+        let earlier_entry = by_task.insert((SubtopologyId::from(id), partition), offset.offset);
+        if earlier_entry.is_some() {
             let text =
                 format!("Task offsets contain a duplicate entry for subtopology {id} and partition {partition}.");
-            return Err(GroupError::new(ErrorCode::InvalidRequest, text));
+            return Err(GroupError::invalid_request(text));
         }
     }
     Ok(by_task)
@@ -46,7 +53,7 @@ pub(super) fn task_offsets(offsets: &[request::TaskOffset]) -> Result<TaskOffset
 
 /// Converts tasks for a heartbeat response.
 pub(super) fn heartbeat_tasks(tasks: &TaskSet) -> Vec<response::TaskIds> {
-    let convert = |(id, partitions): (&SubtopologyId, &std::collections::BTreeSet<i32>)| {
+    let convert = |(id, partitions): (&SubtopologyId, &BTreeSet<i32>)| {
         message!(response::TaskIds {
             subtopology_id: to_str_bytes(id),
             partitions: partitions.iter().copied().collect()
@@ -57,7 +64,7 @@ pub(super) fn heartbeat_tasks(tasks: &TaskSet) -> Vec<response::TaskIds> {
 
 /// Converts tasks for a describe response.
 pub(super) fn described_tasks(tasks: &TaskSet) -> Vec<describe::TaskIds> {
-    let convert = |(id, partitions): (&SubtopologyId, &std::collections::BTreeSet<i32>)| {
+    let convert = |(id, partitions): (&SubtopologyId, &BTreeSet<i32>)| {
         message!(describe::TaskIds {
             subtopology_id: to_str_bytes(id),
             partitions: partitions.iter().copied().collect()
@@ -74,6 +81,6 @@ pub(super) fn described_offsets(offsets: &TaskOffsets) -> Vec<describe::TaskOffs
     offsets.iter().map(convert).collect()
 }
 
-fn to_str_bytes(id: &Arc<str>) -> crate::protocol::StrBytes {
+fn to_str_bytes(id: &Arc<str>) -> StrBytes {
     (&**id).into()
 }

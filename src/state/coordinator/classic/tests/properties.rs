@@ -234,7 +234,8 @@ impl Simulation {
                     "only the leader receives the member list"
                 );
                 let assignees = join_response.members.iter().map(|member| member.member_id.to_string());
-                client.next = NextRequest::Sync { assignees: assignees.filter(|_| has_to_assign).collect() };
+                let assignees = if has_to_assign { assignees.collect() } else { Vec::new() };
+                client.next = NextRequest::Sync { assignees };
                 // A static leader gets a new member id when it rejoins, so the leader id can change within a
                 // generation. Static member ids start with their instance id, `i0` or `i1`.
                 let expected = self.generations.entry(join_response.generation_id).or_insert_with(|| actual.clone());

@@ -154,7 +154,8 @@ impl Script {
                 let (explained, _) =
                     self.harness.coordinator.explain(&self.harness.soft, &self.harness.env, &GroupId::from("g"));
                 let GroupExplanation::Classic(explained) = explained else { panic!("{explained:?}") };
-                let (joined, members) = (explained.joined_count, explained.members.len());
+                let joined = explained.joined_count;
+                let members = explained.members.len();
                 let text =
                     format!("{:?}, {joined} of {members} joined, waits for {:?}", explained.state, explained.waits);
                 writeln!(self.out, "{}", self.replace_ids_with_names(text)).unwrap();
@@ -346,9 +347,10 @@ impl Script {
                 let group = &described.groups[0];
                 let mut text = format!("{} {:?} {:?}", group.group_state, &*group.protocol_type, &*group.protocol_data);
                 for member in &group.members {
-                    let (metadata, assignment) = (&member.member_metadata, &member.member_assignment);
-                    let (metadata_text, assignment_text) =
-                        (String::from_utf8_lossy(metadata), String::from_utf8_lossy(assignment));
+                    let metadata = &member.member_metadata;
+                    let assignment = &member.member_assignment;
+                    let metadata_text = String::from_utf8_lossy(metadata);
+                    let assignment_text = String::from_utf8_lossy(assignment);
                     write!(text, ", {} {metadata_text:?} {assignment_text:?}", member.member_id).unwrap();
                 }
                 text

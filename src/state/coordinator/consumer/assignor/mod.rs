@@ -50,14 +50,13 @@ pub struct MemberSpec<'a> {
 pub(super) fn preferred<'a, 'm>(offered: &'a [String], requested: impl Iterator<Item = Option<&'m str>>) -> &'a str {
     let mut votes = vec![0_usize; offered.len()];
     for assignor in requested.flatten() {
-        if let Some(index) = offered.iter().position(|name| name == assignor)
-            && let Some(count) = votes.get_mut(index)
-        {
-            *count += 1;
+        if let Some(index) = offered.iter().position(|name| name == assignor) {
+            *votes.get_mut(index).expect("every offered assignor has a count") += 1;
         }
     }
-    let ranked = offered.iter().zip(votes).rev();
-    ranked.max_by_key(|(_, votes)| *votes).map_or(UNIFORM, |(name, _)| name)
+    // `max_by_key` returns the last of several maxima, so the reversal favours the assignor that is offered first.
+    let winner = offered.iter().zip(votes).rev().max_by_key(|(_, votes)| *votes);
+    winner.map_or(UNIFORM, |(name, _)| name)
 }
 
 /// Assigns every partition of every topic to exactly one subscriber.
@@ -93,21 +92,19 @@ fn subscribers<'a>(
     members: impl Iterator<Item = &'a Arc<BTreeSet<TopicId>>>,
 ) -> Vec<Vec<usize>> {
     let mut subscribers = vec![Vec::new(); topics.len()];
-    let mut previous_member: Option<(&Arc<BTreeSet<TopicId>>, Vec<usize>)> = None;
+    let mut previous_subscription = None;
+    let mut topic_indexes = Vec::new();
     for (member, subscribed) in members.enumerate() {
         // Members usually share one subscription set, so reuse the previous member's topic indexes.
-        let topic_indexes = match previous_member.take().filter(|(other, _)| Arc::ptr_eq(other, subscribed)) {
-            Some((_, previous_indexes)) => previous_indexes,
-            None => (0..)
-                .zip(topics.keys())
-                .filter(|(_, topic)| subscribed.contains(topic))
-                .map(|(index, _)| index)
-                .collect(),
-        };
+        let is_same_as_previous = previous_subscription.is_some_and(|previous| Arc::ptr_eq(previous, subscribed));
+        if !is_same_as_previous {
+            let subscribed_topics = topics.keys().enumerate().filter(|(_, topic)| subscribed.contains(topic));
+            topic_indexes = subscribed_topics.map(|(index, _)| index).collect();
+            previous_subscription = Some(subscribed);
+        }
         for topic_index in &topic_indexes {
             subscribers.get_mut(*topic_index).expect("every topic has an entry").push(member);
         }
-        previous_member = Some((subscribed, topic_indexes));
     }
     subscribers
 }

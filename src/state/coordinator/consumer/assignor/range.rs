@@ -3,38 +3,53 @@
 
 use super::{Assignment, GroupSpec, MemberSpec, subscribers};
 use crate::state::coordinator::consumer::Partitions;
-use crate::types::MemberId;
+use crate::types::{MemberId, TopicId};
 
-/// The members and their partitions so far, in assignment order: static members by instance id, then the others by
-/// member id.
-type OrderedMembers<'a, 'g> = Vec<(&'a MemberId, &'a MemberSpec<'g>, Partitions)>;
+/// A member and the partitions that it has been assigned so far.
+struct Member<'a> {
+    id: &'a MemberId,
+    spec: &'a MemberSpec<'a>,
+    partitions: Partitions,
+}
 
 pub(super) fn assign(group: &GroupSpec<'_>) -> Assignment {
-    let mut members: OrderedMembers<'_, '_> =
-        group.members.iter().map(|(member_id, member)| (*member_id, member, Partitions::default())).collect();
-    members.sort_by_key(|(member_id, member, _)| (member.instance_id.is_none(), member.instance_id, *member_id));
-    let all_members: Vec<usize> = (0..members.len()).collect();
-    let subscribers = if group.is_homogeneous() {
-        Vec::new()
+    let mut members: Vec<Member<'_>> =
+        group.members.iter().map(|(id, spec)| Member { id, spec, partitions: Partitions::default() }).collect();
+    // Static members come first, by instance id, and then the others by member id.
+    members.sort_by_key(|member| (member.spec.instance_id.is_none(), member.spec.instance_id, member.id));
+
+    if group.is_homogeneous() {
+        let all_members: Vec<usize> = (0..members.len()).collect();
+        for (topic, partition_count) in &group.topics {
+            assign_topic(&mut members, &all_members, *topic, *partition_count);
+        }
     } else {
-        subscribers(&group.topics, members.iter().map(|(_, member, _)| &member.subscribed))
-    };
-    for (topic_index, (topic, partition_count)) in group.topics.iter().enumerate() {
-        let topic_subscribers = subscribers.get(topic_index).unwrap_or(&all_members);
-        let Some(subscriber_count) = i32::try_from(topic_subscribers.len()).ok().filter(|count| *count > 0) else {
-            continue;
-        };
-        let (quota, extras) = (partition_count / subscriber_count, partition_count % subscriber_count);
-        let mut start = 0;
-        for (rank, member_index) in (0..).zip(topic_subscribers) {
-            let end = start + quota + i32::from(rank < extras);
-            if start == end {
-                break;
-            }
-            let (_, _, partitions) = members.get_mut(*member_index).expect("a subscriber is a member");
-            partitions.insert_all(topic, start..end);
-            start = end;
+        let subscribers = subscribers(&group.topics, members.iter().map(|member| &member.spec.subscribed));
+        for ((topic, partition_count), subscribers) in group.topics.iter().zip(&subscribers) {
+            assign_topic(&mut members, subscribers, *topic, *partition_count);
         }
     }
-    members.into_iter().map(|(member_id, _, partitions)| (member_id.clone(), partitions)).collect()
+    members.into_iter().map(|member| (member.id.clone(), member.partitions)).collect()
+}
+
+/// Divides a topic's partitions among `subscribers`, which are indexes into `members`. If the partitions do not divide
+/// evenly, the first subscribers get one more.
+fn assign_topic(members: &mut [Member<'_>], subscribers: &[usize], topic: TopicId, partition_count: i32) {
+    if subscribers.is_empty() {
+        return;
+    }
+    let subscriber_count = i32::try_from(subscribers.len()).expect("a group has fewer than 2^31 members");
+    let quota = partition_count / subscriber_count;
+    let extras = partition_count % subscriber_count;
+
+    let mut start = 0;
+    for (rank, member_index) in (0..).zip(subscribers) {
+        let end = start + quota + i32::from(rank < extras);
+        if start == end {
+            break;
+        }
+        let member = members.get_mut(*member_index).expect("a subscriber is a member");
+        member.partitions.insert_all(&topic, start..end);
+        start = end;
+    }
 }

@@ -21,15 +21,15 @@ pub(super) fn update_soft_state(
     if plan.is_new_group || !soft.consumers.contains_key(group_id) {
         soft.consumers.insert(group_id.clone(), SoftGroup::default());
     }
-    if let Some(group) = soft.consumers.get_mut(group_id) {
-        group.topics_version = Some(env.image.topics_version);
-        if let Some(resolved) = &plan.resolved_regex {
-            group.regex_versions.insert(resolved.pattern.clone(), (env.image.topics_version, resolved.acls_lsn));
-        }
-        if let Some(pattern) = &plan.unused_regex {
-            group.regex_versions.remove(pattern);
-        }
+    let group = soft.consumers.get_mut(group_id).expect("the group's soft state exists or has just been added");
+    group.topics_version = Some(env.image.topics_version);
+    if let Some(resolved) = &plan.resolved_regex {
+        group.regex_versions.insert(resolved.pattern.clone(), resolved.versions);
     }
+    if let Some(pattern) = &plan.unused_regex {
+        group.regex_versions.remove(pattern);
+    }
+
     let member_id = &plan.member.member_id;
     if let Some(replaced) = plan.member.replaces {
         timers::cancel_member(&mut soft.timers, group_id, replaced);

@@ -5,15 +5,15 @@ use std::borrow::Cow;
 
 use super::HeartbeatView;
 use crate::protocol::member_epoch::JOIN_EPOCH;
-use crate::state::coordinator::GroupError;
 use crate::state::coordinator::consumer::group::initial_assignment;
 use crate::state::coordinator::consumer::member::{self, MemberRequest};
 use crate::state::coordinator::consumer::records::{
     ConsumerGroupCurrentMemberAssignmentValue, ConsumerGroupMemberMetadataValue,
 };
 use crate::state::coordinator::consumer::{ConsumerGroup, Partitions};
-use crate::state::coordinator::members::epochs::{self, unknown_member};
+use crate::state::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
 use crate::state::coordinator::members::static_members;
+use crate::state::coordinator::{GroupError, GroupType};
 use crate::types::MemberId;
 
 /// The member that sent a heartbeat, as it was before the heartbeat. A rejoining static member inherits the metadata
@@ -54,9 +54,8 @@ pub(super) fn resolve_member<'a>(
     {
         return Ok(replace_static_member(group, owner, &request.member_id));
     }
-    match static_members::member_to_replace(&group.instances, instance_id, &request.member_id, |owner| {
-        group.epoch_of(owner)
-    })? {
+    let epoch_of = |owner: &MemberId| group.epoch_of(owner);
+    match static_members::member_to_replace(&group.instances, instance_id, &request.member_id, epoch_of)? {
         Some(owner) => Ok(replace_static_member(group, owner, &request.member_id)),
         None => resolve_by_member_id(view, request),
     }
@@ -81,15 +80,15 @@ fn resolve_by_member_id<'a>(
             lost_response: false,
         });
     };
+
     let current = current_of(group, member_id);
-    let stored_epochs = (current.member_epoch, current.previous_member_epoch);
+    let stored_epochs = MemberEpochs { current: current.member_epoch, previous: current.previous_member_epoch };
     let owns_only_assigned = || {
-        let owned = request.owned.as_ref();
-        owned.is_some_and(|owned| {
-            owned.iter().all(|(topic, partition)| current.assigned_partitions.contains(topic, partition))
-        })
+        let Some(owned) = &request.owned else { return false };
+        owned.iter().all(|(topic, partition)| current.assigned_partitions.contains(topic, partition))
     };
-    let lost_response = epochs::accept_or_fence("consumer", request.member_epoch, stored_epochs, owns_only_assigned)?;
+    let accepted =
+        epochs::accept_or_fence(GroupType::Consumer.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
     Ok(ResolvedMember {
         member_id: member_id.clone(),
         metadata: Cow::Borrowed(metadata),
@@ -97,7 +96,7 @@ fn resolve_by_member_id<'a>(
         target: group.target_of(member_id),
         replaces: None,
         is_new: false,
-        lost_response,
+        lost_response: accepted == AcceptedEpoch::LostResponse,
     })
 }
 

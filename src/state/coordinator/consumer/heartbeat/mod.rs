@@ -8,7 +8,7 @@
 mod apply;
 mod lookup;
 mod plan;
-pub(super) mod records;
+mod records;
 mod request;
 mod response;
 
@@ -72,7 +72,9 @@ fn handle(
     let mut request = MemberRequest::from_heartbeat(context);
     let group_id = GroupId::from(&*context.request.group_id);
     let existing_group = group_lookup?;
-    if let Some(group) = existing_group.filter(|_| request.member_epoch < JOIN_EPOCH) {
+    if request.member_epoch < JOIN_EPOCH
+        && let Some(group) = existing_group
+    {
         return leave::handle(group, soft, env, &group_id, &request);
     }
     if request.member_id.is_empty() {
@@ -98,13 +100,13 @@ pub(super) fn update_member(
         group: existing_group.unwrap_or(&empty),
         is_new_group: existing_group.is_none(),
         // Ignore soft state left over from an earlier group with the same id.
-        soft: existing_group.and_then(|_| soft.consumers.get(&group_id)),
+        soft: if existing_group.is_some() { soft.consumers.get(&group_id) } else { None },
         group_id,
     };
     let plan = plan::build(&view, request)?;
     let response = response::from_plan(&plan, &view.config, request);
     let records = records::from_plan(&view.group_id, &plan);
-    let (config, group_id) = (view.config, view.group_id);
+    let HeartbeatView { config, group_id, .. } = view;
     apply::update_soft_state(soft, env, &config, &group_id, &plan);
     Ok((response, records))
 }

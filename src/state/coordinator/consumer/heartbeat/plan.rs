@@ -97,9 +97,15 @@ pub(super) fn build<'a>(
 
 /// The member metadata records that this heartbeat overwrites or deletes.
 fn replaced_metadata<'p>(plan: &'p HeartbeatPlan<'_>) -> Vec<&'p ConsumerGroupMemberMetadataValue> {
-    let own_id = Some(&plan.member.member_id);
-    let replaced = plan.member.replaces.filter(|other| Some(*other) != own_id);
-    own_id.into_iter().chain(replaced).filter_map(|member_id| plan.group.members.get(member_id)).collect()
+    let stored = &plan.group.members;
+    let mut replaced = Vec::new();
+    replaced.extend(stored.get(&plan.member.member_id));
+    if let Some(other) = plan.member.replaces
+        && *other != plan.member.member_id
+    {
+        replaced.extend(stored.get(other));
+    }
+    replaced
 }
 
 /// Returns the subscription regex, if any, that loses its last subscriber through this heartbeat. That subscriber is
@@ -107,13 +113,17 @@ fn replaced_metadata<'p>(plan: &'p HeartbeatPlan<'_>) -> Vec<&'p ConsumerGroupMe
 fn unused_regex(plan: &HeartbeatPlan<'_>) -> Option<Arc<str>> {
     let replaced = replaced_metadata(plan);
     let next = plan.metadata().subscribed_topic_regex.as_deref();
-    let mut patterns = replaced.iter().filter_map(|metadata| metadata.subscribed_topic_regex.as_deref());
-    let is_unused = |pattern: &&str| {
-        let users =
-            replaced.iter().filter(|metadata| metadata.subscribed_topic_regex.as_deref() == Some(pattern)).count();
-        Some(*pattern) != next && plan.group.regex_subscribers.get(*pattern) == Some(&users)
-    };
-    patterns.find(is_unused).map(Arc::from)
+    for metadata in &replaced {
+        let Some(pattern) = metadata.subscribed_topic_regex.as_deref() else { continue };
+        if Some(pattern) == next {
+            continue;
+        }
+        let leaving = replaced.iter().filter(|other| other.subscribed_topic_regex.as_deref() == Some(pattern));
+        if plan.group.regex_subscribers.get(pattern) == Some(&leaving.count()) {
+            return Some(pattern.into());
+        }
+    }
+    None
 }
 
 /// Returns the new group metadata if the group epoch must be bumped because of a change to the membership, the
@@ -124,9 +134,9 @@ fn bump_group_epoch(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> O
     let subscription_changes = plan.subscription_changes();
     // An existing member that takes over another member's instance id abandons its own partitions, which must be
     // reassigned.
-    let abandons_partitions = plan.member.replaces.is_some_and(|other| {
-        *other != plan.member.member_id && view.group.members.contains_key(&plan.member.member_id)
-    });
+    let replaces_other = plan.member.replaces.is_some_and(|other| *other != plan.member.member_id);
+    let abandons_partitions = replaces_other && view.group.members.contains_key(&plan.member.member_id);
+
     let metadata_hash = if has_same_topics && !subscription_changes && !abandons_partitions {
         stored.metadata_hash
     } else {
@@ -147,7 +157,7 @@ fn changes_assignor(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> b
     }
     let offered = &view.env.config.group_consumer_assignors;
     let before = view.group.members.values().map(|metadata| metadata.server_assignor.as_deref());
-    let after = candidates(plan).into_values().map(|(metadata, _)| metadata.server_assignor.as_deref());
+    let after = candidates(plan).into_values().map(|candidate| candidate.metadata.server_assignor.as_deref());
     assignor::preferred(offered, before) != assignor::preferred(offered, after)
 }
 
@@ -159,13 +169,15 @@ fn compute_target(
     let group = view.group;
     let epoch = plan.next_group_metadata.as_ref().map_or(group.epoch(), |metadata| metadata.epoch);
     let interval_ms = view.config.consumer_assignment_interval_ms;
-    let is_due = epoch > group.assignment_epoch()
-        && is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall());
-    if !is_due {
+    if epoch <= group.assignment_epoch() {
         return None;
     }
+    if !is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall()) {
+        return None;
+    }
+
     let candidates = candidates(plan);
-    let requested = candidates.values().map(|(metadata, _)| metadata.server_assignor.as_deref());
+    let requested = candidates.values().map(|candidate| candidate.metadata.server_assignor.as_deref());
     let assignor = assignor::preferred(&view.env.config.group_consumer_assignors, requested);
     let spec = target::spec(&candidates, plan.topics(), &view.env.image);
     let targets = assignor::assign(assignor, &spec);
@@ -178,9 +190,10 @@ fn compute_target(
 /// All members of the group, with this member as it will be after the heartbeat.
 fn candidates<'p>(plan: &'p HeartbeatPlan<'_>) -> BTreeMap<&'p MemberId, Candidate<'p>> {
     let others = plan.group.members.iter().filter(|(member_id, _)| Some(*member_id) != plan.member.replaces);
-    let mut candidates: BTreeMap<&MemberId, Candidate<'_>> =
-        others.map(|(member_id, metadata)| (member_id, (metadata, plan.group.target_of(member_id)))).collect();
-    candidates.insert(&plan.member.member_id, (plan.metadata(), plan.member.target));
+    let mut candidates: BTreeMap<_, _> = others
+        .map(|(member_id, metadata)| (member_id, Candidate { metadata, target: plan.group.target_of(member_id) }))
+        .collect();
+    candidates.insert(&plan.member.member_id, Candidate { metadata: plan.metadata(), target: plan.member.target });
     candidates
 }
 
@@ -190,14 +203,18 @@ fn reconcile_member(
     plan: &HeartbeatPlan<'_>,
     owned: Option<&Partitions>,
 ) -> Result<Option<ConsumerGroupCurrentMemberAssignmentValue>, GroupError> {
-    let (group, current) = (plan.group, &*plan.member.current);
-    let target_epoch =
-        plan.next_target.as_ref().map_or(group.assignment_epoch(), |(_, metadata)| metadata.assignment_epoch);
+    let group = plan.group;
+    let current = &*plan.member.current;
+    let target_epoch = match &plan.next_target {
+        Some((_, metadata)) => metadata.assignment_epoch,
+        None => group.assignment_epoch(),
+    };
     let is_reconciled =
         MemberState::from_byte(current.state) == MemberState::Stable && current.member_epoch == target_epoch;
     if is_reconciled && !plan.subscription_changes() {
         return Ok(None);
     }
+
     let empty = Partitions::default();
     let new_target = plan.next_target.as_ref().and_then(|(targets, _)| targets.get(&plan.member.member_id));
     let is_this_member = |other: &MemberId| *other == plan.member.member_id || Some(other) == plan.member.replaces;
@@ -209,5 +226,5 @@ fn reconcile_member(
         is_subscribed: &|topic| plan.topics().is_subscribed(plan.metadata(), &view.env.image, topic),
         is_held_by_other: &|topic, partition| !group.holders.of(&topic, partition).iter().all(is_this_member),
     })?;
-    Ok((next != *current).then_some(next))
+    if next == *current { Ok(None) } else { Ok(Some(next)) }
 }

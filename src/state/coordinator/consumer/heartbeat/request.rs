@@ -5,7 +5,9 @@ use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::ConsumerGroupHeartbeatRequest;
 use crate::state::RequestContext;
 use crate::state::coordinator::GroupError;
-use crate::state::coordinator::consumer::member::NO_REBALANCE_TIMEOUT;
+use crate::state::coordinator::members::validation::{
+    NO_REBALANCE_TIMEOUT, check_not_blank, check_null_or_not_blank, invalid,
+};
 use crate::types::ErrorCode;
 
 /// The first version in which the client generates its own member id (KIP-1082).
@@ -18,19 +20,14 @@ pub(super) fn validate(
 ) -> Result<(), GroupError> {
     let request = &context.request;
     let epoch = request.member_epoch;
-    let is_blank = |text: &str| text.trim().is_empty();
-    if is_blank(&request.member_id) && (context.version >= CLIENT_MEMBER_ID_SINCE || epoch != JOIN_EPOCH) {
-        return invalid("MemberId can't be empty.");
+    let may_omit_member_id = context.version < CLIENT_MEMBER_ID_SINCE && epoch == JOIN_EPOCH;
+    if !may_omit_member_id {
+        check_not_blank("MemberId", &request.member_id)?;
     }
-    if is_blank(&request.group_id) {
-        return invalid("GroupId can't be empty.");
-    }
-    if request.instance_id.as_deref().is_some_and(is_blank) {
-        return invalid("InstanceId can't be empty.");
-    }
-    if request.rack_id.as_deref().is_some_and(is_blank) {
-        return invalid("RackId can't be empty.");
-    }
+    check_not_blank("GroupId", &request.group_id)?;
+    check_null_or_not_blank("InstanceId", request.instance_id.as_deref())?;
+    check_null_or_not_blank("RackId", request.rack_id.as_deref())?;
+
     if epoch == JOIN_EPOCH {
         validate_join(request)?;
     }
@@ -40,13 +37,15 @@ pub(super) fn validate(
     if epoch < LEAVE_STATIC_EPOCH {
         return invalid("MemberEpoch is invalid.");
     }
-    match request.server_assignor.as_deref() {
-        Some(assignor) if !assignors.iter().any(|offered| *offered == *assignor) => Err(GroupError::new(
-            ErrorCode::UnsupportedAssignor,
-            format!("ServerAssignor {assignor} is not supported. Supported assignors: {}.", assignors.join(", ")),
-        )),
-        _ => Ok(()),
+
+    if let Some(assignor) = request.server_assignor.as_deref()
+        && !assignors.iter().any(|offered| offered == assignor)
+    {
+        let text =
+            format!("ServerAssignor {assignor} is not supported. Supported assignors: {}.", assignors.join(", "));
+        return Err(GroupError::new(ErrorCode::UnsupportedAssignor, text));
     }
+    Ok(())
 }
 
 fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), GroupError> {
@@ -60,8 +59,4 @@ fn validate_join(request: &ConsumerGroupHeartbeatRequest) -> Result<(), GroupErr
         return invalid("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.");
     }
     Ok(())
-}
-
-fn invalid(text: &str) -> Result<(), GroupError> {
-    Err(GroupError::new(ErrorCode::InvalidRequest, text))
 }

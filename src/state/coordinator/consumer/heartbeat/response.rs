@@ -28,7 +28,7 @@ pub(super) fn from_plan(
         member_id: Some(plan.member.member_id.as_str().into()),
         member_epoch: plan.current().member_epoch,
         heartbeat_interval_ms: config.consumer_heartbeat_interval_ms,
-        assignment: includes_assignment(plan, request, &assigned).then(|| assignment(&assigned)),
+        assignment: if includes_assignment(plan, request, &assigned) { Some(assignment(&assigned)) } else { None },
     })
 }
 

@@ -28,6 +28,7 @@ use crate::protocol::messages::{
 use crate::protocol::{Response, message, topic_id, wire_uuid};
 use crate::state::coordinator::consumer::ConsumerGroup;
 use crate::state::coordinator::harness::{Harness, config};
+use crate::state::coordinator::members::offset_rules::Committer;
 use crate::state::coordinator::{GroupKind, Input, Record};
 use crate::types::{ErrorCode, TopicId};
 
@@ -217,11 +218,13 @@ impl Script {
             self.format_partitions(topics.map(|topic| (topic_id(topic.topic_id), topic.partitions.clone())))
         };
         let format_member = |member: &Member| {
-            let (current, target) =
-                (format_assignment(&member.assignment), format_assignment(&member.target_assignment));
+            let current = format_assignment(&member.assignment);
+            let target = format_assignment(&member.target_assignment);
             format!("\n  {} {} {current} of {target}", member.member_id, member.member_epoch)
         };
-        let (state, epoch, assignment_epoch) = (&group.group_state, group.group_epoch, group.assignment_epoch);
+        let state = &group.group_state;
+        let epoch = group.group_epoch;
+        let assignment_epoch = group.assignment_epoch;
         let members: String = group.members.iter().map(format_member).collect();
         format!("{state} {epoch}/{assignment_epoch} {}{members}", group.assignor_name)
     }
@@ -234,7 +237,8 @@ impl Script {
             .filter_map(|word| word.split_once(':'))
             .map(|(topic, partition)| (self.harness.env.image.topic(topic).unwrap().id, partition.parse().unwrap()));
         let is_transactional = fields.contains(&"txn");
-        result_error_name(self.group().validate_offset_commit(member, epoch, version, partitions, is_transactional))
+        let committer = Committer { member_id: member, instance_id: None, epoch, version, is_transactional };
+        result_error_name(self.group().validate_offset_commit(&committer, partitions))
     }
 }
 

@@ -186,7 +186,6 @@ impl Fixture {
         let is_join = epoch == 0;
         let topic_id = wire_uuid(self.harness.env.image.topic("in").unwrap().id);
         let owned = owned
-            .filter(|_| !is_join)
             .map(|partitions| vec![message!(TopicPartitions { topic_id: topic_id, partitions: partitions.to_vec() })]);
         let request = message!(ConsumerGroupHeartbeatRequest {
             group_id: "g".into(),

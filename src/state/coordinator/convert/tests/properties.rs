@@ -106,7 +106,8 @@ impl Simulation {
                 None => self.maybe_time_out(index),
             },
             NextAction::Heartbeat => {
-                let (id, epoch) = (self.clients[index].id.clone(), self.clients[index].epoch);
+                let id = self.clients[index].id.clone();
+                let epoch = self.clients[index].epoch;
                 let code = self.fixture.heartbeat(&id, epoch);
                 if code != 0 {
                     self.on_error(index, code);
@@ -171,7 +172,9 @@ impl Simulation {
             (client.id, client.epoch) = (format!("native-{index}"), 0);
             client.owned.clear();
         }
-        let (id, epoch, owned) = (client.id.clone(), client.epoch, client.owned.iter().copied().collect::<Vec<_>>());
+        let id = client.id.clone();
+        let epoch = client.epoch;
+        let owned = client.owned.iter().copied().collect::<Vec<_>>();
         match self.fixture.consumer_heartbeat_as(&id, epoch, Some(&owned)) {
             Ok((epoch, assigned)) => {
                 let client = &mut self.clients[index];

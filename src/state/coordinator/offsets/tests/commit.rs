@@ -177,9 +177,11 @@ fn empty_group_id_is_accepted() {
 fn metadata_is_limited_in_utf16_units_per_partition() {
     let mut fixture = Fixture::new(&[("in", 6)]);
     let ascii = "x".repeat(4097);
-    let (euros, euros_too_many) = ("\u{20ac}".repeat(4096), "\u{20ac}".repeat(4097));
+    let euros = "\u{20ac}".repeat(4096);
+    let euros_too_many = "\u{20ac}".repeat(4097);
     // Each emoji is two UTF-16 code units and four UTF-8 bytes.
-    let (emoji, emoji_too_many) = ("\u{1f600}".repeat(2048), "\u{1f600}".repeat(2049));
+    let emoji = "\u{1f600}".repeat(2048);
+    let emoji_too_many = "\u{1f600}".repeat(2049);
     let offsets: Vec<(&str, i32, i64)> = (0..6).map(|partition| ("in", partition, 1)).collect();
     let mut request = commit_request("g", &offsets);
     set_metadata(

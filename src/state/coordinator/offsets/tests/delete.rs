@@ -86,7 +86,8 @@ fn drained_simple_group_exists_until_next_expiration_check() {
 
 #[test]
 fn number_of_drained_groups_is_bounded() {
-    let (coordinator, mut drained_groups) = (Coordinator::default(), DrainedGroups::default());
+    let coordinator = Coordinator::default();
+    let mut drained_groups = DrainedGroups::default();
     let tombstone = |group| Record::OffsetCommit {
         group: format!("g{group}").into(),
         topic: "in".into(),

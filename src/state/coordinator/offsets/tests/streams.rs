@@ -83,7 +83,8 @@ fn join(fixture: &mut Fixture) {
 }
 
 fn leave(fixture: &mut Fixture) {
-    let (group, member) = (GroupId::from("app"), "m1");
+    let group = GroupId::from("app");
+    let member = "m1";
     fixture.harness.write(&Record::StreamsGroupCurrentMemberAssignment {
         group: group.clone(),
         member: member.into(),

@@ -125,9 +125,10 @@ impl<'a> GroupIndex<'a> {
         let process_indexes: BTreeMap<&ProcessId, ProcessIdx> =
             by_process.keys().enumerate().map(|(position, id)| (*id, ProcessIdx::new(position))).collect();
         let member = |(id, spec): (&'a MemberId, &'a MemberSpec)| {
-            Some(Member { id, spec, process: *process_indexes.get(&spec.process_id)? })
+            let process = *process_indexes.get(&spec.process_id).expect("the process of every member has an index");
+            Member { id, spec, process }
         };
-        let members = IndexVec::new(input.members.iter().filter_map(member).collect());
+        let members = IndexVec::new(input.members.iter().map(member).collect());
 
         let mut subtopologies = Vec::with_capacity(input.subtopologies.len());
         let mut task_count = 0;
@@ -153,7 +154,7 @@ impl<'a> GroupIndex<'a> {
     }
 
     pub(super) fn is_stateful(&self, task: TaskIdx) -> bool {
-        self.range_of_task(task).is_some_and(|range| range.is_stateful)
+        self.range_of_task(task).is_stateful
     }
 
     /// Returns all tasks, ordered by partition and then by subtopology.
@@ -191,24 +192,27 @@ impl<'a> GroupIndex<'a> {
     /// Formats a task id as Kafka does, for example `0_1`.
     pub(super) fn task_name(&self, task: TaskIdx) -> String {
         let range = self.range_of_task(task);
-        range.map(|range| format!("{}_{}", range.id, task.position() - range.first)).unwrap_or_default()
+        format!("{}_{}", range.id, range.partition_of(task))
     }
 
     /// Builds a task set from indexes, which must be sorted.
     pub(super) fn task_set(&self, tasks: &[TaskIdx]) -> TaskSet {
+        let mut subtopologies = Vec::new();
         let mut rest = tasks;
-        let next_subtopology = || {
-            let range = self.range_of_task(*rest.first()?)?;
-            let (in_range, others) = rest.split_at(rest.partition_point(|task| task.position() < range.end()));
+        while let Some(first) = rest.first() {
+            let range = self.range_of_task(*first);
+            let count = rest.partition_point(|task| task.position() < range.end());
+            let (in_range, others) = rest.split_at(count);
+            let partitions = in_range.iter().map(|task| range.partition_of(*task)).collect();
+            subtopologies.push((SubtopologyId::clone(range.id), partitions));
             rest = others;
-            let partition = |task: &TaskIdx| i32::try_from(task.position() - range.first).ok();
-            Some((SubtopologyId::clone(range.id), in_range.iter().filter_map(partition).collect()))
-        };
-        TaskSet::of_subtopologies(std::iter::from_fn(next_subtopology))
+        }
+        TaskSet::of_subtopologies(subtopologies)
     }
 
-    fn range_of_task(&self, task: TaskIdx) -> Option<&TaskRange<'a>> {
-        self.subtopologies.get(self.subtopologies.partition_point(|range| range.end() <= task.position()))
+    fn range_of_task(&self, task: TaskIdx) -> &TaskRange<'a> {
+        let position = self.subtopologies.partition_point(|range| range.end() <= task.position());
+        self.subtopologies.get(position).expect("every task index belongs to a subtopology")
     }
 
     fn range_of_subtopology(&self, subtopology: &str) -> Option<&TaskRange<'a>> {
@@ -223,8 +227,13 @@ impl TaskRange<'_> {
     }
 
     fn task_index(&self, partition: i32) -> Option<TaskIdx> {
-        let partition = usize::try_from(partition).ok().filter(|partition| *partition < self.len)?;
-        Some(TaskIdx::new(self.first + partition))
+        let partition = usize::try_from(partition).ok()?;
+        (partition < self.len).then(|| TaskIdx::new(self.first + partition))
+    }
+
+    /// The partition of a task in this range.
+    fn partition_of(&self, task: TaskIdx) -> i32 {
+        i32::try_from(task.position() - self.first).expect("the length of a range comes from an `i32`")
     }
 }
 

@@ -119,7 +119,10 @@ pub trait TaskAssignor: Send + Sync {
 /// an unknown offset as a negative number or as `i64::MAX`.
 pub(super) fn lag(offset: i64, end_offset: i64) -> Option<i64> {
     let is_known = |offset: i64| (0..i64::MAX).contains(&offset);
-    (is_known(offset) && is_known(end_offset)).then(|| end_offset.saturating_sub(offset).max(0))
+    if !is_known(offset) || !is_known(end_offset) {
+        return None;
+    }
+    Some(end_offset.saturating_sub(offset).max(0))
 }
 
 impl AssignorError {

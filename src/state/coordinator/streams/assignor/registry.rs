@@ -70,7 +70,9 @@ impl Assignors {
 impl FromIterator<Arc<dyn TaskAssignor>> for Assignors {
     fn from_iter<I: IntoIterator<Item = Arc<dyn TaskAssignor>>>(custom: I) -> Self {
         let mut assignors = Self::default();
-        custom.into_iter().for_each(|assignor| assignors.add(assignor));
+        for assignor in custom {
+            assignors.add(assignor);
+        }
         assignors
     }
 }

@@ -7,6 +7,9 @@ use super::{Assignment, AssignorError, GroupSpec};
 use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet, Tasks};
 use crate::types::{MemberId, ProcessId};
 
+/// The name of the active role in error messages.
+const ACTIVE: &str = "active";
+
 /// Returns the assignment if it is valid, with an empty entry added for each omitted member.
 ///
 /// In a valid assignment every task is active on exactly one member, no process has two replicas of a task, only
@@ -23,8 +26,10 @@ pub(in crate::state::coordinator::streams) fn validate(
         };
         for (role, set) in roles(tasks) {
             for (subtopology, partition) in set.iter() {
-                check_task(group, member_id, role, (subtopology, partition))?;
-                if !processes_by_task.entry((subtopology, partition)).or_default().insert(&member.process_id) {
+                check_task(group, member_id, role, subtopology, partition)?;
+                let processes = processes_by_task.entry((subtopology, partition)).or_default();
+                let is_first_replica = processes.insert(&member.process_id);
+                if !is_first_replica {
                     let process = &member.process_id;
                     return reject(format!("task {subtopology}_{partition} was assigned twice to process {process}"));
                 }
@@ -42,20 +47,21 @@ pub(in crate::state::coordinator::streams) fn validate(
 }
 
 fn roles(tasks: &Tasks) -> [(&'static str, &TaskSet); 3] {
-    [("active", &tasks.active), ("standby", &tasks.standby), ("warm-up", &tasks.warmup)]
+    [(ACTIVE, &tasks.active), ("standby", &tasks.standby), ("warm-up", &tasks.warmup)]
 }
 
 fn check_task(
     group: &GroupSpec,
     member_id: &MemberId,
     role: &str,
-    (subtopology, partition): (&SubtopologyId, i32),
+    subtopology: &SubtopologyId,
+    partition: i32,
 ) -> Result<(), AssignorError> {
     let spec = group.subtopologies.get(subtopology);
     let Some(spec) = spec.filter(|spec| (0..spec.task_count).contains(&partition)) else {
         return reject(format!("unknown task {subtopology}_{partition} was assigned to member {member_id}"));
     };
-    if role != "active" && !spec.is_stateful {
+    if role != ACTIVE && !spec.is_stateful {
         return reject(format!("stateless task {subtopology}_{partition} was assigned as a {role} task"));
     }
     Ok(())

@@ -16,11 +16,10 @@ pub(super) fn enforce<'a>(
     subtopologies: &[&'a Subtopology],
     counts: &mut PartitionCounts<'a>,
 ) -> Result<(), ConfigureError> {
-    let infos = subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_source_topics);
-    let repartition: BTreeMap<&TopicName, IsFixed> = infos.fold(BTreeMap::new(), |mut topics, info| {
-        *topics.entry(&info.name).or_default() |= info.partitions != 0;
-        topics
-    });
+    let mut repartition: BTreeMap<&TopicName, IsFixed> = BTreeMap::new();
+    for info in subtopologies.iter().flat_map(|subtopology| &subtopology.repartition_source_topics) {
+        *repartition.entry(&info.name).or_default() |= info.partitions != 0;
+    }
     for subtopology in subtopologies {
         for group in &subtopology.copartition_groups {
             enforce_group(&topics_of(subtopology, group), &repartition, counts)?;
@@ -51,15 +50,17 @@ fn enforce_group<'a>(
             fixed.insert(*topic, count);
         }
     }
-    let required = match (equal_count(&external), equal_count(&fixed)) {
-        (Ok(Some(count)), _) | (Ok(None), Ok(Some(count))) => count,
-        (Ok(None), Ok(None)) => match max_partition_count(&internal)? {
-            Some(count) => count,
-            None => return Ok(()),
-        },
-        (Err(CountMismatch), _) => return Err(mismatch_error(&external)),
-        (Ok(None), Err(CountMismatch)) => return Err(mismatch_error(&internal)),
-    };
+
+    // External topics take precedence, then repartition topics with a fixed count, then the largest computed count.
+    let mut required = equal_count(&external).map_err(|CountMismatch| mismatch_error(&external))?;
+    if required.is_none() {
+        required = equal_count(&fixed).map_err(|CountMismatch| mismatch_error(&internal))?;
+    }
+    if required.is_none() {
+        required = max_partition_count(&internal)?;
+    }
+    let Some(required) = required else { return Ok(()) };
+
     if let Some((topic, count)) = fixed.iter().find(|(_, count)| **count != required) {
         return Err(ConfigureError::Topics(incorrectly_partitioned(format!(
             "Number of partitions [{count}] of repartition topic [{topic}] \

@@ -16,26 +16,26 @@ pub(super) fn configure_all(
     subtopologies: &[&Subtopology],
     counts: &PartitionCounts<'_>,
 ) -> Result<BTreeMap<SubtopologyId, ConfiguredSubtopology>, ConfigureError> {
-    let results = subtopologies.iter().map(|subtopology| {
-        let id = SubtopologyId::clone(&subtopology.subtopology_id);
-        configure_one(subtopology, counts).map(|configured| (id, configured))
-    });
-    results.collect()
+    let mut configured = BTreeMap::new();
+    for subtopology in subtopologies {
+        configured.insert(SubtopologyId::clone(&subtopology.subtopology_id), configure_one(subtopology, counts)?);
+    }
+    Ok(configured)
 }
 
 fn configure_one(
     subtopology: &Subtopology,
     counts: &PartitionCounts<'_>,
 ) -> Result<ConfiguredSubtopology, ConfigureError> {
-    let repartition_sources = subtopology.repartition_source_topics.iter().map(|info| &info.name);
-    let inputs = subtopology.sources().chain(repartition_sources);
-    let Some(task_count) = inputs.filter_map(|topic| counts.get(topic)).max() else {
+    let Some(task_count) = subtopology.inputs().filter_map(|topic| counts.get(topic)).max() else {
         let id = &subtopology.subtopology_id;
         return Err(invalid(format!("No source topics found for subtopology {id}")));
     };
     let repartition = |info: &TopicInfo| {
-        let computed = counts.computed(&info.name).unwrap_or_default();
-        let count = if info.partitions == 0 { computed } else { info.partitions };
+        let count = match info.partitions {
+            0 => counts.computed(&info.name).expect("a topology with an unresolved repartition topic is rejected"),
+            fixed => fixed,
+        };
         (info.name.clone(), internal_topic(info, count))
     };
     let changelog = |info: &TopicInfo| (info.name.clone(), internal_topic(info, task_count));

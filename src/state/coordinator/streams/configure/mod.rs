@@ -71,8 +71,13 @@ pub(crate) struct TopicProblem {
 impl ConfiguredTopology {
     /// Returns the placeholder for a group that has no topology yet.
     pub(crate) fn absent() -> Self {
-        let (topology_epoch, missing_internal) = (NO_TOPOLOGY_EPOCH, Vec::new());
-        Self { topology_epoch, metadata_hash: 0, subtopologies: None, problem: None, missing_internal }
+        Self {
+            topology_epoch: NO_TOPOLOGY_EPOCH,
+            metadata_hash: 0,
+            subtopologies: None,
+            problem: None,
+            missing_internal: Vec::new(),
+        }
     }
 
     /// Whether tasks can be assigned.
@@ -98,25 +103,24 @@ pub(crate) fn configure(
     topology: &StreamsGroupTopologyValue,
     image: &MetadataImage,
 ) -> Result<ConfiguredTopology, GroupError> {
-    let hash = metadata_hash(topology, image);
-    let outcome = |subtopologies, problem, missing_internal| ConfiguredTopology {
+    let mut configured = ConfiguredTopology {
         topology_epoch: topology.epoch,
-        metadata_hash: hash,
-        subtopologies,
-        problem,
-        missing_internal,
+        metadata_hash: metadata_hash(topology, image),
+        ..ConfiguredTopology::absent()
     };
     match configure_subtopologies(topology, image) {
         Ok(subtopologies) => match internal::missing(&subtopologies, image) {
             Ok(missing) => {
-                let problem = internal::missing_problem(&missing);
-                Ok(outcome(Some(subtopologies), problem, missing))
+                configured.subtopologies = Some(subtopologies);
+                configured.problem = internal::missing_problem(&missing);
+                configured.missing_internal = missing;
             }
-            Err(problem) => Ok(outcome(None, Some(problem), Vec::new())),
+            Err(problem) => configured.problem = Some(problem),
         },
-        Err(ConfigureError::Topics(problem)) => Ok(outcome(None, Some(problem), Vec::new())),
-        Err(ConfigureError::Topology(error)) => Err(error),
+        Err(ConfigureError::Topics(problem)) => configured.problem = Some(problem),
+        Err(ConfigureError::Topology(error)) => return Err(error),
     }
+    Ok(configured)
 }
 
 /// Runs the configuration steps. Their order determines which problem is reported when there are several.
@@ -146,16 +150,14 @@ fn configure_subtopologies(
 fn check_source_topics(subtopologies: &[&Subtopology], image: &MetadataImage) -> Result<(), ConfigureError> {
     let sources = subtopologies.iter().flat_map(|subtopology| subtopology.sources());
     let missing: BTreeSet<&TopicName> = sources.filter(|topic| image.topic(topic).is_none()).collect();
-    let detail = if missing.is_empty() {
-        let Some(pattern) = subtopologies.iter().find_map(|subtopology| source_regex::unmatched_regex(subtopology))
-        else {
-            return Ok(());
-        };
-        format!("Source topics that match {pattern} are missing.")
-    } else {
-        format!("Source topics {} are missing.", summarize_topics(missing))
-    };
-    Err(ConfigureError::Topics(TopicProblem { status: Status::MissingSourceTopics, detail }))
+    let problem = |detail| Err(ConfigureError::Topics(TopicProblem { status: Status::MissingSourceTopics, detail }));
+    if !missing.is_empty() {
+        return problem(format!("Source topics {} are missing.", summarize_topics(missing)));
+    }
+    if let Some(pattern) = subtopologies.iter().find_map(|subtopology| source_regex::unmatched_regex(subtopology)) {
+        return problem(format!("Source topics that match {pattern} are missing."));
+    }
+    Ok(())
 }
 
 /// The reason configuration stopped.

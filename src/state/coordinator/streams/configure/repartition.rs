@@ -91,7 +91,7 @@ impl<'a> Resolver<'a> {
 
     /// Adds a node to `ready` or `partial`, depending on how many of its inputs are resolved.
     fn enqueue(&mut self, index: usize) {
-        let Some(node) = self.nodes.get(index) else { return };
+        let node = self.nodes.get(index).expect("every index belongs to a node");
         if node.max_partitions.is_none() {
             return;
         }
@@ -107,8 +107,9 @@ impl<'a> Resolver<'a> {
     fn run(&mut self, counts: &mut PartitionCounts<'a>) {
         while let Some(index) = self.ready.pop_first().or_else(|| self.partial.pop_first()) {
             self.partial.remove(&index);
-            let Some(&Node { sinks, max_partitions: Some(count), .. }) = self.nodes.get(index) else { continue };
-            for sink in sinks {
+            let node = self.nodes.get(index).expect("every index belongs to a node");
+            let count = node.max_partitions.expect("a node is queued only once it has a resolved input");
+            for sink in node.sinks {
                 if counts.computed(sink).is_none() {
                     counts.set(sink, count);
                     self.propagate(sink, count);
@@ -119,10 +120,9 @@ impl<'a> Resolver<'a> {
 
     fn propagate(&mut self, topic: &TopicName, count: i32) {
         for index in self.readers.remove(topic).unwrap_or_default() {
-            if let Some(node) = self.nodes.get_mut(index) {
-                node.max_partitions = node.max_partitions.max(Some(count));
-                node.unresolved -= 1;
-            }
+            let node = self.nodes.get_mut(index).expect("every index belongs to a node");
+            node.max_partitions = node.max_partitions.max(Some(count));
+            node.unresolved -= 1;
             self.enqueue(index);
         }
     }

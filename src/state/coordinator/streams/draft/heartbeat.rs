@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use super::initializer::Initializer;
-use super::{invalid, translate};
+use super::translate;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::draft::Status;
 use crate::protocol::messages::{
     DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse, StreamsGroupHeartbeatResponse,
 };
-use crate::state::coordinator::streams::heartbeat::request::is_blank;
-use crate::state::coordinator::streams::response::NO_ENDPOINT_EPOCH;
+use crate::state::coordinator::members::validation::{check_not_blank, invalid};
+use crate::state::coordinator::streams::soft::draft::{Initializer, LastSent};
+use crate::state::coordinator::streams::wire::NO_ENDPOINT_EPOCH;
 use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, heartbeat};
 use crate::state::coordinator::{Coordinator, GroupError, Soft};
 use crate::state::{Decision, Env, RequestContext};
@@ -22,15 +22,6 @@ const RELEASED_VERSION: i16 = 1;
 /// The maximum length of a topology id, in bytes. The id is sent to every member, and the broker keeps a copy per
 /// member.
 const TOPOLOGY_ID_BYTES_MAX: usize = 1000;
-
-/// The values last sent to a member. Responses omit values that have not changed.
-#[derive(Debug, Default)]
-pub(in crate::state::coordinator::streams) struct LastSent {
-    /// Empty while the group has no topology.
-    topology_id: String,
-    statuses: Vec<Status>,
-    endpoint_epoch: i32,
-}
 
 /// Handles a join, a regular heartbeat or a leave.
 pub(in crate::state::coordinator) fn decide(
@@ -71,11 +62,13 @@ fn handle(
     } else {
         MemberId::from(&*request.member_id)
     };
+
     // A heartbeat with a topology id is a full request (a join or a retry) and gets a full response.
-    let last_sent =
-        soft.streams.get(&*request.group_id).and_then(|group| group.members.get(&member_id)?.last_sent.as_ref());
-    let baseline = last_sent.filter(|_| topology_id.is_none());
-    let endpoint_epoch = baseline.map_or(NO_ENDPOINT_EPOCH, |last_sent| last_sent.endpoint_epoch);
+    let is_full_request = topology_id.is_some();
+    let endpoint_epoch = match last_sent(soft, &request.group_id, &member_id) {
+        Some(last_sent) if !is_full_request => last_sent.endpoint_epoch,
+        _ => NO_ENDPOINT_EPOCH,
+    };
     let released = RequestContext {
         to: context.to,
         version: RELEASED_VERSION,
@@ -91,28 +84,39 @@ fn handle(
             message!(DraftStreamsGroupHeartbeatResponse { member_epoch: released_response.member_epoch });
         return Ok((leave_response, decision));
     }
+
     let group = coordinator.streams_group(&request.group_id);
     let member_topology = topology_id.or_else(|| group?.members.get(&member_id)?.topology_id.as_deref());
     let group_id = GroupId::from(&*request.group_id);
     let soft_group = soft.streams.entry(group_id).or_default();
     let mut response =
-        delta_response(group, soft_group, &member_id, member_topology, topology_id.is_some(), &released_response);
-    response.should_initialize_topology = member_topology.is_some()
-        && should_initialize(group, soft_group, &member_id, env.now, released_response.heartbeat_interval_ms);
-    response.member_id = is_join.then(|| member_id.as_str().into());
+        delta_response(group, soft_group, &member_id, member_topology, is_full_request, &released_response);
+    if member_topology.is_some() {
+        let interval_ms = released_response.heartbeat_interval_ms;
+        response.should_initialize_topology = should_initialize(group, soft_group, &member_id, env.now, interval_ms);
+    }
+    if is_join {
+        response.member_id = Some(member_id.as_str().into());
+    }
     Ok((complete_response(response, released_response), decision))
 }
 
+fn last_sent<'a>(soft: &'a Soft, group_id: &str, member_id: &MemberId) -> Option<&'a LastSent> {
+    soft.streams.get(group_id)?.members.get(member_id)?.last_sent.as_ref()
+}
+
 fn check_topology_id(topology_id: Option<&str>, is_join: bool) -> Result<(), GroupError> {
-    match topology_id {
-        None if is_join => invalid("TopologyId must be provided when (re-)joining."),
-        Some(topology_id) if is_blank(topology_id) => invalid("TopologyId can't be empty."),
-        Some(topology_id) if topology_id.len() > TOPOLOGY_ID_BYTES_MAX => {
-            let bytes = topology_id.len();
-            invalid(format!("TopologyId has {bytes} bytes, more than the {TOPOLOGY_ID_BYTES_MAX} that are supported."))
-        }
-        _ => Ok(()),
+    let Some(topology_id) = topology_id else {
+        return if is_join { invalid("TopologyId must be provided when (re-)joining.") } else { Ok(()) };
+    };
+    check_not_blank("TopologyId", topology_id)?;
+    let bytes = topology_id.len();
+    if bytes > TOPOLOGY_ID_BYTES_MAX {
+        return invalid(format!(
+            "TopologyId has {bytes} bytes, more than the {TOPOLOGY_ID_BYTES_MAX} that are supported."
+        ));
     }
+    Ok(())
 }
 
 /// Builds a response with the group's topology id and the statuses. A full request always gets both. Otherwise, each is
@@ -126,33 +130,38 @@ fn delta_response(
     response: &StreamsGroupHeartbeatResponse,
 ) -> DraftStreamsGroupHeartbeatResponse {
     let group_topology = super::topology_id(group);
-    let topology_status = match (member_topology, group_topology) {
-        (Some(_), None) => Some(translate::draft_status(
-            translate::INITIALIZING,
-            "The group is waiting for a member to initialize its topology.",
-        )),
-        (Some(member_topology), Some(expected)) if member_topology != expected => Some(translate::draft_status(
-            translate::INCONSISTENT_TOPOLOGY,
-            format!("The member's topology {member_topology} is not the group's topology {expected}."),
-        )),
-        _ => None,
-    };
     let other_statuses = response.status.iter().flatten().filter_map(translate::status);
     let latest = LastSent {
         topology_id: group_topology.unwrap_or_default().to_owned(),
-        statuses: topology_status.into_iter().chain(other_statuses).collect(),
+        statuses: topology_status(member_topology, group_topology).into_iter().chain(other_statuses).collect(),
         endpoint_epoch: response.endpoint_information_epoch,
     };
+
     let last_sent = &mut soft.members.entry(member_id.clone()).or_default().last_sent;
-    let before = last_sent.as_ref().filter(|_| !is_full_request);
-    let response = message!(DraftStreamsGroupHeartbeatResponse {
-        group_topology_id: before
-            .is_none_or(|before| before.topology_id != latest.topology_id)
-            .then(|| latest.topology_id.as_str().into()),
-        status: before.is_none_or(|before| before.statuses != latest.statuses).then(|| latest.statuses.clone()),
-    });
+    let before = if is_full_request { None } else { last_sent.as_ref() };
+    let mut delta = DraftStreamsGroupHeartbeatResponse::default();
+    if before.is_none_or(|before| before.topology_id != latest.topology_id) {
+        delta.group_topology_id = Some(latest.topology_id.as_str().into());
+    }
+    if before.is_none_or(|before| before.statuses != latest.statuses) {
+        delta.status = Some(latest.statuses.clone());
+    }
     *last_sent = Some(latest);
-    response
+    delta
+}
+
+/// The status of a member whose topology id is not the group's.
+fn topology_status(member_topology: Option<&str>, group_topology: Option<&str>) -> Option<Status> {
+    let member_topology = member_topology?;
+    let Some(expected) = group_topology else {
+        let text = "The group is waiting for a member to initialize its topology.";
+        return Some(translate::draft_status(translate::INITIALIZING, text));
+    };
+    if member_topology == expected {
+        return None;
+    }
+    let text = format!("The member's topology {member_topology} is not the group's topology {expected}.");
+    Some(translate::draft_status(translate::INCONSISTENT_TOPOLOGY, text))
 }
 
 /// Returns whether this member should send `StreamsGroupInitialize`, and records the chosen member.
@@ -167,7 +176,9 @@ fn should_initialize(
         return false;
     }
     let initializer = Initializer::next(soft.initializer.as_ref(), group, member_id, now, interval_ms);
-    soft.initializer.insert(initializer).member_id == *member_id
+    let is_chosen = initializer.member_id == *member_id;
+    soft.initializer = Some(initializer);
+    is_chosen
 }
 
 /// Completes `delta` with the member epoch, intervals, recovery lag, tasks and endpoints of the released `response`.

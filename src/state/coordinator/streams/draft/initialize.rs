@@ -1,17 +1,16 @@
 //! Handles the draft's `StreamsGroupInitialize`, with which a member sets the group's topology.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{invalid, translate};
+use super::translate;
 use crate::protocol::message;
 use crate::protocol::messages::{StreamsGroupInitializeRequest, StreamsGroupInitializeResponse};
+use crate::state::coordinator::members::validation::{check_not_blank, invalid};
 use crate::state::coordinator::streams::configure::{ConfiguredTopology, configure};
-use crate::state::coordinator::streams::heartbeat::plan;
-use crate::state::coordinator::streams::heartbeat::request::{check_changelogs, check_topic_names, is_blank};
+use crate::state::coordinator::streams::heartbeat::request::{check_changelogs, check_topic_names};
 use crate::state::coordinator::streams::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue};
 use crate::state::coordinator::streams::soft::CachedTopology;
-use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, config, source_regex, topology};
+use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, config, group_epoch, source_regex, topology};
 use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Record, Soft};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{Authorizer, ErrorCode, GroupId};
@@ -31,26 +30,22 @@ pub(in crate::state::coordinator) fn decide(
     if let Some(soft_group) = soft.streams.get_mut(&group_id) {
         soft_group.initializer = None;
     }
-    let (response, initialized) = match initialized {
-        Ok(initialized) => (StreamsGroupInitializeResponse::default(), initialized),
+
+    let initialized = match initialized {
+        Ok(initialized) => initialized,
         Err(error) => {
             let error_response = message!(StreamsGroupInitializeResponse {
                 error_code: error.code.code(),
                 error_message: error.message.map(Into::into),
             });
-            (error_response, None)
+            return Decision::respond(context, error_response, required_lsn);
         }
     };
-    let mut decision = Decision::respond(context, response, required_lsn);
+    let mut decision = Decision::respond(context, StreamsGroupInitializeResponse::default(), required_lsn);
     if let Some(Initialized { records, configured }) = initialized {
         decision.records = records;
-        decision.effects = update_soft_state(
-            soft.streams.entry(group_id.clone()).or_default(),
-            env,
-            &context.authorizer,
-            &group_id,
-            configured,
-        );
+        let soft_group = soft.streams.entry(group_id.clone()).or_default();
+        decision.effects = update_soft_state(soft_group, env, &context.authorizer, &group_id, configured);
     }
     decision
 }
@@ -71,9 +66,7 @@ fn prepare(
     context: &RequestContext<StreamsGroupInitializeRequest>,
 ) -> Result<Option<Initialized>, GroupError> {
     GroupType::Streams.check_enabled(&env.config)?;
-    if is_blank(group_id) {
-        return invalid("GroupId can't be empty.");
-    }
+    check_not_blank("GroupId", group_id)?;
     let Some(group) = coordinator.streams_group(group_id) else {
         return Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {group_id} not found.")));
     };
@@ -89,6 +82,7 @@ fn prepare(
     if super::topology_id(Some(group)).is_some() {
         return Ok(None);
     }
+
     let topology_id = infer_topology_id(group, soft, context)?;
     let mut next = group.topology.clone().unwrap_or(requested);
     next.topology_id = Some(topology_id.clone());
@@ -117,17 +111,28 @@ fn infer_topology_id(
     soft: Option<&SoftGroup>,
     context: &RequestContext<StreamsGroupInitializeRequest>,
 ) -> Result<String, GroupError> {
-    let with_ids = || group.members.values().filter(|member| member.topology_id.is_some());
-    let is_sender = |member: &&_| is_from(member, context);
-    let all_ids: BTreeSet<&String> = with_ids().filter_map(|member| member.topology_id.as_ref()).collect();
-    let sender_ids: BTreeSet<&String> =
-        with_ids().filter(is_sender).filter_map(|member| member.topology_id.as_ref()).collect();
-    let initializer_topology_id = || group.members.get(&soft?.initializer.as_ref()?.member_id)?.topology_id.as_ref();
-    let sole_id = |ids: &BTreeSet<&String>| (ids.len() == 1).then(|| ids.first().map(ToString::to_string)).flatten();
-    match sole_id(&all_ids).or_else(|| sole_id(&sender_ids)).or_else(|| initializer_topology_id().cloned()) {
-        Some(topology_id) => Ok(topology_id),
+    let members = group.members.values();
+    let senders = members.clone().filter(|member| is_from(member, context));
+    let topology_id = sole_topology_id(members)
+        .or_else(|| sole_topology_id(senders))
+        .or_else(|| initializer_topology_id(group, soft));
+    match topology_id {
+        Some(topology_id) => Ok(topology_id.to_owned()),
         None => invalid("No member of the group has been asked to initialize the topology. Send a heartbeat first."),
     }
+}
+
+/// The topology id of these members, if those that have one all have the same.
+fn sole_topology_id<'a>(members: impl Iterator<Item = &'a StreamsGroupMemberMetadataValue>) -> Option<&'a str> {
+    let mut ids = members.filter_map(|member| member.topology_id.as_deref());
+    let first = ids.next()?;
+    let is_unanimous = ids.all(|id| id == first);
+    is_unanimous.then_some(first)
+}
+
+fn initializer_topology_id<'a>(group: &'a StreamsGroup, soft: Option<&SoftGroup>) -> Option<&'a str> {
+    let initializer = soft?.initializer.as_ref()?;
+    group.members.get(&initializer.member_id)?.topology_id.as_deref()
 }
 
 fn is_from(member: &StreamsGroupMemberMetadataValue, context: &RequestContext<StreamsGroupInitializeRequest>) -> bool {
@@ -151,10 +156,10 @@ fn records(
         value: Some(StreamsGroupMemberMetadataValue { topology_epoch: topology.epoch, ..member.clone() }),
     });
     let mut records: Vec<Record> = members.collect();
-    let config = config::effective(env, group_id, true);
-    let metadata = plan::bump_group_epoch(group, &config, configured, true);
+    let config = config::effective_in_draft(env, group_id);
+    let metadata = group_epoch::NextMetadata::new(group, &config, configured).bump_epoch();
     records.push(Record::StreamsGroupTopology { group: group_id.clone(), value: Some(topology) });
-    records.push(Record::StreamsGroupMetadata { group: group_id.clone(), value: metadata });
+    records.push(Record::StreamsGroupMetadata { group: group_id.clone(), value: Some(metadata) });
     records
 }
 

@@ -10,19 +10,9 @@
 pub(in crate::state::coordinator) mod describe;
 pub(in crate::state::coordinator) mod heartbeat;
 pub(in crate::state::coordinator) mod initialize;
-mod initializer;
 mod translate;
 
 use super::StreamsGroup;
-use crate::state::coordinator::GroupError;
-use crate::types::ErrorCode;
-
-pub(super) use heartbeat::LastSent;
-pub(super) use initializer::Initializer;
-
-fn invalid<T>(text: impl Into<String>) -> Result<T, GroupError> {
-    Err(GroupError::new(ErrorCode::InvalidRequest, text))
-}
 
 /// Returns the id of the group's topology, or `None` if no draft member has initialized it yet.
 fn topology_id(group: Option<&StreamsGroup>) -> Option<&str> {

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
 
-use super::invalid;
 use crate::protocol::messages::{
     DraftStreamsGroupHeartbeatRequest, StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, draft,
     streams_group_heartbeat_request as request, streams_group_heartbeat_response as response,
 };
 use crate::protocol::{StrBytes, message};
 use crate::state::coordinator::GroupError;
+use crate::state::coordinator::members::validation::invalid;
 use crate::state::coordinator::streams::status::Status;
 use crate::types::ErrorCode;
 
@@ -22,6 +22,9 @@ const MISSING_SOURCE_TOPICS: i8 = 2;
 const MISSING_INTERNAL_TOPICS: i8 = 3;
 const SHUTDOWN_APPLICATION: i8 = 4;
 
+/// The process id of a request that omits it.
+const NO_PROCESS_ID: [u8; 16] = [0; 16];
+
 /// Converts a draft heartbeat to a released one, dropping the fields that only the draft has.
 pub(super) fn heartbeat(
     request: &DraftStreamsGroupHeartbeatRequest,
@@ -29,6 +32,8 @@ pub(super) fn heartbeat(
     endpoint_epoch: i32,
 ) -> Result<StreamsGroupHeartbeatRequest, GroupError> {
     let tags = |tags: &Vec<draft::KeyValue>| tags.iter().map(key_value).collect();
+    let process_id =
+        if request.process_id == NO_PROCESS_ID { None } else { Some(uuid_text(request.process_id).into()) };
     Ok(message!(StreamsGroupHeartbeatRequest {
         group_id: request.group_id.clone(),
         member_id: member_id.into(),
@@ -40,7 +45,7 @@ pub(super) fn heartbeat(
         active_tasks: request.active_tasks.as_deref().map(owned_tasks),
         standby_tasks: request.standby_tasks.as_deref().map(owned_tasks),
         warmup_tasks: request.warmup_tasks.as_deref().map(owned_tasks),
-        process_id: (request.process_id != [0; 16]).then(|| uuid_text(request.process_id).into()),
+        process_id: process_id,
         user_endpoint: request.user_endpoint.as_deref().map(endpoint).transpose()?,
         client_tags: request.client_tags.as_ref().map(tags),
         task_offsets: request.task_offsets.as_deref().map(task_offsets),
@@ -82,11 +87,13 @@ fn key_value(pair: &draft::KeyValue) -> request::KeyValue {
 }
 
 fn endpoint(text: &str) -> Result<request::Endpoint, GroupError> {
-    let host_and_port = text.rsplit_once(':').and_then(|(host, port)| Some((host, port.parse::<u16>().ok()?)));
-    match host_and_port {
-        Some((host, port)) if !host.is_empty() => Ok(message!(request::Endpoint { host: host.into(), port: port })),
-        _ => invalid(format!("UserEndpoint must be host:port, but it is '{text}'.")),
+    if let Some((host, port)) = text.rsplit_once(':')
+        && !host.is_empty()
+        && let Ok(port) = port.parse::<u16>()
+    {
+        return Ok(message!(request::Endpoint { host: host.into(), port: port }));
     }
+    invalid(format!("UserEndpoint must be host:port, but it is '{text}'."))
 }
 
 /// Converts the request's topology, with topology epoch 0.

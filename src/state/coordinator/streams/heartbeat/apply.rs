@@ -1,14 +1,16 @@
 //! Applies a heartbeat to the soft state: timers, reported task offsets, the endpoint information epoch and internal
 //! topic creation.
 
+use std::sync::Arc;
+
 use super::plan::HeartbeatPlan;
 use crate::config::GroupConfig;
+use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup};
 use crate::state::coordinator::{Effect, Soft, TimerKey, members};
-use crate::state::{Env, Timers};
-use crate::types::{Authorizer, GroupId};
-use std::sync::Arc;
+use crate::state::{Env, RequestContext, Timers};
+use crate::types::GroupId;
 
 /// Applies `plan` to the soft state. Returns the effects for the runtime to carry out.
 pub(super) fn update_soft_state(
@@ -17,33 +19,37 @@ pub(super) fn update_soft_state(
     config: &GroupConfig,
     group_id: &GroupId,
     plan: &HeartbeatPlan<'_>,
-    shutdown_application: bool,
-    authorizer: &Authorizer,
+    context: &RequestContext<StreamsGroupHeartbeatRequest>,
 ) -> Vec<Effect> {
     let member_id = &plan.member.member_id;
     if plan.is_new_group || !soft.streams.contains_key(group_id) {
         soft.streams.insert(group_id.clone(), SoftGroup::default());
     }
-    let Some(group) = soft.streams.get_mut(group_id) else { return Vec::new() };
+    let group = soft.streams.get_mut(group_id).expect("the group's soft state exists or has just been added");
+
     replace_static_member(&mut soft.timers, group, group_id, plan);
     group.configured =
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     store_task_offsets(group, plan);
     soft.meters.streams_warmups += record_caught_up_warmups(group, plan);
-    if shutdown_application && group.shutdown_requested_by.is_none() {
+    if context.request.shutdown_application && group.shutdown_requested_by.is_none() {
         group.shutdown_requested_by = Some(member_id.clone());
     }
-    if std::mem::take(&mut group.endpoint_has_left) || endpoints_change(plan) {
+    if group.endpoint_has_left || endpoints_change(plan) {
+        group.endpoint_has_left = false;
         group.endpoint_epoch = group.endpoint_epoch.wrapping_add(1);
     }
+
     if plan.starts_initial_delay {
         let delay_ms = i64::from(config.streams_initial_rebalance_delay_ms);
         soft.timers.set(TimerKey::StreamsInitialRebalance(group_id.clone()), env.now.plus_ms(delay_ms));
     }
     update_rebalance_timeout(&mut soft.timers, env, group, group_id, plan);
-    let session = TimerKey::Session(group_id.clone(), member_id.clone());
-    soft.timers.set(session, env.now.plus_ms(i64::from(config.streams_session_timeout_ms)));
-    group.creations.request(group_id, &plan.configured.missing_internal, authorizer, env.now).into_iter().collect()
+    let session = members::timers::session(group_id, member_id);
+    members::timers::arm(&mut soft.timers, session, env.now, config.streams_session_timeout_ms);
+
+    let effect = group.creations.request(group_id, &plan.configured.missing_internal, &context.authorizer, env.now);
+    effect.into_iter().collect()
 }
 
 /// When a static member rejoins, moves the replaced member's soft state to the new member id and cancels its timers.
@@ -55,9 +61,10 @@ fn replace_static_member(
 ) {
     let Some(replaced) = &plan.member.replaces else { return };
     members::timers::cancel_member(timers, group_id, replaced);
-    match group.members.remove(replaced) {
-        Some(soft_member) => drop(group.members.insert(plan.member.member_id.clone(), soft_member)),
-        None => drop(group.members.remove(&plan.member.member_id)),
+    if let Some(soft_member) = group.members.remove(replaced) {
+        group.members.insert(plan.member.member_id.clone(), soft_member);
+    } else {
+        group.members.remove(&plan.member.member_id);
     }
 }
 
@@ -81,14 +88,17 @@ fn store_task_offsets(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) {
 
 /// Records which warm-up tasks have caught up. Returns how many did so since the member's last heartbeat.
 fn record_caught_up_warmups(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) -> u64 {
-    let recorded = group.members.get(&plan.member.member_id).map(|member| &member.warmed_up);
-    if recorded.map_or(plan.warmed_up.is_empty(), |recorded| *recorded == plan.warmed_up) {
+    let is_unchanged = match group.members.get(&plan.member.member_id) {
+        Some(member) => member.warmed_up == plan.warmed_up,
+        None => plan.warmed_up.is_empty(),
+    };
+    if is_unchanged {
         return 0;
     }
     let member = group.members.entry(plan.member.member_id.clone()).or_default();
     let newly_caught_up = plan.warmed_up.difference(&member.warmed_up).len();
     member.warmed_up = plan.warmed_up.clone();
-    u64::try_from(newly_caught_up).unwrap_or(0)
+    newly_caught_up as u64
 }
 
 /// Whether the endpoint information changes for other members. Always `false` for a new group, which has no other
@@ -97,9 +107,10 @@ fn endpoints_change(plan: &HeartbeatPlan<'_>) -> bool {
     if plan.is_new_group {
         return false;
     }
-    let (before, after) = (&plan.member.metadata.user_endpoint, &plan.metadata().user_endpoint);
-    let drops_own_endpoint = plan.member.replaces.as_ref().is_some_and(|replaced| *replaced != plan.member.member_id)
-        && plan.group.members.get(&plan.member.member_id).is_some_and(|previous| previous.user_endpoint.is_some());
+    let before = &plan.member.metadata.user_endpoint;
+    let after = &plan.metadata().user_endpoint;
+    let abandoned = plan.member.abandoned_metadata(plan.group);
+    let drops_own_endpoint = abandoned.is_some_and(|metadata| metadata.user_endpoint.is_some());
     before != after || drops_own_endpoint || (after.is_some() && plan.assigned_tasks_change())
 }
 

@@ -6,31 +6,45 @@ use std::borrow::Cow;
 use super::HeartbeatView;
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
-use crate::state::coordinator::convert::can_create;
-use crate::state::coordinator::members::epochs::{self, unknown_member};
+use crate::state::coordinator::members::epochs::{self, AcceptedEpoch, MemberEpochs, unknown_member};
 use crate::state::coordinator::members::static_members;
 use crate::state::coordinator::streams::group::initial_assignment;
 use crate::state::coordinator::streams::records::{
     StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue,
 };
-use crate::state::coordinator::streams::tasks::{ActiveTasks, Tasks};
+use crate::state::coordinator::streams::tasks::Tasks;
 use crate::state::coordinator::streams::{StreamsGroup, member};
 use crate::state::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Soft};
 use crate::types::{ErrorCode, MemberId};
 
 /// The member that sent the heartbeat, in its state before the heartbeat. A rejoining static member inherits the state
 /// of the member it replaces.
-pub(in crate::state::coordinator::streams) struct ResolvedMember<'a> {
-    pub(in crate::state::coordinator::streams) member_id: MemberId,
-    pub(in crate::state::coordinator::streams) metadata: Cow<'a, StreamsGroupMemberMetadataValue>,
+pub(super) struct ResolvedMember<'a> {
+    pub(super) member_id: MemberId,
+    pub(super) metadata: Cow<'a, StreamsGroupMemberMetadataValue>,
     /// The current assignment.
-    pub(in crate::state::coordinator::streams) current: Cow<'a, StreamsGroupCurrentMemberAssignmentValue>,
+    pub(super) current: Cow<'a, StreamsGroupCurrentMemberAssignmentValue>,
     /// The target assignment, if one has been computed.
-    pub(in crate::state::coordinator::streams) target: Option<&'a Tasks>,
+    pub(super) target: Option<&'a Tasks>,
     /// The static member that this member replaces.
-    pub(in crate::state::coordinator::streams) replaces: Option<MemberId>,
+    pub(super) replaces: Option<MemberId>,
     /// Whether the request has the previous member epoch, which means that the last response was lost.
-    pub(in crate::state::coordinator::streams) missed_response: bool,
+    pub(super) lost_response: bool,
+}
+
+impl ResolvedMember<'_> {
+    /// If an existing member replaces a different static member, it abandons what it had under its own id. Returns that
+    /// metadata.
+    pub(super) fn abandoned_metadata<'g>(
+        &self,
+        group: &'g StreamsGroup,
+    ) -> Option<&'g StreamsGroupMemberMetadataValue> {
+        let replaced = self.replaces.as_ref()?;
+        if *replaced == self.member_id {
+            return None;
+        }
+        group.members.get(&self.member_id)
+    }
 }
 
 /// Looks up the streams group. Returns `None` if the request is a join that may create it.
@@ -43,12 +57,12 @@ pub(super) fn resolve_group<'a>(
     let is_join = request.member_epoch == JOIN_EPOCH;
     match coordinator.groups.get(group_id).map(|group| &group.kind) {
         Some(GroupKind::Streams(group)) => Ok(Some(group)),
-        _ if is_join && can_create(coordinator, soft, group_id, GroupType::Streams) => Ok(None),
+        _ if is_join && coordinator.can_create(soft, group_id, GroupType::Streams) => Ok(None),
         Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_)) => {
-            not_found(format!("Group {group_id} is not a streams group."))
+            Err(GroupError::wrong_group_type(group_id, GroupType::Streams.name()))
         }
-        None if request.member_epoch < JOIN_EPOCH => not_found(format!("Group {group_id} not found.")),
-        None => not_found(format!("Streams group {group_id} not found.")),
+        None if request.member_epoch < JOIN_EPOCH => Err(GroupError::group_not_found(group_id)),
+        None => Err(GroupError::new(ErrorCode::GroupIdNotFound, format!("Streams group {group_id} not found."))),
     }
 }
 
@@ -79,12 +93,14 @@ pub(super) fn resolve_member<'a>(
     owned: Option<&Tasks>,
 ) -> Result<ResolvedMember<'a>, GroupError> {
     let Some(instance_id) = request.instance_id.as_deref() else { return by_member_id(view, request, owned) };
-    let (instances, member_id) = (&view.group.instances, &*request.member_id);
+    let instances = &view.group.instances;
+    let member_id = &*request.member_id;
     if request.member_epoch != JOIN_EPOCH {
         static_members::check_not_fenced(instances, instance_id, member_id)?;
         return by_member_id(view, request, owned);
     }
-    let epoch_of = |holder_id: &MemberId| current_of(view.group, holder_id).member_epoch;
+
+    let epoch_of = |holder_id: &MemberId| view.group.epoch_of(holder_id);
     let is_present = |holder_id: &MemberId| **holder_id == *member_id && epoch_of(holder_id) != LEAVE_STATIC_EPOCH;
     if view.is_retried_join && instances.get(instance_id).is_some_and(is_present) {
         return by_member_id(view, request, owned);
@@ -92,20 +108,6 @@ pub(super) fn resolve_member<'a>(
     match static_members::member_to_replace(instances, instance_id, member_id, epoch_of)? {
         Some(holder_id) => Ok(replace_static_member(view.group, holder_id, member_id)),
         None => by_member_id(view, request, owned),
-    }
-}
-
-/// Resolves the member of a leave request.
-pub(in crate::state::coordinator::streams) fn resolve_leaving_member(
-    group: &StreamsGroup,
-    request: &StreamsGroupHeartbeatRequest,
-) -> Result<MemberId, GroupError> {
-    if let Some(instance_id) = request.instance_id.as_deref() {
-        return static_members::check_not_fenced(&group.instances, instance_id, &request.member_id).cloned();
-    }
-    match group.members.get_key_value(&*request.member_id) {
-        Some((member_id, _)) => Ok(member_id.clone()),
-        None => Err(unknown_member(&request.member_id, &request.group_id)),
     }
 }
 
@@ -125,20 +127,22 @@ fn by_member_id<'a>(
             current: Cow::Owned(initial_assignment()),
             target: None,
             replaces: None,
-            missed_response: false,
+            lost_response: false,
         });
     };
+
     let current = current_of(group, member_id);
-    let stored_epochs = (current.member_epoch, current.previous_member_epoch);
+    let stored_epochs = MemberEpochs { current: current.member_epoch, previous: current.previous_member_epoch };
     let owns_only_assigned = || owned.is_some_and(|owned| is_subset_of_assigned(&current, owned));
-    let missed_response = epochs::accept_or_fence("streams", request.member_epoch, stored_epochs, owns_only_assigned)?;
+    let accepted =
+        epochs::accept_or_fence(GroupType::Streams.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
     Ok(ResolvedMember {
         member_id: member_id.clone(),
         metadata: Cow::Borrowed(metadata),
         current,
         target: group.target_of(member_id),
         replaces: None,
-        missed_response,
+        lost_response: accepted == AcceptedEpoch::LostResponse,
     })
 }
 
@@ -157,7 +161,7 @@ fn replace_static_member<'a>(group: &'a StreamsGroup, replaced_id: &MemberId, me
         current: Cow::Owned(current),
         target: group.target_of(replaced_id),
         replaces: Some(replaced_id.clone()),
-        missed_response: false,
+        lost_response: false,
     }
 }
 
@@ -168,11 +172,7 @@ fn current_of<'a>(group: &'a StreamsGroup, member_id: &str) -> Cow<'a, StreamsGr
 /// Whether every owned task is assigned to the member in the same role.
 fn is_subset_of_assigned(current: &StreamsGroupCurrentMemberAssignmentValue, owned: &Tasks) -> bool {
     let assigned = &current.assigned;
-    owned.active.iter().all(|(id, partition)| ActiveTasks::contains(&assigned.active, id, partition))
+    owned.active.iter().all(|(id, partition)| assigned.active.contains(id, partition))
         && owned.standby.is_subset(&assigned.standby)
         && owned.warmup.is_subset(&assigned.warmup)
-}
-
-fn not_found<T>(text: String) -> Result<T, GroupError> {
-    Err(GroupError::new(ErrorCode::GroupIdNotFound, text))
 }

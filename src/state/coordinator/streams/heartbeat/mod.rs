@@ -1,22 +1,25 @@
 //! Handles `StreamsGroupHeartbeat` (KIP-1071). Kafka's counterpart is `GroupMetadataManager.streamsGroupHeartbeat`.
 //!
 //! A heartbeat is handled in three phases. The first reads the request, the group and the metadata image, and produces
-//! a [`HeartbeatPlan`](plan::HeartbeatPlan) or an error without changing any state. The second applies the plan to the
-//! soft state. The third builds the records and the response.
+//! a [`HeartbeatPlan`] or an error without changing any state. The second applies the plan to the soft state. The
+//! third builds the records and the response.
 //!
 //! A rejected heartbeat therefore changes nothing, except that a rejected join is added to the group's history. A
 //! heartbeat that would change nothing skips these phases ([`unchanged`]).
 
 mod apply;
-pub(super) mod lookup;
-pub(super) mod plan;
-pub(super) mod records;
-pub(super) mod report;
+mod endpoints;
+mod lookup;
+mod plan;
+mod records;
+mod report;
 pub(super) mod request;
+mod response;
 pub(super) mod unchanged;
 
-use super::soft::SoftGroup;
-use super::{StreamsGroup, config, held_joins, history, leave, offload, response, timers, topology_description};
+use self::plan::HeartbeatPlan;
+use super::soft::{SoftGroup, held_joins};
+use super::{StreamsGroup, config, history, leave, offload, timers, topology_description};
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
@@ -38,21 +41,21 @@ pub(super) enum Origin<'a> {
 }
 
 /// The read-only state from which a heartbeat is planned.
-pub(super) struct HeartbeatView<'a, 's> {
-    pub(super) env: &'s Env,
-    pub(super) authorizer: &'s Authorizer,
-    pub(super) config: GroupConfig,
-    pub(super) group_id: GroupId,
+struct HeartbeatView<'a, 's> {
+    env: &'s Env,
+    authorizer: &'s Authorizer,
+    config: GroupConfig,
+    group_id: GroupId,
     /// The group, or an empty placeholder if this heartbeat creates it.
-    pub(super) group: &'a StreamsGroup,
-    pub(super) is_new_group: bool,
-    pub(super) soft: Option<&'s SoftGroup>,
+    group: &'a StreamsGroup,
+    is_new_group: bool,
+    soft: Option<&'s SoftGroup>,
     /// Whether the initial rebalance delay is still running.
-    pub(super) initial_delay_is_running: bool,
+    initial_delay_is_running: bool,
     /// The member's topology id, which a draft-dialect member sends instead of the topology.
-    pub(super) topology_id: Option<&'s str>,
+    topology_id: Option<&'s str>,
     /// Whether a static member may join with the member id that already owns its instance id.
-    pub(super) is_retried_join: bool,
+    is_retried_join: bool,
 }
 
 /// Handles a join, a regular heartbeat or a leave.
@@ -125,43 +128,49 @@ fn update_member(
     GroupType::Streams.check_enabled(&env.config)?;
     request::validate(request, topology_id.is_some())?;
     let existing = lookup::resolve_group(coordinator, soft, request)?;
-    if let Some(group) = existing.filter(|_| request.member_epoch < JOIN_EPOCH) {
+    if request.member_epoch < JOIN_EPOCH
+        && let Some(group) = existing
+    {
         return leave::handle(group, soft, request);
     }
+
     let empty_group = StreamsGroup::default();
     let group_id = GroupId::from(&*request.group_id);
+    let group = existing.unwrap_or(&empty_group);
     let view = HeartbeatView {
         env,
         authorizer: &context.authorizer,
-        config: config::effective(env, &group_id, existing.is_some_and(StreamsGroup::uses_draft)),
-        group: existing.unwrap_or(&empty_group),
+        config: config::effective(env, &group_id, group),
+        group,
         is_new_group: existing.is_none(),
         // Ignore soft state left over from a deleted group with the same id.
-        soft: existing.and_then(|_| soft.streams.get(&group_id)),
+        soft: if existing.is_some() { soft.streams.get(&group_id) } else { None },
         initial_delay_is_running: existing.is_some() && timers::initial_delay_is_running(soft, &group_id),
         topology_id,
         is_retried_join: origin == Origin::RetriedJoin,
         group_id,
     };
     let mut plan = plan::build(&view, context)?;
-    let (config, group_id) = (view.config, view.group_id);
-    let mut effects = apply::update_soft_state(
-        soft,
-        env,
-        &config,
-        &group_id,
-        &plan,
-        request.shutdown_application,
-        &context.authorizer,
-    );
-    effects.extend(plan.target.offloaded.take().map(|task| offload::begin(soft, task)));
-    let soft_group = soft.streams.get(&group_id);
-    let mut response = response::from_plan(&plan, soft_group, env, &config, context);
-    response.topology_description_required =
-        topology_description::should_request(soft, env, &group_id, &plan, context.version);
-    if let Some(soft_group) = soft.streams.get_mut(&group_id) {
-        soft_group.settled = unchanged::Settled::of(&plan, config, env);
+    let HeartbeatView { config, group_id, .. } = view;
+
+    let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
+    if let Some(task) = plan.target.offloaded.take() {
+        effects.push(offload::begin(soft, task));
     }
+
+    let soft_group = soft.streams.get_mut(&group_id).expect("applying a plan creates the group's soft state");
+    let mut response = response::from_plan(&plan, soft_group, env, &config, context);
+    if lacks_description(&plan, env, context.version) {
+        response.topology_description_required =
+            soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now);
+    }
+    soft_group.settled = unchanged::settled(&plan, config, env);
     let records = records::from_plan(&group_id, &plan);
     Ok((response, Decision { records, effects, ..Decision::empty() }))
+}
+
+/// Whether the group will lack the description of its topology after the heartbeat, and the member can send it.
+fn lacks_description(plan: &HeartbeatPlan<'_>, env: &Env, version: i16) -> bool {
+    let group_metadata = plan.next_group_metadata.as_ref().or(plan.group.metadata.as_ref());
+    topology_description::is_needed(env, group_metadata, plan.metadata(), plan.topology_epoch, version)
 }

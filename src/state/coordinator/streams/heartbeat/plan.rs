@@ -1,21 +1,20 @@
 //! Plans the changes that a heartbeat makes. Nothing is stored until the plan is complete, so each step reads the
 //! results of earlier steps from the plan.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::HeartbeatView;
 use super::lookup::{self, ResolvedMember};
 use super::report::{self, ReportedOffsets};
-use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::RequestContext;
 use crate::state::coordinator::GroupError;
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
-use crate::state::coordinator::streams::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
+use crate::state::coordinator::streams::group::NO_TOPOLOGY_EPOCH;
+use crate::state::coordinator::streams::group_epoch::NextMetadata;
 use crate::state::coordinator::streams::offload::AssignmentTask;
 use crate::state::coordinator::streams::ownership::Ownership;
 use crate::state::coordinator::streams::reconcile::{MemberState, ReconcileStep, reconcile};
@@ -27,38 +26,38 @@ use crate::state::coordinator::streams::soft::{SoftMember, configured};
 use crate::state::coordinator::streams::target::{self, Candidate, Delay, Target};
 use crate::state::coordinator::streams::tasks::{TaskSet, Tasks};
 use crate::state::coordinator::streams::{StreamsGroup, config, member, source_regex, topology, wire};
-use crate::types::{ErrorCode, MemberId};
+use crate::types::MemberId;
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
-pub(in crate::state::coordinator::streams) struct HeartbeatPlan<'a> {
-    pub(in crate::state::coordinator::streams) group: &'a StreamsGroup,
-    pub(in crate::state::coordinator::streams) is_new_group: bool,
-    pub(in crate::state::coordinator::streams) is_join: bool,
-    pub(in crate::state::coordinator::streams) member: ResolvedMember<'a>,
-    pub(in crate::state::coordinator::streams) next_metadata: Option<StreamsGroupMemberMetadataValue>,
-    pub(in crate::state::coordinator::streams) next_topology: Option<StreamsGroupTopologyValue>,
-    pub(in crate::state::coordinator::streams) topology_epoch: i32,
-    pub(in crate::state::coordinator::streams) configured: Arc<ConfiguredTopology>,
-    pub(in crate::state::coordinator::streams) owned: Option<Tasks>,
-    pub(in crate::state::coordinator::streams) offsets: ReportedOffsets,
+pub(super) struct HeartbeatPlan<'a> {
+    pub(super) group: &'a StreamsGroup,
+    pub(super) is_new_group: bool,
+    pub(super) is_join: bool,
+    pub(super) member: ResolvedMember<'a>,
+    pub(super) next_metadata: Option<StreamsGroupMemberMetadataValue>,
+    pub(super) next_topology: Option<StreamsGroupTopologyValue>,
+    pub(super) topology_epoch: i32,
+    pub(super) configured: Arc<ConfiguredTopology>,
+    pub(super) owned: Option<Tasks>,
+    pub(super) offsets: ReportedOffsets,
     /// The warm-up tasks that have caught up.
-    pub(in crate::state::coordinator::streams) warmed_up: TaskSet,
-    pub(in crate::state::coordinator::streams) next_group_metadata: Option<StreamsGroupMetadataValue>,
-    pub(in crate::state::coordinator::streams) starts_initial_delay: bool,
-    pub(in crate::state::coordinator::streams) target: TargetUpdate,
-    pub(in crate::state::coordinator::streams) next_current: Option<StreamsGroupCurrentMemberAssignmentValue>,
+    pub(super) warmed_up: TaskSet,
+    pub(super) next_group_metadata: Option<StreamsGroupMetadataValue>,
+    pub(super) starts_initial_delay: bool,
+    pub(super) target: TargetUpdate,
+    pub(super) next_current: Option<StreamsGroupCurrentMemberAssignmentValue>,
 }
 
 /// The heartbeat's effect on the target assignment.
-pub(in crate::state::coordinator::streams) struct TargetUpdate {
+pub(super) struct TargetUpdate {
     /// The assignment epoch after the heartbeat.
-    pub(in crate::state::coordinator::streams) epoch: i32,
+    pub(super) epoch: i32,
     /// The new target assignment, if this heartbeat computed one.
-    pub(in crate::state::coordinator::streams) computed: Option<Target>,
+    pub(super) computed: Option<Target>,
     /// The reason a due assignment was delayed.
-    pub(in crate::state::coordinator::streams) delay: Option<Delay>,
+    pub(super) delay: Option<Delay>,
     /// The assignment to compute on a background thread.
-    pub(in crate::state::coordinator::streams) offloaded: Option<Box<AssignmentTask>>,
+    pub(super) offloaded: Option<Box<AssignmentTask>>,
 }
 
 impl TargetUpdate {
@@ -70,17 +69,17 @@ impl TargetUpdate {
 
 impl HeartbeatPlan<'_> {
     /// Returns the member's metadata after the heartbeat.
-    pub(in crate::state::coordinator::streams) fn metadata(&self) -> &StreamsGroupMemberMetadataValue {
+    pub(super) fn metadata(&self) -> &StreamsGroupMemberMetadataValue {
         self.next_metadata.as_ref().unwrap_or(&self.member.metadata)
     }
 
     /// Returns the member's current assignment after the heartbeat.
-    pub(in crate::state::coordinator::streams) fn current(&self) -> &StreamsGroupCurrentMemberAssignmentValue {
+    pub(super) fn current(&self) -> &StreamsGroupCurrentMemberAssignmentValue {
         self.next_current.as_ref().unwrap_or(&self.member.current)
     }
 
     /// Whether the heartbeat changes the member's assigned tasks.
-    pub(in crate::state::coordinator::streams) fn assigned_tasks_change(&self) -> bool {
+    pub(super) fn assigned_tasks_change(&self) -> bool {
         self.current().assigned != self.member.current.assigned
     }
 }
@@ -95,6 +94,7 @@ pub(super) fn build<'a>(
     let owned = wire::owned_tasks(request);
     let member = lookup::resolve_member(view, request, owned.as_ref())?;
     let next_metadata = member::updated(&member.metadata, context, view.group, view.topology_id);
+
     let next_topology = next_topology(view, request)?;
     let topology = next_topology.as_ref().or(view.group.topology.as_ref());
     let topology_epoch = topology.map_or(NO_TOPOLOGY_EPOCH, |topology| topology.epoch);
@@ -102,16 +102,19 @@ pub(super) fn build<'a>(
         Some(topology) => configured(view.soft, topology, &view.env.image)?,
         None => Arc::new(ConfiguredTopology::absent()),
     };
+
     report::check_owned(request, &configured)?;
     let soft_member = soft_state_of(view, &member);
     let offsets = report::offsets(context, soft_member)?;
-    let metadata = next_metadata.as_ref().unwrap_or(&member.metadata);
-    let is_static = request.instance_id.is_some();
     let warmed_up = report::warmed_up(&member, &offsets, soft_member, view.config.streams_acceptable_recovery_lag);
-    let member_changed = member::triggers_assignment(&member.metadata, metadata, is_static)
-        || abandons_own_tasks(view.group, &member)
+
+    let metadata = next_metadata.as_ref().unwrap_or(&member.metadata);
+    let member_changed = triggers_assignment(&member.metadata, metadata, request)
+        // Kafka 4.4.0 leaves abandoned tasks unassigned until something else triggers an assignment.
+        || member.abandoned_metadata(view.group).is_some()
         || report::has_newly_caught_up(&warmed_up, soft_member);
-    let next_group_metadata = bump_group_epoch(view.group, &view.config, &configured, member_changed);
+    let next = NextMetadata::new(view.group, &view.config, &configured);
+    let next_group_metadata = if member_changed || next.has_changed() { Some(next.bump_epoch()) } else { None };
     let starts_initial_delay =
         view.group.is_empty() && view.config.streams_initial_rebalance_delay_ms > 0 && !view.initial_delay_is_running;
 
@@ -143,17 +146,15 @@ fn next_topology(
     view: &HeartbeatView<'_, '_>,
     request: &StreamsGroupHeartbeatRequest,
 ) -> Result<Option<StreamsGroupTopologyValue>, GroupError> {
-    let initial_topology = first_topology(view.group, request)?;
-    let cached_version =
-        view.soft.and_then(|soft| soft.configured.as_ref()).map(|configured| configured.topics_version);
-    if initial_topology.is_some() || cached_version == Some(view.env.image.topics_version) {
-        return Ok(initial_topology);
+    if let Some(topology) = first_topology(view.group, request)? {
+        return Ok(Some(topology));
     }
-    Ok(view
-        .group
-        .topology
-        .as_ref()
-        .and_then(|topology| source_regex::resolve(topology, &view.env.image, view.authorizer)))
+    let Some(stored) = &view.group.topology else { return Ok(None) };
+    let cached = view.soft.and_then(|soft| soft.configured.as_ref());
+    if cached.is_some_and(|cached| cached.topics_version == view.env.image.topics_version) {
+        return Ok(None);
+    }
+    Ok(source_regex::resolve(stored, &view.env.image, view.authorizer))
 }
 
 /// Returns the topology of a join if the group has none yet.
@@ -164,49 +165,27 @@ fn first_topology(
     group: &StreamsGroup,
     request: &StreamsGroupHeartbeatRequest,
 ) -> Result<Option<StreamsGroupTopologyValue>, GroupError> {
-    let Some(requested) = request.topology.as_ref().filter(|_| request.member_epoch == JOIN_EPOCH) else {
+    if request.member_epoch != JOIN_EPOCH {
         return Ok(None);
-    };
+    }
+    let Some(requested) = &request.topology else { return Ok(None) };
     let converted = topology::from_wire(requested)?;
     let Some(stored) = &group.topology else { return Ok(Some(converted)) };
     if converted.epoch >= stored.epoch && !topology::is_same(&converted, stored) {
-        return Err(GroupError::new(ErrorCode::InvalidRequest, "Topology updates are not supported yet."));
+        return Err(GroupError::invalid_request("Topology updates are not supported yet."));
     }
     Ok(None)
 }
 
-/// Whether an existing member replaces a different static member and so abandons its own tasks. Kafka 4.4.0 leaves
-/// those tasks unassigned until something else triggers an assignment.
-fn abandons_own_tasks(group: &StreamsGroup, member: &ResolvedMember<'_>) -> bool {
-    member
-        .replaces
-        .as_ref()
-        .is_some_and(|replaced| *replaced != member.member_id && group.members.contains_key(&member.member_id))
-}
-
-/// Returns the group metadata with a bumped group epoch if the member, the metadata hash, the readiness of the topics
-/// or the assignment configs changed. Returns `None` if none of them did.
-pub(in crate::state::coordinator::streams) fn bump_group_epoch(
-    group: &StreamsGroup,
-    config: &GroupConfig,
-    configured: &ConfiguredTopology,
-    member_changed: bool,
-) -> Option<StreamsGroupMetadataValue> {
-    let stored = group.metadata.as_ref().map_or_else(|| Cow::Owned(initial_metadata()), Cow::Borrowed);
-    let validated_topology_epoch = if configured.is_ready() { configured.topology_epoch } else { NO_TOPOLOGY_EPOCH };
-    let assignment_configs = config::assignment_configs(config);
-    let should_bump = member_changed
-        || configured.metadata_hash != stored.metadata_hash
-        || validated_topology_epoch != stored.validated_topology_epoch
-        || assignment_configs != stored.last_assignment_configs;
-    should_bump.then(|| StreamsGroupMetadataValue {
-        epoch: stored.epoch.saturating_add(1),
-        metadata_hash: configured.metadata_hash,
-        validated_topology_epoch,
-        last_assignment_configs: assignment_configs,
-        stored_description_topology_epoch: stored.stored_description_topology_epoch,
-        failed_description_topology_epoch: stored.failed_description_topology_epoch,
-    })
+/// Whether a change of the member's metadata triggers a new assignment. As in Kafka 4.4.0, any change triggers one for
+/// a dynamic member. For a static member, only changes that can affect the assignment count (KAFKA-20169).
+fn triggers_assignment(
+    before: &StreamsGroupMemberMetadataValue,
+    after: &StreamsGroupMemberMetadataValue,
+    request: &StreamsGroupHeartbeatRequest,
+) -> bool {
+    let is_static = request.instance_id.is_some();
+    if is_static { member::affects_assignment(before, after) } else { before != after }
 }
 
 fn update_target(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Result<TargetUpdate, GroupError> {
@@ -216,17 +195,14 @@ fn update_target(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Resu
     let Some(group_metadata) = group_metadata.filter(|metadata| metadata.epoch > stored_epoch) else {
         return Ok(TargetUpdate::unchanged(stored_epoch, None));
     };
-    let interval_ms = view.config.streams_assignment_interval_ms;
-    let delay = if view.initial_delay_is_running || plan.starts_initial_delay {
-        Some(Delay::Initial)
-    } else if !is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall()) {
-        Some(Delay::Interval)
-    } else {
-        None
-    };
-    if delay.is_some() {
-        return Ok(TargetUpdate::unchanged(stored_epoch, delay));
+    if view.initial_delay_is_running || plan.starts_initial_delay {
+        return Ok(TargetUpdate::unchanged(stored_epoch, Some(Delay::Initial)));
     }
+    let interval_ms = view.config.streams_assignment_interval_ms;
+    if !is_interval_over(group.assignment_timestamp(), interval_ms, view.env.wall()) {
+        return Ok(TargetUpdate::unchanged(stored_epoch, Some(Delay::Interval)));
+    }
+
     let candidates = candidates(view, plan);
     match target::build(&candidates, &plan.configured, group_metadata, &view.config, view.env.wall())? {
         None => Ok(offload_target(view, plan, &candidates, group_metadata)),
@@ -266,7 +242,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
         candidates.remove(replaced);
     }
     let soft_member = soft_state_of(view, &plan.member);
-    let stored_offsets = soft_member.map(|state| &state.task_offsets);
+    let stored_offsets = soft_member.map(|soft_member| &soft_member.task_offsets);
     let stored_end_offsets = soft_member.map(|soft_member| &soft_member.task_end_offsets);
     let candidate = Candidate {
         metadata: plan.metadata(),
@@ -302,19 +278,21 @@ fn reconcile_member(plan: &HeartbeatPlan<'_>) -> Result<Option<StreamsGroupCurre
         owned: plan.owned.as_ref(),
         ownership: adjusted.as_ref().unwrap_or(&plan.group.ownership),
     })?;
-    Ok((next != *current).then_some(next))
+    if next == *current { Ok(None) } else { Ok(Some(next)) }
 }
 
 /// Returns the task ownership adjusted for a member that changes its process id or replaces a static member. Returns
 /// `None` if the stored ownership is still correct.
 fn adjusted_ownership(plan: &HeartbeatPlan<'_>) -> Option<Ownership> {
-    let (group, member) = (plan.group, &plan.member);
+    let group = plan.group;
+    let member = &plan.member;
     let process_id = &plan.metadata().process_id;
     let stored_process = group.members.get(&member.member_id).map(|metadata| &metadata.process_id);
     let is_unchanged = member.replaces.is_none() && stored_process.is_none_or(|stored| stored == process_id);
     if is_unchanged {
         return None;
     }
+
     let mut ownership = group.ownership.clone();
     let stored_ids: BTreeSet<&MemberId> = member.replaces.iter().chain([&member.member_id]).collect();
     for stored_id in stored_ids {

@@ -2,6 +2,7 @@
 
 use super::plan::HeartbeatPlan;
 use crate::state::coordinator::Record;
+use crate::state::coordinator::streams::member::tombstones;
 use crate::state::coordinator::streams::target;
 use crate::types::{GroupId, MemberId};
 
@@ -57,14 +58,4 @@ fn static_replacement_records(group_id: &GroupId, plan: &HeartbeatPlan<'_>) -> V
         },
     ]);
     records
-}
-
-/// Returns the tombstones that delete a member.
-pub(in crate::state::coordinator::streams) fn tombstones(group_id: &GroupId, member_id: &MemberId) -> [Record; 3] {
-    let (group, member) = (group_id.clone(), member_id.clone());
-    [
-        Record::StreamsGroupCurrentMemberAssignment { group: group.clone(), member: member.clone(), value: None },
-        Record::StreamsGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value: None },
-        Record::StreamsGroupMemberMetadata { group, member, value: None },
-    ]
 }

@@ -6,21 +6,20 @@ use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::TaskIds;
 use crate::state::RequestContext;
 use crate::state::coordinator::GroupError;
+use crate::state::coordinator::members::validation::invalid;
 use crate::state::coordinator::streams::assignor::{self, TaskOffsets};
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
-use crate::state::coordinator::streams::response::FIRST_VERSION_WITH_LAG;
 use crate::state::coordinator::streams::soft::SoftMember;
 use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet};
-use crate::state::coordinator::streams::wire;
-use crate::types::ErrorCode;
+use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
 
 /// The task offsets in a heartbeat. `None` means unchanged since the last report.
 #[derive(Default)]
-pub(in crate::state::coordinator::streams) struct ReportedOffsets {
-    pub(in crate::state::coordinator::streams) offsets: Option<TaskOffsets>,
-    pub(in crate::state::coordinator::streams) end_offsets: Option<TaskOffsets>,
+pub(super) struct ReportedOffsets {
+    pub(super) offsets: Option<TaskOffsets>,
+    pub(super) end_offsets: Option<TaskOffsets>,
     /// Whether the member cannot report task offsets, like clients before Kafka 4.4.
-    pub(in crate::state::coordinator::streams) omits_offsets: bool,
+    pub(super) omits_offsets: bool,
 }
 
 /// Rejects owned tasks that are not in the topology. Skipped while the topology is not ready, because the task counts
@@ -33,7 +32,12 @@ pub(super) fn check_owned(
         return Ok(());
     }
     let roles = [&request.active_tasks, &request.standby_tasks, &request.warmup_tasks];
-    roles.into_iter().flatten().flatten().try_for_each(|tasks| check_tasks(tasks, configured))
+    for role in roles.into_iter().flatten() {
+        for tasks in role {
+            check_tasks(tasks, configured)?;
+        }
+    }
+    Ok(())
 }
 
 /// Checks that the tasks exist in the topology. The subtopology must exist even if the partition list is empty.
@@ -85,26 +89,30 @@ pub(super) fn warmed_up(
     soft_member: Option<&SoftMember>,
     acceptable_recovery_lag: i64,
 ) -> TaskSet {
-    let Some(target) = member.target.filter(|target| !target.warmup.is_empty()) else { return TaskSet::default() };
-    let offsets = reported.offsets.as_ref().or(soft_member.map(|state| &state.task_offsets));
+    let mut warmed_up = TaskSet::default();
+    let Some(target) = member.target else { return warmed_up };
+    if target.warmup.is_empty() {
+        return warmed_up;
+    }
+    let offsets = reported.offsets.as_ref().or(soft_member.map(|soft_member| &soft_member.task_offsets));
     let end_offsets = reported.end_offsets.as_ref().or(soft_member.map(|soft_member| &soft_member.task_end_offsets));
-    let (Some(offsets), Some(end_offsets)) = (offsets, end_offsets) else { return TaskSet::default() };
-    let has_caught_up = |(id, partition): &(&SubtopologyId, i32)| {
-        let task = (SubtopologyId::clone(id), *partition);
-        let lag = offsets.get(&task).zip(end_offsets.get(&task)).and_then(|(offset, end)| assignor::lag(*offset, *end));
-        lag.is_some_and(|lag| lag <= acceptable_recovery_lag)
-    };
-    target.warmup.iter().filter(has_caught_up).map(|(id, partition)| (SubtopologyId::clone(id), partition)).collect()
+    let (Some(offsets), Some(end_offsets)) = (offsets, end_offsets) else { return warmed_up };
+
+    for (id, partition) in target.warmup.iter() {
+        let task = (SubtopologyId::clone(id), partition);
+        let (Some(offset), Some(end_offset)) = (offsets.get(&task), end_offsets.get(&task)) else { continue };
+        if assignor::lag(*offset, *end_offset).is_some_and(|lag| lag <= acceptable_recovery_lag) {
+            warmed_up.insert(id, partition);
+        }
+    }
+    warmed_up
 }
 
 /// Whether a warm-up task has newly caught up. Each such task triggers one new assignment, whether or not the assignor
 /// then moves the task.
 pub(super) fn has_newly_caught_up(warmed_up: &TaskSet, soft_member: Option<&SoftMember>) -> bool {
-    !warmed_up
-        .iter()
-        .all(|(id, partition)| soft_member.is_some_and(|soft_member| soft_member.warmed_up.contains(id, partition)))
-}
-
-fn invalid(text: String) -> Result<(), GroupError> {
-    Err(GroupError::new(ErrorCode::InvalidRequest, text))
+    match soft_member {
+        Some(soft_member) => !warmed_up.is_subset(&soft_member.warmed_up),
+        None => !warmed_up.is_empty(),
+    }
 }

@@ -9,7 +9,9 @@ use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, Topology};
 use crate::state::coordinator::GroupError;
-use crate::state::coordinator::streams::member::NO_REBALANCE_TIMEOUT;
+use crate::state::coordinator::members::validation::{
+    NO_REBALANCE_TIMEOUT, check_not_blank, check_null_or_not_blank, invalid,
+};
 use crate::state::coordinator::streams::topology;
 use crate::types::{ErrorCode, topic_names};
 
@@ -48,23 +50,20 @@ pub(in crate::state::coordinator::streams) fn check_topic_names(topology: &Topol
 /// Returns the distinct topic names that match `is_bad`, in topology order.
 fn matching_names(topology: &Topology, is_bad: impl Fn(&str) -> bool) -> Vec<&str> {
     let mut seen = BTreeSet::new();
-    topology::all_topic_names(topology).filter(|name| is_bad(name) && seen.insert(*name)).collect()
+    let mut names = Vec::new();
+    for name in topology::all_topic_names(topology).filter(|name| is_bad(name)) {
+        if seen.insert(name) {
+            names.push(name);
+        }
+    }
+    names
 }
 
 fn check_ids(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> {
-    if is_blank(&request.member_id) {
-        return invalid("MemberId can't be empty.");
-    }
-    if is_blank(&request.group_id) {
-        return invalid("GroupId can't be empty.");
-    }
-    if request.instance_id.as_deref().is_some_and(is_blank) {
-        return invalid("InstanceId can't be empty.");
-    }
-    if request.rack_id.as_deref().is_some_and(is_blank) {
-        return invalid("RackId can't be empty.");
-    }
-    Ok(())
+    check_not_blank("MemberId", &request.member_id)?;
+    check_not_blank("GroupId", &request.group_id)?;
+    check_null_or_not_blank("InstanceId", request.instance_id.as_deref())?;
+    check_null_or_not_blank("RackId", request.rack_id.as_deref())
 }
 
 fn check_join(request: &StreamsGroupHeartbeatRequest, has_topology_id: bool) -> Result<(), GroupError> {
@@ -119,23 +118,16 @@ fn check_epoch(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError>
 /// Rejects duplicate client tag keys. Kafka 4.4.0 returns `UNKNOWN_SERVER_ERROR` for them.
 fn check_tags(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> {
     let mut keys = BTreeSet::new();
-    let mut tags = request.client_tags.iter().flatten();
-    match tags.find(|tag| !keys.insert(&*tag.key)) {
-        Some(tag) => invalid(format!("ClientTags contain a duplicate entry for key {}.", tag.key)),
-        None => Ok(()),
+    for tag in request.client_tags.iter().flatten() {
+        if !keys.insert(&*tag.key) {
+            return invalid(format!("ClientTags contain a duplicate entry for key {}.", tag.key));
+        }
     }
-}
-
-pub(in crate::state::coordinator::streams) fn is_blank(text: &str) -> bool {
-    text.trim().is_empty()
+    Ok(())
 }
 
 fn is_present_and_empty(tasks: Option<&[TaskIds]>) -> bool {
     tasks.is_some_and(<[_]>::is_empty)
-}
-
-fn invalid(text: impl Into<String>) -> Result<(), GroupError> {
-    Err(GroupError::new(ErrorCode::InvalidRequest, text))
 }
 
 fn bad_topology(text: String) -> Result<(), GroupError> {

@@ -1,53 +1,32 @@
-//! The fast path for a heartbeat that changes nothing, which is nearly every heartbeat of a stable group. It only restarts
-//! the member's session timeout.
+//! The fast path for a heartbeat that changes nothing, which is nearly every heartbeat of a stable group. It only
+//! restarts the member's session timeout.
 //!
 //! The full path decides whether a group is [`Settled`]. The fast path checks the rest: the request and the member. In a
 //! checked build, the full path then handles the heartbeat too, and must agree.
 
-use std::sync::{Arc, Weak};
-
 use super::plan::HeartbeatPlan;
-use super::{Origin, handle, report, required_lsn};
-use crate::config::{Config, GroupConfig};
+use super::{Origin, handle, report, required_lsn, response};
+use crate::config::GroupConfig;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::SoftGroup;
-use crate::state::coordinator::streams::{StreamsGroup, member, response, topology_description};
-use crate::state::coordinator::{Coordinator, Soft};
+use crate::state::coordinator::streams::soft::settled::Settled;
+use crate::state::coordinator::streams::{StreamsGroup, member, topology_description};
+use crate::state::coordinator::{Coordinator, Meters, Soft};
 use crate::state::{Decision, Env, RequestContext};
-use crate::types::{GroupId, IS_CHECKED_BUILD, MemberId, MetadataImage};
+use crate::types::{GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
 
-/// Records that a group's topics are ready and its assignment is up to date. This holds until its epoch, the metadata
-/// image or the broker's config changes.
-#[derive(Debug)]
-pub(in crate::state::coordinator::streams) struct Settled {
-    epoch: i32,
-    /// Compared by address. An `Arc` that has a `Weak` moves when it is changed, and its old address is not reused.
-    image: Weak<MetadataImage>,
-    broker_config: Weak<Config>,
-    config: GroupConfig,
-}
-
-impl Settled {
-    /// Returns `None` unless the heartbeat that `plan` describes has found its group settled.
-    pub(super) fn of(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) -> Option<Box<Self>> {
-        let group = plan.group;
-        let is_unchanged = plan.next_group_metadata.is_none() && plan.next_topology.is_none();
-        let is_ready = plan.configured.is_ready() && plan.configured.missing_internal.is_empty();
-        if !is_unchanged || !is_ready || group.epoch() != group.assignment_epoch() || group.uses_draft() {
-            return None;
-        }
-        let image = Arc::downgrade(&env.image);
-        Some(Box::new(Self { epoch: group.epoch(), image, broker_config: Arc::downgrade(&env.config), config }))
+/// Returns `None` unless the heartbeat that `plan` describes has found its group settled.
+pub(super) fn settled(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) -> Option<Box<Settled>> {
+    let group = plan.group;
+    let is_unchanged = plan.next_group_metadata.is_none() && plan.next_topology.is_none();
+    let is_ready = plan.configured.is_ready() && plan.configured.missing_internal.is_empty();
+    let is_assigned = group.epoch() == group.assignment_epoch();
+    if !is_unchanged || !is_ready || !is_assigned || group.uses_draft() {
+        return None;
     }
-
-    fn holds(&self, group: &StreamsGroup, env: &Env) -> bool {
-        self.epoch == group.epoch()
-            && self.image.as_ptr() == Arc::as_ptr(&env.image)
-            && self.broker_config.as_ptr() == Arc::as_ptr(&env.config)
-            && !group.uses_draft()
-    }
+    Some(Box::new(Settled::new(group.epoch(), config, env)))
 }
 
 /// Handles a heartbeat if it certainly changes nothing. Otherwise returns `None` and has no effect.
@@ -78,7 +57,7 @@ pub(in crate::state::coordinator::streams) fn try_decide(
     let lsn = stored.lsn.max(env.image.lsn);
     if IS_CHECKED_BUILD {
         assert_eq!(lsn, required_lsn(coordinator, env, group_id));
-        assert_full_path_agrees(coordinator, soft, env, context, (group_id, member_id), &response);
+        assert_full_path_agrees(coordinator, soft, env, context, group_id, member_id, &response);
     }
     Some(Decision::respond(context, response, lsn))
 }
@@ -119,17 +98,19 @@ fn unchanged_member<'a>(
     if !is_reconciled || current.member_epoch != settled.epoch || request.member_epoch != settled.epoch {
         return None;
     }
+
     let is_fenced = request.instance_id.as_deref().is_some_and(|id| group.instances.get(id) != Some(member_id));
     if is_fenced || member::updated(metadata, context, group, None).is_some() {
         return None;
     }
+
     let topology_epoch = group.topology.as_ref()?.epoch;
     let required_tags = &settled.config.streams_rack_aware_assignment_tags;
-    if metadata.topology_epoch < topology_epoch
-        || !required_tags.iter().all(|tag| metadata.client_tags.contains_key(tag))
-    {
+    let has_required_tags = required_tags.iter().all(|tag| metadata.client_tags.contains_key(tag));
+    if metadata.topology_epoch < topology_epoch || !has_required_tags {
         return None;
     }
+
     let soft_member = soft_group.members.get(member_id);
     let has_warmups = group.target_of(member_id).is_some_and(|target| !target.warmup.is_empty())
         || soft_member.is_some_and(|member| !member.warmed_up.is_empty());
@@ -137,6 +118,7 @@ fn unchanged_member<'a>(
     if has_warmups || report::lacks_offset_support(context, soft_member) != stored_omits_offsets {
         return None;
     }
+
     let is_needed =
         topology_description::is_needed(env, group.metadata.as_ref(), metadata, topology_epoch, context.version);
     if is_needed && soft_group.description_backoff.is_due(topology_epoch, env.now) {
@@ -150,19 +132,43 @@ fn assert_full_path_agrees(
     soft: &mut Soft,
     env: &Env,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
-    (group_id, member_id): (&GroupId, &MemberId),
+    group_id: &GroupId,
+    member_id: &MemberId,
     response: &StreamsGroupHeartbeatResponse,
 ) {
-    let soft_state = |soft: &Soft| {
-        let group = soft.streams.get(group_id).expect("a settled group has soft state");
-        let member = group.members.get(member_id).map(|member| (member.omits_offsets, member.warmed_up.len()));
-        let deadlines = [timers::session, timers::rebalance].map(|key| soft.timers.deadline(&key(group_id, member_id)));
-        let topics_version = group.configured.as_ref().map(|configured| configured.topics_version);
-        (member, deadlines, topics_version, group.endpoint_epoch, group.settled.is_some(), soft.meters)
-    };
-    let before = soft_state(soft);
+    let before = SoftSnapshot::of(soft, group_id, member_id);
     let (expected, decision) = handle(coordinator, soft, env, context, Origin::Member).expect("the heartbeat is valid");
     assert_eq!(*response, expected, "the fast path gives the full path's response");
     assert!(decision.records.is_empty() && decision.effects.is_empty() && decision.replies.is_empty(), "{decision:?}");
-    assert_eq!(before, soft_state(soft), "the fast path leaves the full path's soft state");
+    assert_eq!(before, SoftSnapshot::of(soft, group_id, member_id), "the fast path leaves the full path's soft state");
+}
+
+/// The soft state that the full path may change for a heartbeat that reports nothing.
+#[derive(Debug, PartialEq, Eq)]
+struct SoftSnapshot {
+    omits_offsets: Option<bool>,
+    warmed_up_count: Option<usize>,
+    session_deadline: Option<TimestampMs>,
+    rebalance_deadline: Option<TimestampMs>,
+    topics_version: Option<u64>,
+    endpoint_epoch: i32,
+    is_settled: bool,
+    meters: Meters,
+}
+
+impl SoftSnapshot {
+    fn of(soft: &Soft, group_id: &GroupId, member_id: &MemberId) -> Self {
+        let group = soft.streams.get(group_id).expect("a settled group has soft state");
+        let member = group.members.get(member_id);
+        Self {
+            omits_offsets: member.map(|member| member.omits_offsets),
+            warmed_up_count: member.map(|member| member.warmed_up.len()),
+            session_deadline: soft.timers.deadline(&timers::session(group_id, member_id)),
+            rebalance_deadline: soft.timers.deadline(&timers::rebalance(group_id, member_id)),
+            topics_version: group.configured.as_ref().map(|configured| configured.topics_version),
+            endpoint_epoch: group.endpoint_epoch,
+            is_settled: group.settled.is_some(),
+            meters: soft.meters,
+        }
+    }
 }

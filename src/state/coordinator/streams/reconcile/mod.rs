@@ -130,7 +130,8 @@ struct AssignmentDiff {
 
 impl AssignmentDiff {
     fn compute(input: &ReconcileStep<'_>) -> Self {
-        let (assigned, target) = (&input.current.assigned, input.target);
+        let assigned = &input.current.assigned;
+        let target = input.target;
         let missing = Tasks {
             active: target.active.filter(|id, partition| !assigned.active.contains(id, partition)),
             standby: target.standby.difference(&assigned.standby),
@@ -224,36 +225,49 @@ fn still_owns(owned: Option<&Tasks>, tasks: &AssignedTasks) -> bool {
 }
 
 fn is_unreleased_active(input: &ReconcileStep<'_>, id: &str, partition: i32) -> bool {
-    let (ownership, assigned) = (input.ownership, &input.current.assigned);
+    let ownership = input.ownership;
+    let assigned = &input.current.assigned;
+    let task = TaskInProcess { process_id: input.process_id, id, partition };
     ownership.active.is_held(id, partition)
-        || is_held_in_process(input, &ownership.standby, assigned.standby.contains(id, partition), id, partition)
-        || is_held_in_process(input, &ownership.warmup, assigned.warmup.contains(id, partition), id, partition)
+        || task.is_held_by_other(&ownership.standby, assigned.standby.contains(id, partition))
+        || task.is_held_by_other(&ownership.warmup, assigned.warmup.contains(id, partition))
 }
 
 fn is_unreleased_standby(input: &ReconcileStep<'_>, id: &str, partition: i32) -> bool {
-    let (ownership, assigned) = (input.ownership, &input.current.assigned);
-    is_held_in_process(input, &ownership.active, assigned.active.contains(id, partition), id, partition)
-        || is_held_in_process(input, &ownership.standby, false, id, partition)
-        || is_held_in_process(input, &ownership.warmup, assigned.warmup.contains(id, partition), id, partition)
+    let ownership = input.ownership;
+    let assigned = &input.current.assigned;
+    let task = TaskInProcess { process_id: input.process_id, id, partition };
+    task.is_held_by_other(&ownership.active, assigned.active.contains(id, partition))
+        || task.is_held(&ownership.standby)
+        || task.is_held_by_other(&ownership.warmup, assigned.warmup.contains(id, partition))
 }
 
 fn is_unreleased_warmup(input: &ReconcileStep<'_>, id: &str, partition: i32) -> bool {
-    let (ownership, assigned) = (input.ownership, &input.current.assigned);
-    is_held_in_process(input, &ownership.active, false, id, partition)
-        || is_held_in_process(input, &ownership.standby, assigned.standby.contains(id, partition), id, partition)
-        || is_held_in_process(input, &ownership.warmup, false, id, partition)
+    let ownership = input.ownership;
+    let assigned = &input.current.assigned;
+    let task = TaskInProcess { process_id: input.process_id, id, partition };
+    task.is_held(&ownership.active)
+        || task.is_held_by_other(&ownership.standby, assigned.standby.contains(id, partition))
+        || task.is_held(&ownership.warmup)
 }
 
-/// Whether the member's process holds the task in the role that `holders` tracks. If `exclude_self` is set, the
-/// member's own replica is not counted.
-fn is_held_in_process(
-    input: &ReconcileStep<'_>,
-    holders: &Holders,
-    exclude_self: bool,
-    id: &str,
+/// A task, as far as the member's process is concerned. The `holders` parameters select the role.
+struct TaskInProcess<'a> {
+    process_id: &'a ProcessId,
+    id: &'a str,
     partition: i32,
-) -> bool {
-    holders.count_in_process(input.process_id, id, partition) > usize::from(exclude_self)
+}
+
+impl TaskInProcess<'_> {
+    /// Whether any member of the process holds the task, including this member.
+    fn is_held(&self, holders: &Holders) -> bool {
+        holders.count_in_process(self.process_id, self.id, self.partition) > 0
+    }
+
+    /// Like [`Self::is_held`], but does not count this member's own replica if that is assigned to it.
+    fn is_held_by_other(&self, holders: &Holders, is_assigned_to_self: bool) -> bool {
+        holders.count_in_process(self.process_id, self.id, self.partition) > usize::from(is_assigned_to_self)
+    }
 }
 
 #[cfg(test)]

@@ -108,7 +108,9 @@ fn format_tasks(active: &ActiveTasks, standby: &TaskSet, warmup: &TaskSet) -> St
 }
 
 fn format_assignment(current: &StreamsGroupCurrentMemberAssignmentValue) -> String {
-    let (assigned, epoch, previous) = (&current.assigned, current.member_epoch, current.previous_member_epoch);
+    let assigned = &current.assigned;
+    let epoch = current.member_epoch;
+    let previous = current.previous_member_epoch;
     let state = MemberState::from_byte(current.state);
     let mut text = format!("{state:?} {epoch} ({previous}):");
     text += &format_tasks(&assigned.active, &assigned.standby, &assigned.warmup);
@@ -512,7 +514,8 @@ proptest! {
             step(&mut group, event);
             assert_exclusive(&group);
             for (name, member) in &group.members {
-                let (old, new) = (&before.members[name].current, &member.current);
+                let old = &before.members[name].current;
+                let new = &member.current;
                 let is_new = matches!(event, Event::Restart(index) if MEMBERS[*index].0 == *name);
                 prop_assert!(is_new || new.member_epoch >= old.member_epoch, "the member epoch of {} decreased", name);
                 prop_assert!(new.member_epoch <= group.target_epoch);

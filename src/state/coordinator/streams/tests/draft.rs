@@ -5,7 +5,7 @@ use expect_test::expect;
 
 use super::script::{Script, check, check_records};
 use crate::state::coordinator::harness::config;
-use crate::state::coordinator::streams::config::effective;
+use crate::state::coordinator::streams::config::{effective_in_draft, group_config};
 
 #[test]
 fn members_join_before_the_topology_is_initialized() {
@@ -433,7 +433,8 @@ fn draft_setting_names_apply_to_draft_groups() {
     let mut warmups_after = |line: &str| {
         script.command(line);
         let uses_draft = script.streams_group().uses_draft();
-        effective(&script.harness.env, "g", uses_draft).streams_num_warmup_replicas
+        let config_of = if uses_draft { effective_in_draft } else { group_config };
+        config_of(&script.harness.env, "g").streams_num_warmup_replicas
     };
     assert_eq!(warmups_after("DJ A t1"), 2);
     assert_eq!(warmups_after("initialize"), 7);

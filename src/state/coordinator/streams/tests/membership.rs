@@ -416,7 +416,8 @@ fn unknown_member_state_forces_a_rejoin() {
 #[test]
 fn tombstones_and_inputs_for_unknown_groups_or_members_are_ignored() {
     let mut script = Script::new();
-    let (group, member) = (GroupId::from("g"), MemberId::from("A"));
+    let group = GroupId::from("g");
+    let member = MemberId::from("A");
     let tombstones = [
         Record::StreamsGroupMetadata { group: group.clone(), value: None },
         Record::StreamsGroupTopology { group: group.clone(), value: None },
@@ -469,7 +470,8 @@ fn instance_id_belongs_to_the_last_member_that_claimed_it() {
         };
         streams.members["A"].clone()
     };
-    let (metadata_of_a, member) = (Some(metadata(&script)), MemberId::from("B"));
+    let metadata_of_a = Some(metadata(&script));
+    let member = MemberId::from("B");
     script.harness.write(&Record::StreamsGroupMemberMetadata { group: group.clone(), member, value: metadata_of_a });
     let old_member = MemberId::from("A");
     script.harness.write(&Record::StreamsGroupMemberMetadata { group: group.clone(), member: old_member, value: None });

@@ -182,7 +182,7 @@ fn describe_group(
     with_soft: bool,
 ) -> Option<DescribedStreamsGroup> {
     let group = group(coordinator, group_id)?;
-    let soft = script.harness.soft.streams.get(&GroupId::from(group_id)).filter(|_| with_soft);
+    let soft = if with_soft { script.harness.soft.streams.get(&GroupId::from(group_id)) } else { None };
     let mut described = describe::group(group_id, group, soft, &script.harness.env);
     for member in &mut described.members {
         member.task_offsets.clear();
@@ -216,7 +216,7 @@ fn check_epochs(script: &Script, before: &Epochs, was_deleted: bool) -> Epochs {
     };
     let after: Epochs = GROUPS.iter().filter_map(epochs).collect();
     for (group_id, epochs) in &after {
-        if let Some(before) = before.get(group_id).filter(|_| !was_deleted) {
+        if !was_deleted && let Some(before) = before.get(group_id) {
             assert!(epochs.0 >= before.0 && epochs.1 >= before.1, "{before:?} became {epochs:?}");
         }
     }

@@ -38,6 +38,7 @@ use crate::protocol::messages::{
 };
 use crate::protocol::{Response, StrBytes, message};
 use crate::state::coordinator::harness::{Harness, config};
+use crate::state::coordinator::members::offset_rules::Committer;
 use crate::state::coordinator::streams::assignor::built_in;
 use crate::state::coordinator::{Assignment, AssignmentTask, Input};
 
@@ -283,7 +284,8 @@ impl Script {
         let partitions = partitions.map(|(topic, partition)| (topic, partition.parse().unwrap()));
         let is_transactional = words.contains(&"txn");
         let epoch = words[1].parse().unwrap();
-        let result = self.streams_group().validate_offset_commit(member, epoch, version, partitions, is_transactional);
+        let committer = Committer { member_id: member, instance_id: None, epoch, version, is_transactional };
+        let result = self.streams_group().validate_offset_commit(&committer, partitions);
         self.print(result.map_or_else(|error| error.code.name(), |()| "NONE"));
     }
 

@@ -69,7 +69,8 @@ fn endpoint(entry: &EndpointToPartitions) -> String {
         let items = topics.iter().map(|topic| format!("{}{}", topic.topic, numbers(&topic.partitions)));
         items.collect::<Vec<_>>().join(" ")
     };
-    let (host, port) = (&entry.user_endpoint.host, entry.user_endpoint.port);
+    let host = &entry.user_endpoint.host;
+    let port = entry.user_endpoint.port;
     let line = format!("{host}:{port} {} | {}", topics(&entry.active_partitions), topics(&entry.standby_partitions));
     line.trim_end().to_owned()
 }

@@ -1,6 +1,6 @@
 //! Streams group accessors for tests in other modules.
 
-use crate::state::coordinator::streams::configure::{ConfiguredTopology, configure};
+use crate::state::coordinator::streams::configure::configure;
 use crate::state::coordinator::streams::tasks::SubtopologyId;
 use crate::state::coordinator::streams::{StreamsGroup, StreamsGroupState};
 use crate::types::MetadataImage;
@@ -17,9 +17,14 @@ impl StreamsGroup {
 
     /// Returns all tasks, or `None` unless the group is stable and its topics are ready.
     pub(crate) fn stable_tasks(&self, image: &MetadataImage) -> Option<Vec<(SubtopologyId, i32)>> {
-        let topology = self.topology.as_ref().filter(|_| self.state() == StreamsGroupState::Stable)?;
+        if self.state() != StreamsGroupState::Stable {
+            return None;
+        }
+        let topology = self.topology.as_ref()?;
         let configured = configure(topology, image).expect("a valid topology");
-        let configured = Some(configured).filter(ConfiguredTopology::is_ready)?;
+        if !configured.is_ready() {
+            return None;
+        }
         let subtopologies = configured.subtopologies?.into_iter();
         let task_ids =
             |count, id: SubtopologyId| (0..count).map(move |partition| (SubtopologyId::clone(&id), partition));

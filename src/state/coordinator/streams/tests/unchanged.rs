@@ -77,7 +77,11 @@ fn fast_path_agrees_with_the_full_path_in_random_histories() {
         }
         for _ in 0..150 {
             let member = ["A", "B", "C"][below(3)];
-            match plain_heartbeat(&script, member).filter(|_| below(8) != 0) {
+            let mut heartbeat = plain_heartbeat(&script, member);
+            if heartbeat.is_some() && below(8) == 0 {
+                heartbeat = None;
+            }
+            match heartbeat {
                 Some((epoch, mut words)) if epoch > 0 => {
                     if below(8) == 0 {
                         words = format!("{words} {}", VARIATIONS[below(VARIATIONS.len())]);

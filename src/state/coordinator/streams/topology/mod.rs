@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::records::{CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicInfo};
+use crate::protocol::StrBytes;
 use crate::protocol::messages::streams_group_heartbeat_request as wire;
 use crate::state::coordinator::error::GroupError;
 use crate::types::{ErrorCode, TopicName};
@@ -62,8 +63,8 @@ pub(crate) fn from_wire(topology: &wire::Topology) -> Result<StreamsGroupTopolog
 /// The draft dialect has no replication factors or copartition groups, and its lists are unordered. If `stored` came
 /// from the draft, the comparison ignores replication factors, copartition groups and list order.
 pub(crate) fn is_same(requested: &StreamsGroupTopologyValue, stored: &StreamsGroupTopologyValue) -> bool {
-    let has_draft_form = |topology: &StreamsGroupTopologyValue| topology.subtopologies.iter().all(is_draft_form);
-    let form = if stored.topology_id.is_some() && has_draft_form(stored) { to_draft_form } else { as_sent };
+    let is_from_draft = stored.topology_id.is_some() && stored.subtopologies.iter().all(is_draft_form);
+    let form = if is_from_draft { to_draft_form } else { as_sent };
     requested.epoch == stored.epoch && normalize(requested, form) == normalize(stored, form)
 }
 
@@ -133,25 +134,24 @@ fn check_topic_infos(subtopology: &str, topics: &[wire::TopicInfo]) -> Result<()
 
 /// Checks that the indexes in each copartition group are within the subtopology's topic lists.
 fn check_copartition_groups(subtopology: &wire::Subtopology) -> Result<(), GroupError> {
+    let id = &*subtopology.subtopology_id;
     for group in &subtopology.copartition_groups {
-        let lists = [
-            ("source topics", &group.source_topics, subtopology.source_topics.len()),
-            ("source topic regexes", &group.source_topic_regex, subtopology.source_topic_regex.len()),
-            (
-                "repartition source topics",
-                &group.repartition_source_topics,
-                subtopology.repartition_source_topics.len(),
-            ),
-        ];
-        for (list_name, indexes, count) in lists {
-            let in_range = |index: &i16| usize::try_from(*index).is_ok_and(|index| index < count);
-            if let Some(index) = indexes.iter().find(|index| !in_range(index)) {
-                let id = &subtopology.subtopology_id;
-                let text = format!(
-                    "A copartition group of subtopology {id} refers to index {index} of its {list_name}, of which there are {count}."
-                );
-                return Err(invalid(text));
-            }
+        check_indexes(id, "source topics", &group.source_topics, &subtopology.source_topics)?;
+        check_indexes(id, "source topic regexes", &group.source_topic_regex, &subtopology.source_topic_regex)?;
+        let repartition_topics = &subtopology.repartition_source_topics;
+        check_indexes(id, "repartition source topics", &group.repartition_source_topics, repartition_topics)?;
+    }
+    Ok(())
+}
+
+fn check_indexes<T>(id: &str, list_name: &str, indexes: &[i16], list: &[T]) -> Result<(), GroupError> {
+    let count = list.len();
+    for index in indexes {
+        let is_in_range = usize::try_from(*index).is_ok_and(|index| index < count);
+        if !is_in_range {
+            return Err(invalid(format!(
+                "A copartition group of subtopology {id} refers to index {index} of its {list_name}, of which there are {count}."
+            )));
         }
     }
     Ok(())
@@ -165,30 +165,27 @@ fn stored_subtopology(subtopology: &wire::Subtopology) -> Subtopology {
     };
     Subtopology {
         subtopology_id: (&*subtopology.subtopology_id).into(),
-        source_topics: subtopology.source_topics.iter().map(|name| TopicName::from(&**name)).collect(),
+        source_topics: stored_names(&subtopology.source_topics),
         source_topic_regex: subtopology.source_topic_regex.iter().map(ToString::to_string).collect(),
         matched_topics: Vec::new(),
         state_changelog_topics: subtopology.state_changelog_topics.iter().map(stored_topic).collect(),
-        repartition_sink_topics: subtopology
-            .repartition_sink_topics
-            .iter()
-            .map(|name| TopicName::from(&**name))
-            .collect(),
+        repartition_sink_topics: stored_names(&subtopology.repartition_sink_topics),
         repartition_source_topics: subtopology.repartition_source_topics.iter().map(stored_topic).collect(),
         copartition_groups: subtopology.copartition_groups.iter().map(group).collect(),
     }
 }
 
+fn stored_names(names: &[StrBytes]) -> Vec<TopicName> {
+    names.iter().map(|name| TopicName::from(&**name)).collect()
+}
+
 fn stored_topic(topic: &wire::TopicInfo) -> TopicInfo {
+    let configs = topic.topic_configs.iter().map(|config| (config.key.to_string(), config.value.to_string()));
     TopicInfo {
         name: TopicName::from(&*topic.name),
         partitions: topic.partitions,
         replication_factor: topic.replication_factor,
-        topic_configs: topic
-            .topic_configs
-            .iter()
-            .map(|config| (config.key.to_string(), config.value.to_string()))
-            .collect(),
+        topic_configs: configs.collect(),
     }
 }
 

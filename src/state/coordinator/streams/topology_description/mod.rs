@@ -8,25 +8,20 @@ mod wire;
 
 use super::StreamsGroup;
 use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
-use super::heartbeat::plan::HeartbeatPlan;
-use super::heartbeat::request::is_blank;
 use super::records::{
     StreamsGroupMemberMetadataValue, StreamsGroupMetadataValue, StreamsGroupTopologyDescriptionValue,
 };
-use crate::protocol::message;
 use crate::protocol::messages::{
     DescribedStreamsGroup, StreamsGroupTopologyDescriptionUpdateRequest, StreamsGroupTopologyDescriptionUpdateResponse,
 };
 use crate::state::coordinator::members::epochs::unknown_member;
+use crate::state::coordinator::members::validation::{check_not_blank, invalid};
 use crate::state::coordinator::{Coordinator, GroupError, GroupKind, GroupType, Record, Soft};
 use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, TimestampMs};
+use crate::types::{ErrorCode, GroupId};
 
 /// The first heartbeat version whose response can request a description.
 const FIRST_VERSION_WITH_DESCRIPTION: i16 = 1;
-/// The initial and the maximum back-off between requests for a description, in milliseconds.
-const INITIAL_BACKOFF_MS: i64 = 30_000;
-const BACKOFF_MAX_MS: i64 = 3_600_000;
 
 /// The maximum size of a stored description, enough for thousands of nodes.
 const DESCRIPTION_BYTES_MAX: usize = 1024 * 1024;
@@ -42,58 +37,6 @@ const AVAILABLE: i8 = 3;
 
 fn is_enabled(env: &Env) -> bool {
     env.config.group_streams_topology_description_plugin_class.is_some()
-}
-
-/// The exponential back-off between requests for a description. Unlike Kafka, which adds 20% jitter to protect its
-/// plugin, this has no jitter.
-#[derive(Debug, Default)]
-pub(super) struct DescriptionBackoff {
-    topology_epoch: i32,
-    backoff_ms: i64,
-    next_attempt: TimestampMs,
-}
-
-impl DescriptionBackoff {
-    /// Whether the back-off has elapsed or the topology epoch has changed.
-    pub(super) fn is_due(&self, topology_epoch: i32, now: TimestampMs) -> bool {
-        self.is_first_attempt(topology_epoch) || now >= self.next_attempt
-    }
-
-    fn is_first_attempt(&self, topology_epoch: i32) -> bool {
-        self.backoff_ms == 0 || self.topology_epoch != topology_epoch
-    }
-
-    /// Returns `true` and starts the next back-off if an attempt is due.
-    fn try_attempt(&mut self, topology_epoch: i32, now: TimestampMs) -> bool {
-        if !self.is_due(topology_epoch, now) {
-            return false;
-        }
-        let backoff_ms = if self.is_first_attempt(topology_epoch) {
-            INITIAL_BACKOFF_MS
-        } else {
-            self.backoff_ms.saturating_mul(2).min(BACKOFF_MAX_MS)
-        };
-        *self = Self { topology_epoch, backoff_ms, next_attempt: now.plus_ms(backoff_ms) };
-        true
-    }
-}
-
-/// Whether the heartbeat response should ask this member for the description. The plan must already have been applied
-/// to `soft`.
-pub(super) fn should_request(
-    soft: &mut Soft,
-    env: &Env,
-    group_id: &GroupId,
-    plan: &HeartbeatPlan<'_>,
-    version: i16,
-) -> bool {
-    let metadata = plan.next_group_metadata.as_ref().or(plan.group.metadata.as_ref());
-    if !is_needed(env, metadata, plan.metadata(), plan.topology_epoch, version) {
-        return false;
-    }
-    soft.streams
-        .get_mut(group_id)
-        .is_some_and(|soft_group| soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now))
 }
 
 /// Whether the group lacks the description of its topology, and `member` can send it.
@@ -121,25 +64,30 @@ pub(in crate::state::coordinator) fn update(
     context: &RequestContext<StreamsGroupTopologyDescriptionUpdateRequest>,
 ) -> Decision<Coordinator> {
     let request = &context.request;
-    let (records, error) = match validate(coordinator, env, request) {
-        Ok((group, description)) => {
-            let (records, error) = store(group, request, description);
-            let meter = match &error {
-                None => &mut soft.meters.descriptions_stored,
-                Some(_) => &mut soft.meters.descriptions_rejected,
-            };
-            *meter += 1;
-            (records, error)
-        }
-        Err(error) => (Vec::new(), Some(error)),
-    };
-    let response = error.map_or_else(StreamsGroupTopologyDescriptionUpdateResponse::default, |error| {
-        message!(StreamsGroupTopologyDescriptionUpdateResponse {
-            error_code: error.code.code(),
-            error_message: error.message.map(Into::into),
-        })
-    });
+    let mut records = Vec::new();
+    let mut response = StreamsGroupTopologyDescriptionUpdateResponse::default();
+    if let Err(error) = handle(coordinator, soft, env, request, &mut records) {
+        response.error_code = error.code.code();
+        response.error_message = error.message.map(Into::into);
+    }
     Decision { records, ..Decision::respond(context, response, coordinator.lsn_of(&request.group_id)) }
+}
+
+/// Adds the request's records to `records`. A description that is rejected for its size has a record too.
+fn handle(
+    coordinator: &Coordinator,
+    soft: &mut Soft,
+    env: &Env,
+    request: &StreamsGroupTopologyDescriptionUpdateRequest,
+    records: &mut Vec<Record>,
+) -> Result<(), GroupError> {
+    let (group, description) = validate(coordinator, env, request)?;
+    let result = store(group, request, description, records);
+    match result {
+        Ok(()) => soft.meters.descriptions_stored += 1,
+        Err(_) => soft.meters.descriptions_rejected += 1,
+    }
+    result
 }
 
 /// Checks that the request comes from a member and has the group's topology epoch. Returns the group and the parsed
@@ -154,29 +102,28 @@ fn validate<'a>(
         let text = "The broker has no streams group topology description plugin configured.";
         return Err(GroupError::new(ErrorCode::UnsupportedVersion, text));
     }
-    let (group_id, member_id) = (&*request.group_id, &*request.member_id);
-    if is_blank(member_id) {
-        return Err(invalid("MemberId can't be empty."));
-    }
-    if is_blank(group_id) {
-        return Err(invalid("GroupId can't be empty."));
-    }
+
+    let group_id = &*request.group_id;
+    let member_id = &*request.member_id;
+    check_not_blank("MemberId", member_id)?;
+    check_not_blank("GroupId", group_id)?;
     let group = match coordinator.groups.get(group_id).map(|group| &group.kind) {
         Some(GroupKind::Streams(group)) => group,
         Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Consumer(_) | GroupKind::Share(_)) => {
-            return Err(not_found(format!("Group {group_id} is not a streams group.")));
+            return Err(GroupError::wrong_group_type(group_id, GroupType::Streams.name()));
         }
-        None => return Err(not_found(format!("Group {group_id} not found."))),
+        None => return Err(GroupError::group_not_found(group_id)),
     };
     if !group.members.contains_key(member_id) {
         return Err(unknown_member(member_id, group_id));
     }
+
     let topology_epoch = group.topology.as_ref().map_or(NO_TOPOLOGY_EPOCH, |topology| topology.epoch);
     if request.topology_epoch != topology_epoch || topology_epoch == NO_TOPOLOGY_EPOCH {
-        return Err(invalid(format!(
+        return invalid(format!(
             "Topology epoch {} does not match the group's current topology epoch {topology_epoch}.",
             request.topology_epoch
-        )));
+        ));
     }
     Ok((group, wire::read(&request.topology_description)?))
 }
@@ -186,7 +133,8 @@ fn store(
     group: &StreamsGroup,
     request: &StreamsGroupTopologyDescriptionUpdateRequest,
     description: StreamsGroupTopologyDescriptionValue,
-) -> (Vec<Record>, Option<GroupError>) {
+    records: &mut Vec<Record>,
+) -> Result<(), GroupError> {
     let group_id = GroupId::from(&*request.group_id);
     let epoch = request.topology_epoch;
     let metadata = group.metadata.clone().unwrap_or_else(initial_metadata);
@@ -194,35 +142,17 @@ fn store(
     if bytes > DESCRIPTION_BYTES_MAX {
         let failed_epoch = metadata.failed_description_topology_epoch.max(epoch);
         let value = Some(StreamsGroupMetadataValue { failed_description_topology_epoch: failed_epoch, ..metadata });
+        records.push(Record::StreamsGroupMetadata { group: group_id, value });
         let text = format!(
             "The topology description has {bytes} bytes, which exceeds the limit of {DESCRIPTION_BYTES_MAX} bytes."
         );
-        let error = GroupError::new(ErrorCode::StreamsTopologyDescriptionUpdateFailed, text);
-        return (vec![Record::StreamsGroupMetadata { group: group_id, value }], Some(error));
+        return Err(GroupError::new(ErrorCode::StreamsTopologyDescriptionUpdateFailed, text));
     }
+
     let value = Some(StreamsGroupMetadataValue { stored_description_topology_epoch: epoch, ..metadata });
-    let records = vec![
-        Record::StreamsGroupTopologyDescription { group: group_id.clone(), value: Some(description) },
-        Record::StreamsGroupMetadata { group: group_id, value },
-    ];
-    (records, None)
-}
-
-fn invalid(text: impl Into<String>) -> GroupError {
-    GroupError::new(ErrorCode::InvalidRequest, text)
-}
-
-fn not_found(text: String) -> GroupError {
-    GroupError::new(ErrorCode::GroupIdNotFound, text)
-}
-
-/// Returns the stored description if it belongs to the group's current topology epoch.
-fn current(group: &StreamsGroup) -> Option<&StreamsGroupTopologyDescriptionValue> {
-    let stored_epoch = group.metadata.as_ref()?.stored_description_topology_epoch;
-    group
-        .topology_description
-        .as_ref()
-        .filter(|_| group.topology.as_ref().is_some_and(|topology| topology.epoch == stored_epoch))
+    records.push(Record::StreamsGroupTopologyDescription { group: group_id.clone(), value: Some(description) });
+    records.push(Record::StreamsGroupMetadata { group: group_id, value });
+    Ok(())
 }
 
 /// The bytes still available for descriptions in one response.
@@ -243,19 +173,21 @@ impl DescriptionBudget {
         env: &Env,
         described: &mut DescribedStreamsGroup,
     ) {
-        let description = match coordinator.groups.get(&*described.group_id).map(|group| &group.kind) {
-            Some(GroupKind::Streams(group)) if is_enabled(env) => current(group),
+        let description = match coordinator.streams_group(&described.group_id) {
+            Some(group) if is_enabled(env) => group.current_description(),
             _ => None,
         };
-        described.topology_description_status =
-            match description.map(|description| self.0.checked_sub(description.bytes())) {
-                None => NOT_STORED,
-                Some(None) => ERROR,
-                Some(Some(remaining)) => {
-                    self.0 = remaining;
-                    described.topology_description = description.map(wire::write);
-                    AVAILABLE
-                }
-            };
+        let Some(description) = description else {
+            described.topology_description_status = NOT_STORED;
+            return;
+        };
+        let Some(remaining) = self.0.checked_sub(description.bytes()) else {
+            described.topology_description_status = ERROR;
+            return;
+        };
+
+        self.0 = remaining;
+        described.topology_description = Some(wire::write(description));
+        described.topology_description_status = AVAILABLE;
     }
 }

@@ -16,28 +16,33 @@ const SINK: i8 = 3;
 
 /// Converts a description from a request. Rejects a node whose type is unknown or not allowed in its position.
 pub(super) fn read(sent: &request::TopologyDescription) -> Result<StreamsGroupTopologyDescriptionValue, GroupError> {
-    let subtopology = |sent: &request::TopologyDescriptionSubtopology| {
-        let nodes = sent.nodes.iter().map(|sent| node(sent, &[SOURCE, PROCESSOR, SINK]));
-        Ok(SubtopologyDescription {
-            subtopology_id: sent.subtopology_id.to_string(),
-            nodes: nodes.collect::<Result<_, _>>()?,
-        })
-    };
-    let global_store = |sent: &request::TopologyDescriptionGlobalStore| {
-        Ok(GlobalStoreDescription {
-            source: node(&sent.source, &[SOURCE])?,
-            processor: node(&sent.processor, &[PROCESSOR])?,
-        })
-    };
     Ok(StreamsGroupTopologyDescriptionValue {
-        subtopologies: sent.subtopologies.iter().map(subtopology).collect::<Result<_, _>>()?,
-        global_stores: sent.global_stores.iter().map(global_store).collect::<Result<_, _>>()?,
+        subtopologies: sent.subtopologies.iter().map(subtopology).collect::<Result<_, GroupError>>()?,
+        global_stores: sent.global_stores.iter().map(global_store).collect::<Result<_, GroupError>>()?,
+    })
+}
+
+fn subtopology(sent: &request::TopologyDescriptionSubtopology) -> Result<SubtopologyDescription, GroupError> {
+    let nodes = sent.nodes.iter().map(|sent| node(sent, &[SOURCE, PROCESSOR, SINK]));
+    Ok(SubtopologyDescription {
+        subtopology_id: sent.subtopology_id.to_string(),
+        nodes: nodes.collect::<Result<_, GroupError>>()?,
+    })
+}
+
+fn global_store(sent: &request::TopologyDescriptionGlobalStore) -> Result<GlobalStoreDescription, GroupError> {
+    Ok(GlobalStoreDescription {
+        source: node(&sent.source, &[SOURCE])?,
+        processor: node(&sent.processor, &[PROCESSOR])?,
     })
 }
 
 fn node(sent: &request::TopologyDescriptionNode, allowed: &[i8]) -> Result<NodeDescription, GroupError> {
     if !allowed.contains(&sent.node_type) {
-        return Err(super::invalid(format!("Node {} cannot have type {} here.", sent.name, sent.node_type)));
+        return Err(GroupError::invalid_request(format!(
+            "Node {} cannot have type {} here.",
+            sent.name, sent.node_type
+        )));
     }
     let strings = |sent: &[StrBytes]| sent.iter().map(ToString::to_string).collect();
     Ok(NodeDescription {

@@ -13,15 +13,15 @@ const PASSES_MAX: usize = 16;
 /// subscriber go first because they are the most constrained.
 pub(super) fn assign_remaining(ownership: &mut Ownership, subscribers: &[Vec<usize>]) {
     let mut order: Vec<usize> = (0..ownership.topics.len()).filter(|topic| !subscribers[*topic].is_empty()).collect();
-    let size = |topic: &usize| (ownership.topics[*topic].partition_count, subscribers[*topic].len());
-    // Compares the ratios by cross-multiplying, which avoids fractions.
-    order.sort_by(|left, right| {
-        let ((count, member_count), (other_count, other_member_count)) = (size(left), size(right));
-        (other_count * member_count)
-            .cmp(&(count * other_member_count))
-            .then(member_count.cmp(&other_member_count))
-            .then(left.cmp(right))
+    order.sort_by(|&left, &right| {
+        let left_members = subscribers[left].len();
+        let right_members = subscribers[right].len();
+        // Cross-multiplying compares the partitions per subscriber without fractions.
+        let left_ratio = ownership.topics[left].partition_count * right_members;
+        let right_ratio = ownership.topics[right].partition_count * left_members;
+        right_ratio.cmp(&left_ratio).then(left_members.cmp(&right_members)).then(left.cmp(&right))
     });
+
     let mut ranked_members: &[usize] = &[];
     let mut ranked = BTreeSet::new();
     for topic in order {
@@ -64,6 +64,7 @@ fn balance_topic(ownership: &mut Ownership, topic: usize, members: &[usize]) -> 
     if loads().all(|load| load <= min_load + 1) {
         return false;
     }
+
     let mut ranked = rank(ownership, members);
     let mut slots_by_owner: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
     for slot in ownership.topics[topic].range() {
@@ -71,23 +72,28 @@ fn balance_topic(ownership: &mut Ownership, topic: usize, members: &[usize]) -> 
     }
     let mut donors: BTreeSet<(usize, usize)> =
         ranked.iter().filter(|(_, member)| slots_by_owner.contains_key(member)).copied().collect();
+
     let mut moved = false;
-    while let (Some(&(max_load, donor)), Some(&(min_load, receiver))) = (donors.last(), ranked.first()) {
+    while let Some((max_load, donor)) = donors.pop_last() {
+        let &(min_load, receiver) = ranked.first().expect("the topic has subscribers");
         if max_load <= min_load + 1 {
             break;
         }
-        donors.remove(&(max_load, donor));
-        let slot = slots_by_owner.get_mut(&donor).and_then(Vec::pop).expect("a donor owns a partition");
-        ranked.remove(&(max_load, donor));
-        ranked.remove(&(min_load, receiver));
-        ranked.insert((max_load - 1, donor));
-        ranked.insert((min_load + 1, receiver));
-        if slots_by_owner.get(&donor).is_some_and(|slots| !slots.is_empty()) {
+
+        let donor_slots = slots_by_owner.get_mut(&donor).expect("a donor owns a partition");
+        let slot = donor_slots.pop().expect("a donor owns a partition");
+        if !donor_slots.is_empty() {
             donors.insert((max_load - 1, donor));
         }
         donors.remove(&(min_load, receiver));
         donors.insert((min_load + 1, receiver));
         slots_by_owner.entry(receiver).or_default().push(slot);
+
+        ranked.remove(&(max_load, donor));
+        ranked.remove(&(min_load, receiver));
+        ranked.insert((max_load - 1, donor));
+        ranked.insert((min_load + 1, receiver));
+
         ownership.reassign(slot, receiver);
         moved = true;
     }

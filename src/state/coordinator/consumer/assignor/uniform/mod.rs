@@ -54,15 +54,12 @@ impl Topic {
 impl Ownership {
     fn new(group: &GroupSpec<'_>) -> Self {
         let mut start = 0;
-        let topics: Vec<Topic> = group
-            .topics
-            .iter()
-            .map(|(id, partition_count)| {
-                let topic = Topic { id: *id, start, partition_count: usize::try_from(*partition_count).unwrap_or(0) };
-                start += topic.partition_count;
-                topic
-            })
-            .collect();
+        let mut topics = Vec::with_capacity(group.topics.len());
+        for (id, partition_count) in &group.topics {
+            let partition_count = usize::try_from(*partition_count).unwrap_or(0);
+            topics.push(Topic { id: *id, start, partition_count });
+            start += partition_count;
+        }
         Self { topics, owners: vec![UNASSIGNED; start], loads: vec![0; group.members.len()] }
     }
 
@@ -98,7 +95,8 @@ impl Ownership {
         for (member, spec) in group.members.values().enumerate() {
             let mut kept = 0;
             for (topic, partition) in spec.assigned.into_iter().flat_map(Partitions::iter) {
-                if kept == min_quota && extras == 0 || kept > min_quota {
+                let has_reached_quota = if extras > 0 { kept > min_quota } else { kept >= min_quota };
+                if has_reached_quota {
                     break;
                 }
                 let Some(slot) = self.slot(*topic, partition) else { continue };
@@ -106,14 +104,17 @@ impl Ownership {
                     kept += 1;
                 }
             }
-            extras -= usize::from(kept > min_quota);
+            if kept > min_quota {
+                extras -= 1;
+            }
         }
     }
 
     /// Assigns the remaining partitions to the members below their quota, in member order.
     fn assign_remaining(&mut self, group: &GroupSpec<'_>) {
         let (min_quota, extras) = self.quotas();
-        let mut extras = extras.saturating_sub(self.loads.iter().filter(|load| **load > min_quota).count());
+        let kept_extras = self.loads.iter().filter(|load| **load > min_quota).count();
+        let mut extras = extras.saturating_sub(kept_extras);
         let mut next_slot = 0;
         for member in 0..group.members.len() {
             let load = self.loads[member];
@@ -123,7 +124,9 @@ impl Ownership {
                 needed += 1;
             }
             while needed > 0 && next_slot < self.owners.len() {
-                needed -= usize::from(self.try_assign(member, next_slot));
+                if self.try_assign(member, next_slot) {
+                    needed -= 1;
+                }
                 next_slot += 1;
             }
         }

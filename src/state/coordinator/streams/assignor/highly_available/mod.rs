@@ -42,8 +42,8 @@ impl TaskAssignor for HighlyAvailableAssignor {
         let mut builder = AssignmentBuilder::new(&index, settings.num_standby_replicas);
         let mut pending_moves = Vec::new();
         for (task, member) in goal.actives() {
-            let interim_owner =
-                locations.interim_owner(task, member, &builder).filter(|_| settings.num_warmup_replicas > 0);
+            let may_warm_up = settings.num_warmup_replicas > 0;
+            let interim_owner = if may_warm_up { locations.interim_owner(task, member, &builder) } else { None };
             builder.add_active(task, interim_owner.unwrap_or(member));
             if interim_owner.is_some() {
                 pending_moves.push((task, member));
@@ -71,18 +71,21 @@ impl StateLocations<'_> {
     /// Returns the member that should run `task` while `member` warms it up. Returns `None` if `member` can take over
     /// now, if no member has the task's state, or if the best candidate is in the same process as `member`.
     fn interim_owner(&self, task: TaskIdx, member: MemberIdx, builder: &AssignmentBuilder<'_>) -> Option<MemberIdx> {
-        if !self.index.is_stateful(task) || self.index.members[member].spec.is_silent || self.is_caught_up(task, member)
-        {
+        let reports_no_offsets = self.index.members[member].spec.is_silent;
+        if !self.index.is_stateful(task) || reports_no_offsets || self.is_caught_up(task, member) {
             return None;
         }
-        let owner = self.previous.active(task);
-        let caught_up_holder = || {
-            builder.least_loaded_of(
-                self.previous.nonempty_state_holders(task).filter(|holder| self.is_caught_up(task, *holder)),
-            )
-        };
-        let best = owner.or_else(caught_up_holder).or_else(|| self.previous.nonempty_state_holders(task).next())?;
-        (self.process(best) != self.process(member)).then_some(best)
+        let best = self.best_state_holder(task, builder)?;
+        if self.process(best) == self.process(member) { None } else { Some(best) }
+    }
+
+    /// The task's previous owner, else the least loaded member that has caught up, else the member with the most state.
+    fn best_state_holder(&self, task: TaskIdx, builder: &AssignmentBuilder<'_>) -> Option<MemberIdx> {
+        if let Some(owner) = self.previous.active(task) {
+            return Some(owner);
+        }
+        let caught_up = self.previous.nonempty_state_holders(task).filter(|holder| self.is_caught_up(task, *holder));
+        builder.least_loaded_of(caught_up).or_else(|| self.previous.nonempty_state_holders(task).next())
     }
 
     /// Whether the process of `member` has caught up on `task`. The members of a process share a state directory.
@@ -101,10 +104,11 @@ fn caught_up_processes(index: &GroupIndex<'_>, acceptable_recovery_lag: i64) -> 
     for (_, member) in index.members.iter() {
         let mut end_offsets = index.indexed_offsets(&member.spec.task_end_offsets).peekable();
         for (task, offset) in index.indexed_offsets(&member.spec.task_offsets) {
+            // Both lists are sorted by task, so skip the end offsets of the earlier tasks.
             while end_offsets.next_if(|(other, _)| *other < task).is_some() {}
-            let end = end_offsets.next_if(|(other, _)| *other == task);
-            let lag = end.and_then(|(_, end)| lag(offset, end));
-            if lag.is_some_and(|lag| lag <= acceptable_recovery_lag) && !caught_up[task].contains(&member.process) {
+            let Some((_, end_offset)) = end_offsets.next_if(|(other, _)| *other == task) else { continue };
+            let is_caught_up = lag(offset, end_offset).is_some_and(|lag| lag <= acceptable_recovery_lag);
+            if is_caught_up && !caught_up[task].contains(&member.process) {
                 caught_up[task].push(member.process);
             }
         }

@@ -75,7 +75,8 @@ pub(super) struct AssignmentBuilder<'a> {
 
 impl<'a> AssignmentBuilder<'a> {
     pub(super) fn new(index: &'a GroupIndex<'a>, num_standby_replicas: usize) -> Self {
-        let (task_count, member_count) = (index.task_count(), index.members.len());
+        let task_count = index.task_count();
+        let member_count = index.members.len();
         let standby_count = index.stateful_task_count().saturating_mul(num_standby_replicas);
         Self {
             index,
@@ -93,12 +94,22 @@ impl<'a> AssignmentBuilder<'a> {
     /// Assigns each active task to its previous owner, else to a member that has its state, else to the least loaded
     /// process.
     pub(super) fn assign_active(&mut self, previous: &PreviousAssignment) -> Result<(), AssignorError> {
-        let mut unassigned = self.index.tasks_by_partition();
-        unassigned.retain(|task| !self.try_assign_active(*task, previous.active(*task)));
-        unassigned.retain(|task| {
-            let holder = self.least_loaded_of(previous.state_holders(*task));
-            !self.try_assign_active(*task, holder)
-        });
+        let mut without_owner = Vec::new();
+        for task in self.index.tasks_by_partition() {
+            match previous.active(task) {
+                Some(owner) if self.is_below_quota(owner, self.active_quota) => self.add_active(task, owner),
+                _ => without_owner.push(task),
+            }
+        }
+
+        let mut unassigned = Vec::new();
+        for task in without_owner {
+            match self.least_loaded_of(previous.state_holders(task)) {
+                Some(holder) if self.is_below_quota(holder, self.active_quota) => self.add_active(task, holder),
+                _ => unassigned.push(task),
+            }
+        }
+
         unassigned.sort_unstable();
         let mut processes = self.process_queue();
         for task in unassigned {
@@ -111,15 +122,6 @@ impl<'a> AssignmentBuilder<'a> {
             processes.push(self.loads[process], process);
         }
         Ok(())
-    }
-
-    /// Assigns the task to `member` if there is one and it is below its quota. Returns whether the task was assigned.
-    fn try_assign_active(&mut self, task: TaskIdx, member: Option<MemberIdx>) -> bool {
-        let Some(member) = member.filter(|member| self.is_below_quota(*member, self.active_quota)) else {
-            return false;
-        };
-        self.add_active(task, member);
-        true
     }
 
     /// Assigns each standby task to the task's previous owner or to a member that has its state, else to the least
@@ -135,6 +137,7 @@ impl<'a> AssignmentBuilder<'a> {
                 missing.push((task, num_standby_replicas - placed));
             }
         }
+
         missing.sort_unstable_by(|left, right| right.cmp(left));
         let mut processes = self.process_queue();
         let mut tasks_short = 0;
@@ -159,18 +162,26 @@ impl<'a> AssignmentBuilder<'a> {
         num_standby_replicas: usize,
     ) -> usize {
         for placed in 0..num_standby_replicas {
-            let has_no_replica = |member: &MemberIdx| !self.is_hosting(self.index.members[*member].process, task);
-            let is_below_quota = |member: &MemberIdx| self.is_below_quota(*member, self.total_quota);
-            // If the active task has moved, its previous owner still has the state.
-            let moved_from = previous.active(task).filter(has_no_replica).filter(is_below_quota);
-            let holder =
-                || self.least_loaded_of(previous.state_holders(task).filter(has_no_replica)).filter(is_below_quota);
-            let member = moved_from.or_else(holder);
-            let Some(member) = member else { return placed };
+            let Some(member) = self.sticky_standby_member(task, previous) else { return placed };
             self.add_standby(task, member);
             self.member_queues.invalidate(self.index.members[member].process);
         }
         num_standby_replicas
+    }
+
+    /// A member that has the task's state, is below its quota, and whose process has no replica of the task yet.
+    fn sticky_standby_member(&self, task: TaskIdx, previous: &PreviousAssignment) -> Option<MemberIdx> {
+        let has_no_replica = |member: MemberIdx| !self.is_hosting(self.index.members[member].process, task);
+        // If the active task has moved, its previous owner still has the state.
+        if let Some(owner) = previous.active(task)
+            && has_no_replica(owner)
+            && self.is_below_quota(owner, self.total_quota)
+        {
+            return Some(owner);
+        }
+        let holders = previous.state_holders(task).filter(|holder| has_no_replica(*holder));
+        let holder = self.least_loaded_of(holders)?;
+        self.is_below_quota(holder, self.total_quota).then_some(holder)
     }
 
     /// Assigns one standby of `task` to the least loaded process that has no replica of it. Returns `false` if every
@@ -255,8 +266,9 @@ impl<'a> AssignmentBuilder<'a> {
 
     pub(super) fn into_assignment(self) -> Assignment {
         let per_member = || self.index.members.map(|_| Vec::new());
-        let [mut active, mut standby, mut warmup]: [IndexVec<MemberIdx, Vec<TaskIdx>>; 3] =
-            [per_member(), per_member(), per_member()];
+        let mut active = per_member();
+        let mut standby = per_member();
+        let mut warmup = per_member();
         for (task, member) in self.active.iter() {
             if let Some(member) = member {
                 active[*member].push(task);

@@ -37,9 +37,8 @@ impl PreviousAssignment {
         }
         let (mut holders, holder_ranges) = group_by_task(&held_tasks, index);
         for (_, range) in holder_ranges.iter() {
-            if let Some(task_holders) = holders.get_mut(range.clone()) {
-                task_holders.sort_by_key(|holder| (!holder.is_standby, Reverse(holder.offset)));
-            }
+            let task_holders = holders.get_mut(range.clone()).expect("the ranges divide the holders among the tasks");
+            task_holders.sort_by_key(|holder| (!holder.is_standby, Reverse(holder.offset)));
         }
         Self { active, holders, holder_ranges }
     }
@@ -68,8 +67,7 @@ impl PreviousAssignment {
         &self,
         task: TaskIdx,
     ) -> impl Iterator<Item = MemberIdx> {
-        let holders = self.holders.get(self.holder_ranges[task].clone());
-        holders.into_iter().flatten().map(|holder| holder.member)
+        self.holders_of(task).iter().map(|holder| holder.member)
     }
 
     /// Like `state_holders`, but returns only standbys and members that report a positive offset.
@@ -77,8 +75,12 @@ impl PreviousAssignment {
         &self,
         task: TaskIdx,
     ) -> impl Iterator<Item = MemberIdx> {
-        let holders = self.holders.get(self.holder_ranges[task].clone()).into_iter().flatten();
-        holders.filter(|holder| holder.is_standby || holder.offset > 0).map(|nonempty| nonempty.member)
+        let nonempty = self.holders_of(task).iter().filter(|holder| holder.is_standby || holder.offset > 0);
+        nonempty.map(|holder| holder.member)
+    }
+
+    fn holders_of(&self, task: TaskIdx) -> &[StateHolder] {
+        self.holders.get(self.holder_ranges[task].clone()).expect("the ranges divide the holders among the tasks")
     }
 }
 
@@ -121,9 +123,7 @@ fn group_by_task(
     let mut holders = vec![*filler; held_tasks.len()];
     for (task, holder) in held_tasks {
         let range = &mut ranges[*task];
-        if let Some(slot) = holders.get_mut(range.end) {
-            *slot = *holder;
-        }
+        *holders.get_mut(range.end).expect("every holder is counted") = *holder;
         range.end += 1;
     }
     (holders, ranges)

@@ -13,7 +13,7 @@ pub(super) struct Load {
 
 impl Load {
     pub(super) fn empty(members: usize) -> Self {
-        Self { tasks: 0, members: u64::try_from(members).unwrap_or(u64::MAX) }
+        Self { tasks: 0, members: members as u64 }
     }
 
     pub(super) fn add_task(&mut self) {
@@ -37,8 +37,10 @@ impl PartialOrd for Load {
 
 impl Ord for Load {
     fn cmp(&self, other: &Self) -> Ordering {
-        let (left, right) = (u128::from(self.tasks), u128::from(other.tasks));
-        (left * u128::from(other.members)).cmp(&(right * u128::from(self.members)))
+        // Cross-multiplying compares the fractions exactly.
+        let own = u128::from(self.tasks) * u128::from(other.members);
+        let others = u128::from(other.tasks) * u128::from(self.members);
+        own.cmp(&others)
     }
 }
 
@@ -82,7 +84,8 @@ impl<L: Copy + Ord, N: Copy> Queue<L, N> {
         let least = self.items.swap_remove(0);
         let mut position = 0;
         loop {
-            let (left, right) = (2 * position + 1, 2 * position + 2);
+            let left = 2 * position + 1;
+            let right = left + 1;
             let child = if self.is_less(right, left) { right } else { left };
             if !self.is_less(child, position) {
                 return Some(least);

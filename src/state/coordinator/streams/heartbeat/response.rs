@@ -1,27 +1,22 @@
 //! Builds the `StreamsGroupHeartbeat` response.
 
-use super::assignor::HIGHLY_AVAILABLE;
-use super::config::assignor_name;
-use super::heartbeat::plan::HeartbeatPlan;
-use super::reconcile::MemberState;
-use super::soft::SoftGroup;
-use super::status::Status;
-use super::target::Delay;
-use super::tasks::Tasks;
-use super::{endpoints, wire};
+use super::endpoints;
+use super::plan::HeartbeatPlan;
 use crate::config::GroupConfig;
 use crate::protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
 use crate::protocol::{StrBytes, message};
 use crate::state::coordinator::GroupError;
+use crate::state::coordinator::streams::assignor::HIGHLY_AVAILABLE;
+use crate::state::coordinator::streams::config::assignor_name;
+use crate::state::coordinator::streams::reconcile::MemberState;
+use crate::state::coordinator::streams::soft::SoftGroup;
+use crate::state::coordinator::streams::status::Status;
+use crate::state::coordinator::streams::target::Delay;
+use crate::state::coordinator::streams::tasks::Tasks;
+use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
 use crate::state::{Env, RequestContext};
-
-/// The first `StreamsGroupHeartbeat` version whose response has the 64-bit `acceptable_recovery_lag` field.
-pub(super) const FIRST_VERSION_WITH_LAG: i16 = 1;
-
-/// An endpoint information epoch that differs from the group's, which makes the response include the endpoints.
-pub(super) const NO_ENDPOINT_EPOCH: i32 = -1;
 
 /// The maximum heartbeat interval, in milliseconds, of a member that is waiting for a task to be released. It applies
 /// only with the `highly_available` assignor.
@@ -41,11 +36,6 @@ pub(super) fn from_error(error: GroupError) -> StreamsGroupHeartbeatResponse {
         error_code: error.code.code(),
         error_message: error.message.map(Into::into),
     })
-}
-
-/// Builds the response to a leave request.
-pub(super) fn for_leave(member_id: &str, epoch: i32) -> StreamsGroupHeartbeatResponse {
-    message!(StreamsGroupHeartbeatResponse { member_id: member_id.into(), member_epoch: epoch })
 }
 
 /// Builds a successful response that has the group's settings, and no status, tasks or endpoints.
@@ -71,7 +61,7 @@ pub(super) fn with_settings(
 /// Builds the response to a join or a regular heartbeat. The plan must already have been applied to `soft`.
 pub(super) fn from_plan(
     plan: &HeartbeatPlan<'_>,
-    soft: Option<&SoftGroup>,
+    soft: &SoftGroup,
     env: &Env,
     config: &GroupConfig,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
@@ -90,7 +80,8 @@ pub(super) fn from_plan(
         response.standby_tasks = Some(wire::heartbeat_tasks(&assigned.standby));
         response.warmup_tasks = Some(wire::heartbeat_tasks(&assigned.warmup));
     }
-    response.endpoint_information_epoch = soft.map_or(0, |soft| soft.endpoint_epoch);
+
+    response.endpoint_information_epoch = soft.endpoint_epoch;
     // The endpoint epoch resets on restart, so it is only compared for equality. As in Kafka 4.4.0, the first member of
     // a group receives its own endpoint whichever epoch it sends.
     let is_first_endpoint = plan.is_new_group && plan.metadata().user_endpoint.is_some();
@@ -126,7 +117,7 @@ fn heartbeat_interval_ms(plan: &HeartbeatPlan<'_>, config: &GroupConfig) -> i32 
 fn includes_assignment(plan: &HeartbeatPlan<'_>) -> bool {
     plan.is_join
         || plan.assigned_tasks_change()
-        || plan.member.missed_response
+        || plan.member.lost_response
         || plan.owned.as_ref().is_some_and(|owned| differs_from_assigned(plan, owned))
 }
 
@@ -136,7 +127,7 @@ fn differs_from_assigned(plan: &HeartbeatPlan<'_>, owned: &Tasks) -> bool {
 }
 
 /// Returns the statuses that apply to the member, in Kafka's order.
-fn statuses(plan: &HeartbeatPlan<'_>, soft: Option<&SoftGroup>) -> Vec<response::Status> {
+fn statuses(plan: &HeartbeatPlan<'_>, soft: &SoftGroup) -> Vec<response::Status> {
     let mut statuses = Vec::new();
     let topology_epoch = plan.metadata().topology_epoch;
     if topology_epoch < plan.topology_epoch {
@@ -155,11 +146,10 @@ fn statuses(plan: &HeartbeatPlan<'_>, soft: Option<&SoftGroup>) -> Vec<response:
         statuses.push(status(Status::AssignmentDelayed, &text));
     }
     if let Some(problem) = &plan.configured.problem {
-        let failures =
-            soft.map_or_else(String::new, |soft| soft.creations.failure_detail(&plan.configured.missing_internal));
+        let failures = soft.creations.failure_detail(&plan.configured.missing_internal);
         statuses.push(status(problem.status, &format!("{}{failures}", problem.detail)));
     }
-    if let Some(member_id) = soft.and_then(|soft| soft.shutdown_requested_by.as_ref()) {
+    if let Some(member_id) = &soft.shutdown_requested_by {
         let text = format!(
             "Streams group member {member_id} encountered a fatal error and requested a shutdown for the entire application."
         );

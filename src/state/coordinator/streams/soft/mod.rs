@@ -1,18 +1,23 @@
 //! The soft state of a streams group. After a restart it is recomputed, or reported again by the members.
 
+pub(super) mod description_backoff;
+pub(super) mod draft;
+pub(super) mod held_joins;
+mod offload;
+pub(super) mod settled;
+
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use self::description_backoff::DescriptionBackoff;
+use self::offload::Offload;
+use self::settled::Settled;
 use super::assignor::TaskOffsets;
 use super::configure::{ConfiguredTopology, configure};
-use super::draft;
-use super::heartbeat::unchanged::Settled;
 use super::history::History;
 use super::internal_topics::TopicCreations;
-use super::offload::Offload;
 use super::records::StreamsGroupTopologyValue;
 use super::tasks::TaskSet;
-use super::topology_description::DescriptionBackoff;
 use crate::state::coordinator::GroupError;
 use crate::types::{MemberId, MetadataImage};
 
@@ -74,12 +79,11 @@ pub(super) fn configured(
     topology: &StreamsGroupTopologyValue,
     image: &MetadataImage,
 ) -> Result<Arc<ConfiguredTopology>, GroupError> {
-    let cached = soft.and_then(|soft| soft.configured.as_ref());
-    let is_fresh = |cached: &&CachedTopology| {
-        cached.topics_version == image.topics_version && cached.topology.topology_epoch == topology.epoch
-    };
-    match cached.filter(is_fresh) {
-        Some(cached) => Ok(Arc::clone(&cached.topology)),
-        None => Ok(Arc::new(configure(topology, image)?)),
+    if let Some(cached) = soft.and_then(|soft| soft.configured.as_ref())
+        && cached.topics_version == image.topics_version
+        && cached.topology.topology_epoch == topology.epoch
+    {
+        return Ok(Arc::clone(&cached.topology));
     }
+    Ok(Arc::new(configure(topology, image)?))
 }

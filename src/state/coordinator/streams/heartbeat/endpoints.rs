@@ -3,12 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::configure::ConfiguredTopology;
-use super::heartbeat::plan::HeartbeatPlan;
-use super::records::Endpoint;
-use super::tasks::{AssignedTasks, SubtopologyId, TaskSet};
+use super::plan::HeartbeatPlan;
 use crate::protocol::message;
 use crate::protocol::messages::streams_group_heartbeat_response as response;
+use crate::state::coordinator::streams::configure::ConfiguredTopology;
+use crate::state::coordinator::streams::records::Endpoint;
+use crate::state::coordinator::streams::tasks::{AssignedTasks, TaskSet};
 use crate::types::{MemberId, MetadataImage, TopicName};
 
 /// Returns one entry per member that has an endpoint, sorted by member id. Members of the same process may share an
@@ -39,11 +39,11 @@ fn entry(
     configured: &ConfiguredTopology,
     image: &MetadataImage,
 ) -> response::EndpointToPartitions {
-    let (active, standby) = assigned.map_or_else(Default::default, |assigned| {
-        let mut standby_and_warmup = assigned.standby.clone();
-        standby_and_warmup.extend(&assigned.warmup);
-        (assigned.active.to_set(), standby_and_warmup)
-    });
+    let no_tasks = AssignedTasks::default();
+    let assigned = assigned.unwrap_or(&no_tasks);
+    let active = assigned.active.to_set();
+    let mut standby = assigned.standby.clone();
+    standby.extend(&assigned.warmup);
     message!(response::EndpointToPartitions {
         user_endpoint: message!(response::Endpoint { host: endpoint.host.as_str().into(), port: endpoint.port }),
         active_partitions: topic_partitions(&active, configured, image),
@@ -58,9 +58,11 @@ fn topic_partitions(
     configured: &ConfiguredTopology,
     image: &MetadataImage,
 ) -> Vec<response::TopicPartition> {
+    let Some(subtopologies) = &configured.subtopologies else { return Vec::new() };
     let mut by_topic: BTreeMap<&TopicName, Vec<i32>> = BTreeMap::new();
-    for (subtopology, partition) in tasks.iter() {
-        for topic in topics_of(configured, subtopology) {
+    for (subtopology_id, partition) in tasks.iter() {
+        let Some(subtopology) = subtopologies.get(subtopology_id) else { continue };
+        for topic in subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.keys()) {
             if image.topic(topic).is_some_and(|image| partition < image.partition_count) {
                 by_topic.entry(topic).or_default().push(partition);
             }
@@ -72,15 +74,4 @@ fn topic_partitions(
         message!(response::TopicPartition { topic: topic.as_str().into(), partitions: partitions })
     };
     by_topic.into_iter().map(convert_topic).collect()
-}
-
-fn topics_of<'a>(
-    configured: &'a ConfiguredTopology,
-    subtopology: &SubtopologyId,
-) -> impl Iterator<Item = &'a TopicName> {
-    let subtopologies = configured.subtopologies.as_ref();
-    let subtopology = subtopologies.and_then(|subtopologies| subtopologies.get(subtopology));
-    subtopology
-        .into_iter()
-        .flat_map(|subtopology| subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.keys()))
 }

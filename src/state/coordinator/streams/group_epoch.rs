@@ -1,0 +1,52 @@
+//! Decides when the topics or the config of a streams group require a new group epoch, and builds its metadata record.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use super::configure::ConfiguredTopology;
+use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
+use super::records::StreamsGroupMetadataValue;
+use super::{StreamsGroup, config};
+use crate::config::GroupConfig;
+
+/// The stored group metadata, and the values that a new group epoch would have.
+pub(super) struct NextMetadata<'a> {
+    stored: Cow<'a, StreamsGroupMetadataValue>,
+    metadata_hash: i64,
+    validated_topology_epoch: i32,
+    assignment_configs: BTreeMap<String, String>,
+}
+
+impl<'a> NextMetadata<'a> {
+    pub(super) fn new(group: &'a StreamsGroup, config: &GroupConfig, configured: &ConfiguredTopology) -> Self {
+        let stored = match &group.metadata {
+            Some(stored) => Cow::Borrowed(stored),
+            None => Cow::Owned(initial_metadata()),
+        };
+        Self {
+            stored,
+            metadata_hash: configured.metadata_hash,
+            validated_topology_epoch: if configured.is_ready() { configured.topology_epoch } else { NO_TOPOLOGY_EPOCH },
+            assignment_configs: config::assignment_configs(config),
+        }
+    }
+
+    /// Whether the metadata hash, the readiness of the topics or the assignment configs have changed.
+    pub(super) fn has_changed(&self) -> bool {
+        self.metadata_hash != self.stored.metadata_hash
+            || self.validated_topology_epoch != self.stored.validated_topology_epoch
+            || self.assignment_configs != self.stored.last_assignment_configs
+    }
+
+    /// Returns the group metadata of the next group epoch.
+    pub(super) fn bump_epoch(self) -> StreamsGroupMetadataValue {
+        StreamsGroupMetadataValue {
+            epoch: self.stored.epoch.saturating_add(1),
+            metadata_hash: self.metadata_hash,
+            validated_topology_epoch: self.validated_topology_epoch,
+            last_assignment_configs: self.assignment_configs,
+            stored_description_topology_epoch: self.stored.stored_description_topology_epoch,
+            failed_description_topology_epoch: self.stored.failed_description_topology_epoch,
+        }
+    }
+}

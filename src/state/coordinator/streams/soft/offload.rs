@@ -1,0 +1,61 @@
+//! The progress of an assignment that is computed on a background thread (see `streams::offload`).
+
+use crate::types::TimestampMs;
+
+/// The back-off after a failed assignment, in milliseconds. A new group epoch ends it early.
+const RETRY_BACKOFF_MS: i64 = 10_000;
+
+/// The state of a group's offloaded assignment.
+#[derive(Debug, Default)]
+pub(in crate::state::coordinator::streams) struct Offload {
+    /// The group epoch of the assignment that is being computed.
+    in_flight: Option<i32>,
+    /// Set if the last computation failed.
+    failure: Option<Failure>,
+}
+
+#[derive(Debug)]
+struct Failure {
+    epoch: i32,
+    text: String,
+    retry_at: TimestampMs,
+}
+
+impl Offload {
+    /// Returns the reason not to request an assignment for `epoch` now, if there is one.
+    pub(in crate::state::coordinator::streams) fn delay_reason(&self, epoch: i32, now: TimestampMs) -> Option<String> {
+        if self.in_flight.is_some() {
+            return Some("the computation is in progress".to_owned());
+        }
+        let failure = self.failure.as_ref()?;
+        if failure.epoch != epoch || now >= failure.retry_at {
+            return None;
+        }
+        Some(format!("{}; retrying after {} s or when the group changes", failure.text, RETRY_BACKOFF_MS / 1000))
+    }
+
+    /// Whether the assignment for `epoch` is being computed.
+    pub(in crate::state::coordinator::streams) fn is_in_flight(&self, epoch: i32) -> bool {
+        self.in_flight == Some(epoch)
+    }
+
+    pub(in crate::state::coordinator::streams) fn begin(&mut self, epoch: i32) {
+        self.in_flight = Some(epoch);
+    }
+
+    /// Ends the computation, and forgets any earlier failure.
+    pub(in crate::state::coordinator::streams) fn finish(&mut self) {
+        self.in_flight = None;
+        self.failure = None;
+    }
+
+    /// Starts the back-off after a failed computation.
+    pub(in crate::state::coordinator::streams) fn record_failure(
+        &mut self,
+        epoch: i32,
+        text: String,
+        now: TimestampMs,
+    ) {
+        self.failure = Some(Failure { epoch, text, retry_at: now.plus_ms(RETRY_BACKOFF_MS) });
+    }
+}

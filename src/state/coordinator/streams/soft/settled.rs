@@ -1,0 +1,33 @@
+//! The marker that lets the heartbeats of a settled group take the fast path (see `heartbeat::unchanged`).
+
+use std::sync::{Arc, Weak};
+
+use crate::config::{Config, GroupConfig};
+use crate::state::Env;
+use crate::state::coordinator::streams::StreamsGroup;
+use crate::types::MetadataImage;
+
+/// Records that a group's topics are ready and its assignment is up to date. This holds until its epoch, the metadata
+/// image or the broker's config changes.
+#[derive(Debug)]
+pub(in crate::state::coordinator::streams) struct Settled {
+    pub(in crate::state::coordinator::streams) epoch: i32,
+    /// Compared by address. An `Arc` that has a `Weak` moves when it is changed, and its old address is not reused.
+    image: Weak<MetadataImage>,
+    broker_config: Weak<Config>,
+    pub(in crate::state::coordinator::streams) config: GroupConfig,
+}
+
+impl Settled {
+    pub(in crate::state::coordinator::streams) fn new(epoch: i32, config: GroupConfig, env: &Env) -> Self {
+        Self { epoch, image: Arc::downgrade(&env.image), broker_config: Arc::downgrade(&env.config), config }
+    }
+
+    /// Whether the group is still settled.
+    pub(in crate::state::coordinator::streams) fn holds(&self, group: &StreamsGroup, env: &Env) -> bool {
+        self.epoch == group.epoch()
+            && self.image.as_ptr() == Arc::as_ptr(&env.image)
+            && self.broker_config.as_ptr() == Arc::as_ptr(&env.config)
+            && !group.uses_draft()
+    }
+}
