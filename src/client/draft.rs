@@ -15,6 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
 use super::{Client, ClientError};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use crate::protocol::messages::draft::{Status, Subtopology, TaskIds};
 use crate::protocol::messages::{
     DraftStreamsGroupHeartbeatRequest, DraftStreamsGroupHeartbeatResponse, StreamsGroupInitializeRequest,
@@ -74,9 +75,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
             warmup_tasks: Some(Vec::new()),
             process_id: process_id,
         });
-        let (group_topology_id, statuses) = (String::new(), Vec::new());
-        let mut member =
-            Self { client, topology, full_request, sends_full: true, sends_tasks: true, group_topology_id, statuses };
+        let mut member = Self {
+            client,
+            topology,
+            full_request,
+            sends_full: true,
+            sends_tasks: true,
+            group_topology_id: String::new(),
+            statuses: Vec::new(),
+        };
         let response = member.heartbeat().await?;
         Ok((member, response))
     }
@@ -104,7 +111,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
             request.warmup_tasks.clone_from(&self.full_request.warmup_tasks);
         }
         // Unless this heartbeat succeeds, the next one must be a full request.
-        (self.sends_full, self.sends_tasks) = (true, true);
+        self.sends_full = true;
+        self.sends_tasks = true;
         let response = match self.client.send(request, VERSION).await? {
             Response::DraftStreamsGroupHeartbeat(boxed) => *boxed,
             _ => return Err(ClientError::NothingAsked),
@@ -119,18 +127,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
 
     /// Resets the epoch and the owned tasks after fencing, so that the next heartbeat rejoins the group.
     fn reset(&mut self) {
-        self.full_request.member_epoch = 0;
-        for tasks in [
-            &mut self.full_request.active_tasks,
-            &mut self.full_request.standby_tasks,
-            &mut self.full_request.warmup_tasks,
-        ] {
-            *tasks = Some(Vec::new());
-        }
+        self.full_request.member_epoch = JOIN_EPOCH;
+        self.full_request.active_tasks = Some(Vec::new());
+        self.full_request.standby_tasks = Some(Vec::new());
+        self.full_request.warmup_tasks = Some(Vec::new());
     }
 
     fn apply_response(&mut self, response: &DraftStreamsGroupHeartbeatResponse) {
-        (self.sends_full, self.sends_tasks) = (false, response.active_tasks.is_some());
+        self.sends_full = false;
+        self.sends_tasks = response.active_tasks.is_some();
         self.full_request.member_epoch = response.member_epoch;
         if let Some(member_id) = &response.member_id {
             self.full_request.member_id = member_id.clone();
@@ -141,14 +146,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
         if let Some(statuses) = &response.status {
             self.statuses.clone_from(statuses);
         }
-        let assigned = [&response.active_tasks, &response.standby_tasks, &response.warmup_tasks];
-        let owned = [
-            &mut self.full_request.active_tasks,
-            &mut self.full_request.standby_tasks,
-            &mut self.full_request.warmup_tasks,
-        ];
-        for (new, current) in assigned.into_iter().zip(owned).filter(|(assigned, _)| assigned.is_some()) {
-            current.clone_from(new);
+        if response.active_tasks.is_some() {
+            self.full_request.active_tasks.clone_from(&response.active_tasks);
+        }
+        if response.standby_tasks.is_some() {
+            self.full_request.standby_tasks.clone_from(&response.standby_tasks);
+        }
+        if response.warmup_tasks.is_some() {
+            self.full_request.warmup_tasks.clone_from(&response.warmup_tasks);
         }
     }
 
@@ -173,8 +178,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
     /// # Errors
     /// Returns a [`ClientError`] if no valid response arrives. Error codes in the response are not checked.
     pub async fn leave(mut self) -> Result<DraftStreamsGroupHeartbeatResponse, ClientError> {
-        self.full_request.member_epoch = -1;
-        (self.sends_full, self.sends_tasks) = (false, false);
+        self.full_request.member_epoch = LEAVE_EPOCH;
+        self.sends_full = false;
+        self.sends_tasks = false;
         self.heartbeat().await
     }
 
@@ -182,7 +188,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
     /// lost.
     pub fn reconnect(&mut self, client: Client<S>) {
         self.client = client;
-        (self.sends_full, self.sends_tasks) = (true, true);
+        self.sends_full = true;
+        self.sends_tasks = true;
     }
 
     /// Returns the member id that the server assigned.

@@ -89,10 +89,18 @@ impl Connection {
                 Ok(response)
             }
             // If the connection failed before it took the request, only the connection has the cause.
-            (Err(error), Some(driver)) if driver.is_finished() => Err(driver.await?.err().map_or(error, Into::into)),
+            (Err(error), Some(driver)) if driver.is_finished() => match driver.await? {
+                Ok(()) => Err(error),
+                Err(cause) => Err(cause.into()),
+            },
             (Err(error), _) => Err(error),
         }
     }
+}
+
+/// Whether a response with this status is worth another attempt.
+pub(super) fn is_retriable(status: StatusCode) -> bool {
+    status.is_server_error() || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
 }
 
 /// Whether a request failed because the response was not HTTP, which suggests that the server uses TLS.
@@ -102,5 +110,9 @@ pub(crate) fn is_not_http(error: &AnyError) -> bool {
 
 /// Explains why a request failed, if the cause is TLS.
 pub(crate) fn describe_tls_failure(error: &AnyError) -> Option<String> {
-    error.downcast_ref().or_else(|| error.source()?.downcast_ref()).and_then(tls::describe_failure)
+    let io_error = match error.downcast_ref() {
+        Some(io_error) => io_error,
+        None => error.source()?.downcast_ref()?,
+    };
+    tls::describe_failure(io_error)
 }

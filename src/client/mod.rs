@@ -36,6 +36,9 @@ const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The minimum free space in the input buffer before each read.
 const READ_BYTES: usize = 4096;
 const SIZE_PREFIX_BYTES: usize = 4;
+/// The `ApiVersions` version to use. It is the first that identifies the client software, and is supported since Kafka
+/// 2.4.
+const API_VERSIONS_VERSION: i16 = 3;
 
 /// An error that prevented a request from getting a response.
 ///
@@ -236,25 +239,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// # Errors
     /// Returns [`ClientError::NoCommonVersion`] if there is no such version.
     pub async fn newest_version(&mut self, api: ApiKey) -> Result<i16, ClientError> {
-        let request = message!(ApiVersionsRequest {
-            client_software_name: "streamkeeper".into(),
-            client_software_version: env!("CARGO_PKG_VERSION").into(),
-        });
-        let Response::ApiVersions(response) = self.send(request, 3).await? else {
+        let Response::ApiVersions(response) = self.send(api_versions_request(), API_VERSIONS_VERSION).await? else {
             return Err(ClientError::Refused(None));
         };
         if response.error_code != 0 {
             return Err(ClientError::Refused(ErrorCode::from_code(response.error_code)));
         }
+
         let (min, max) = api.served();
         let code = self.numbering.code(api);
-        let broker_api = response.api_keys.iter().find(|entry| Some(entry.api_key) == code);
-        let newest = broker_api.map(|entry| entry.max_version.min(max));
-        newest
-            .filter(|version| {
-                *version >= min && broker_api.is_some_and(|broker_api| broker_api.min_version <= *version)
-            })
-            .ok_or(ClientError::NoCommonVersion(api))
+        let Some(broker_api) = response.api_keys.iter().find(|entry| Some(entry.api_key) == code) else {
+            return Err(ClientError::NoCommonVersion(api));
+        };
+        let newest = broker_api.max_version.min(max);
+        if newest < broker_api.min_version.max(min) {
+            return Err(ClientError::NoCommonVersion(api));
+        }
+        Ok(newest)
     }
 
     /// Writes raw bytes to the connection. Useful for testing malformed input.
@@ -275,8 +276,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let timeout = self.timeout;
         with_timeout(timeout, self.fill_input(SIZE_PREFIX_BYTES)).await?;
         let length = i64::from(self.input.get_i32());
-        let len = usize::try_from(length).ok().filter(|len| *len <= RESPONSE_BYTES_MAX);
-        let len = len.ok_or(ClientError::Length(length))?;
+        let Ok(len @ ..=RESPONSE_BYTES_MAX) = usize::try_from(length) else { return Err(ClientError::Length(length)) };
         with_timeout(timeout, self.fill_input(len)).await?;
         Ok(self.input.split_to(len).freeze())
     }
@@ -304,6 +304,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         }
         Ok(())
     }
+}
+
+/// The `ApiVersions` request, which also tells the broker this client's software name and version.
+fn api_versions_request() -> ApiVersionsRequest {
+    message!(ApiVersionsRequest {
+        client_software_name: "streamkeeper".into(),
+        client_software_version: env!("CARGO_PKG_VERSION").into(),
+    })
 }
 
 async fn with_timeout<T>(timeout: Duration, operation: impl Future<Output = io::Result<T>>) -> Result<T, ClientError> {

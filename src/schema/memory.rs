@@ -30,7 +30,9 @@ pub(crate) fn of_json_values(json: &[u8]) -> usize {
 
 /// At least the number of keys and values.
 fn count_values(json: &[u8]) -> usize {
-    let (mut count, mut is_in_string, mut bytes) = (1, false, json.iter());
+    let mut count = 1;
+    let mut is_in_string = false;
+    let mut bytes = json.iter();
     // Avro allows comments, in which a quote starts no string. A comment can only begin outside a string.
     let mut has_comments = false;
     while let Some(byte) = bytes.next() {
@@ -99,7 +101,8 @@ mod tests {
 
     fn protobuf_cases() -> Vec<String> {
         let lines = |item: fn(usize) -> String| repeat(300, "", item);
-        let (long, fields) = ("n".repeat(450), lines(|i| format!("int32 f{i}={i};")));
+        let long = "n".repeat(450);
+        let fields = lines(|i| format!("int32 f{i}={i};"));
         let bodies = [
             "message M {}".to_owned(),
             "import 'confluent/meta.proto'; message M {}".to_owned(),

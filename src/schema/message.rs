@@ -18,6 +18,8 @@ pub(super) fn excerpt(text: &str) -> String {
 /// The first few items, separated by commas.
 pub(super) fn first_few(mut items: impl Iterator<Item = impl Display>) -> String {
     let mut listed: Vec<_> = items.by_ref().take(LISTED_MAX).map(|item| item.to_string()).collect();
-    listed.extend(items.next().map(|_| "...".to_owned()));
+    if items.next().is_some() {
+        listed.push("...".to_owned());
+    }
     listed.join(", ")
 }

@@ -7,6 +7,7 @@ use std::fmt;
 
 use serde::de::IgnoredAny;
 
+use super::json_string::{HexCase, push_string};
 use super::{DEPTH_MAX, SchemaError};
 
 /// `Display` prints the value without whitespace.
@@ -90,7 +91,7 @@ impl<'a> Builder<'a> {
             let value = self.value(depth)?;
             let position = *positions.entry(key.clone()).or_insert(members.len());
             match members.get_mut(position) {
-                Some(member) => member.1 = value,
+                Some((_, earlier)) => *earlier = value,
                 None => members.push((key, value)),
             }
         }
@@ -101,7 +102,9 @@ impl<'a> Builder<'a> {
     /// Consumes the end of an array or object, if that comes next.
     fn closes(&mut self) -> bool {
         self.skip_separators();
-        self.rest.starts_with([']', '}']) && !self.token().is_empty()
+        let Some(rest) = self.rest.strip_prefix([']', '}']) else { return false };
+        self.rest = rest;
+        true
     }
 
     fn skip_separators(&mut self) {
@@ -123,13 +126,14 @@ impl<'a> Builder<'a> {
 
 /// The length of the JSON string at the start of `text`, with its quotes. An unterminated string takes all of `text`.
 pub(super) fn string_length(text: &str) -> usize {
-    let mut is_escaped = true;
-    let end = text.bytes().position(|byte| {
-        let is_end = byte == b'"' && !is_escaped;
+    let mut is_escaped = false;
+    for (index, byte) in text.bytes().enumerate().skip(1) {
+        if byte == b'"' && !is_escaped {
+            return index + 1;
+        }
         is_escaped = byte == b'\\' && !is_escaped;
-        is_end
-    });
-    end.map_or(text.len(), |end| end + 1)
+    }
+    text.len()
 }
 
 /// Fails only on unpaired surrogates, which the syntax check lets pass.
@@ -138,15 +142,20 @@ fn unquote(token: &str) -> Result<String, SchemaError> {
         .map_err(|_| SchemaError(format!("invalid JSON: unpaired surrogate in the string {token:.60}")))
 }
 
+fn quoted(text: &str) -> String {
+    let mut quoted = String::with_capacity(text.len() + 2);
+    push_string(&mut quoted, text, HexCase::Lower);
+    quoted
+}
+
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let quoted = |text: &str| serde_json::to_string(text).map_err(|_| fmt::Error);
         let separator = |index| if index == 0 { "" } else { "," };
         match self {
             Self::Null => f.write_str("null"),
             Self::Bool(value) => value.fmt(f),
             Self::Number(text) => f.write_str(text),
-            Self::String(text) => f.write_str(&quoted(text)?),
+            Self::String(text) => f.write_str(&quoted(text)),
             Self::Array(items) => {
                 f.write_str("[")?;
                 for (index, item) in items.iter().enumerate() {
@@ -157,7 +166,7 @@ impl fmt::Display for Value {
             Self::Object(members) => {
                 f.write_str("{")?;
                 for (index, (key, value)) in members.iter().enumerate() {
-                    write!(f, "{}{}:{value}", separator(index), quoted(key)?)?;
+                    write!(f, "{}{}:{value}", separator(index), quoted(key))?;
                 }
                 f.write_str("}")
             }

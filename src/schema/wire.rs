@@ -43,9 +43,13 @@ pub(crate) fn split<'a>(data: &'a [u8], header: Option<&[u8]>) -> Option<(Schema
 
 fn split_prefix(data: &[u8]) -> Option<(SchemaKey, &[u8])> {
     match data.split_first()? {
-        (&ID_MAGIC, rest) => rest.split_first_chunk().map(|(id, rest)| (SchemaKey::Id(i32::from_be_bytes(*id)), rest)),
+        (&ID_MAGIC, rest) => {
+            let (id, payload) = rest.split_first_chunk()?;
+            Some((SchemaKey::Id(i32::from_be_bytes(*id)), payload))
+        }
         (&GUID_MAGIC, rest) => {
-            rest.split_first_chunk().map(|(guid, rest)| (SchemaKey::Guid(Uuid::from_bytes(*guid)), rest))
+            let (guid, payload) = rest.split_first_chunk()?;
+            Some((SchemaKey::Guid(Uuid::from_bytes(*guid)), payload))
         }
         _ => None,
     }

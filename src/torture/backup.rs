@@ -1,5 +1,5 @@
-//! Backups under load. A round of `torture --mode backup` takes one, restores it and verifies the restored broker. In
-//! the other modes, a backup may be running when the broker crashes.
+//! Runs the backup commands of the crash test. `backup_round` takes a backup in each round of `torture --mode backup`.
+//! In the other modes, a backup may be running when the broker crashes.
 
 use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
@@ -9,26 +9,28 @@ use std::time::Duration;
 use tokio::process::{Child, Command};
 use tokio::time::Instant;
 
-use super::configuration::Configuration;
 use super::fault::{Fault, FaultKind};
-use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};
+use super::host::describe_exit;
 use super::report::Report;
-use super::rng::WorkloadRng;
-use super::runner::{Runner, random_sleep};
+use super::rng::{WorkloadRng, random_sleep};
 use super::workload::WorkloadControl;
-use super::{RoundFailure, TortureError, remove};
+use super::{RoundFailure, TortureError};
 
-/// The workload of a round stops after this many operations. Otherwise a slow backup would let the data grow, and make
-/// the next one slower still.
-const OPERATIONS_MAX: u64 = 500;
 const BACKUP_DIR: &str = "backups";
+
+/// Where a backup is written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Target {
+    Directory,
+    Archive,
+}
 
 /// Runs the backup commands for one data directory.
 pub(super) struct Backups {
-    binary: PathBuf,
+    pub(super) binary: PathBuf,
     data: PathBuf,
     /// The directory for the backups and the restored data.
-    dir: PathBuf,
+    pub(super) dir: PathBuf,
     /// The duration of the last backup, used to time the interruption of the next one.
     duration: Duration,
     /// Whether the backup directory has a complete backup.
@@ -48,7 +50,8 @@ impl Backups {
     }
 
     /// Returns the command that takes a backup, and the path of the result.
-    fn backup_command(&self, is_archive: bool) -> Result<(Command, PathBuf), TortureError> {
+    fn backup_command(&self, target: Target) -> Result<(Command, PathBuf), TortureError> {
+        let is_archive = target == Target::Archive;
         let mut command = self.command(&["backup".as_ref(), "--data-dir".as_ref(), self.data.as_ref()]);
         let path = self.dir.join(if is_archive { "backup.tar" } else { BACKUP_DIR });
         if is_archive {
@@ -61,7 +64,8 @@ impl Backups {
 
     /// Starts a backup to the backup directory.
     pub(super) fn spawn(&self) -> Result<Child, TortureError> {
-        self.backup_command(false)?.0.spawn().map_err(TortureError::io("start", &self.binary))
+        let (mut command, _) = self.backup_command(Target::Directory)?;
+        command.spawn().map_err(TortureError::io("start", &self.binary))
     }
 
     /// Ends a backup whose broker has crashed, and checks the backup directory.
@@ -72,13 +76,18 @@ impl Backups {
     }
 
     /// Checks that every backup that is listed as complete is intact.
-    async fn verify(&self) -> Result<(), RoundFailure> {
+    pub(super) async fn verify(&self) -> Result<(), RoundFailure> {
         run(self.command(&["verify".as_ref(), self.dir.join(BACKUP_DIR).as_ref()])).await
+    }
+
+    /// Restores `backup` to the new data directory `data`.
+    pub(super) async fn restore(&self, backup: &Path, data: &Path) -> Result<(), RoundFailure> {
+        run(self.command(&["restore".as_ref(), backup.as_ref(), data.as_ref()])).await
     }
 
     /// Takes a backup at a random moment of the workload, and returns its path. Some backups follow one that was
     /// killed.
-    async fn take(
+    pub(super) async fn take(
         &mut self,
         control: &WorkloadControl,
         rng: &mut WorkloadRng,
@@ -91,9 +100,10 @@ impl Backups {
             report.record_crash_point("backup killed");
         }
         control.answered(40 + rng.below(120)).await;
+
         // The first backup goes to the directory, so that there is always one to verify.
         let is_archive = self.duration > Duration::ZERO && rng.one_in(4);
-        let (command, path) = self.backup_command(is_archive)?;
+        let (command, path) = self.backup_command(if is_archive { Target::Archive } else { Target::Directory })?;
         random_sleep(rng, Duration::from_millis(5)).await;
         control.keep_mark();
         let began = Instant::now();
@@ -115,41 +125,4 @@ async fn run(mut command: Command) -> Result<(), RoundFailure> {
     }
     let detail = format!("{}: {}", describe_exit(output.status), String::from_utf8_lossy(&output.stderr).trim());
     Err(Fault::new(FaultKind::Answer, format!("streamkeeper {name}"), detail).into())
-}
-
-impl Runner {
-    /// Takes a backup under load and kills the broker. Then checks a second broker that runs on the restored backup.
-    pub(super) async fn back_up(&mut self, server: BrokerProcess, report: &mut Report) -> Result<(), RoundFailure> {
-        let (control, address) = (WorkloadControl::new(), server.address.clone());
-        let take = async {
-            let result = self.backups.take(&control, &mut self.rng, report).await;
-            server.kill().await;
-            result
-        };
-        let limit = async {
-            control.answered(OPERATIONS_MAX).await;
-            control.stop();
-        };
-        let (work_result, backup, ()) = tokio::join!(self.workload.work(&address, &control), take, limit);
-        work_result?;
-        let backup = backup?;
-        self.after_crash(false)?;
-        let backups = &self.backups;
-        backups.verify().await?;
-        let data = backups.dir.join("restored");
-        run(backups.command(&["restore".as_ref(), backup.as_ref(), data.as_ref()])).await?;
-        let command = BrokerCommand::Own(backups.binary.clone());
-        let host = Host {
-            command,
-            data,
-            log: backups.dir.join("restored.log"),
-            shim: None,
-            registry_port: self.host.registry_port,
-        };
-        let restored = host.start(&Configuration::default()).await?;
-        self.workload.set_registry(&restored.registry_address);
-        self.workload.check_backup(&restored.address).await?;
-        restored.kill().await;
-        Ok(remove(&host.data)?)
-    }
 }

@@ -74,6 +74,13 @@ impl Variation {
     }
 }
 
+/// Which startup on a data directory a configuration is for.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Startup {
+    First,
+    Later,
+}
+
 /// How our own broker is started once.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the features are independent")]
@@ -115,7 +122,8 @@ impl Default for Configuration {
 
 impl Configuration {
     /// Draws a configuration. The first one for a data directory lets every client begin, and keeps their topics.
-    pub(super) fn draw(rng: &mut WorkloadRng, mode: Mode, variation: Variation, is_first: bool) -> Self {
+    pub(super) fn draw(rng: &mut WorkloadRng, mode: Mode, variation: Variation, startup: Startup) -> Self {
+        let is_first = startup == Startup::First;
         // The first startup shows whether the broker loads the shim, so no shell may load it instead.
         let has_ulimit = Os::CURRENT == Os::Linux && Path::new(SHELL).exists() && !is_first;
         // The allocator of the static binary reserves more address space than any small limit allows.
@@ -207,7 +215,7 @@ mod tests {
         let mut pairs = BTreeSet::new();
         for _ in 0..1_000 {
             let variation = Variation::draw(&mut rng);
-            let configuration = Configuration::draw(&mut rng, Mode::Power, variation, false);
+            let configuration = Configuration::draw(&mut rng, Mode::Power, variation, Startup::Later);
             let settings = configuration.settings.iter().map(|(name, value)| ((*name).to_owned(), value.clone()));
             Config::from_sources(&[], &settings.collect::<Vec<_>>()).unwrap();
             let features = [configuration.features(), variation.features()].concat();

@@ -31,7 +31,7 @@ impl CrashableServer {
     ) -> Result<Self, TortureError> {
         let data = dir.join("data");
         std::fs::create_dir_all(&data).map_err(TortureError::io("create", &data))?;
-        let library = can_lose_power.then(|| shim::compile(dir)).transpose()?;
+        let library = if can_lose_power { Some(shim::compile(dir)?) } else { None };
         let shim = library.as_ref().map(|library| Shim::new(library, &dir.join("machine"), &data)).transpose()?;
         let command = BrokerCommand::External { command: command.to_owned(), port, spare_port };
         let host = Host { command, data, log: dir.join("server.log"), shim, registry_port: None };

@@ -11,7 +11,7 @@ use super::configuration::MIN_FREE_BYTES;
 use super::fault::{Fault, FaultKind};
 use super::host::{BrokerProcess, describe_exit};
 use super::report::Report;
-use super::runner::{FATAL_ERROR_TIMEOUT, Runner};
+use super::runner::{DiskState, FATAL_ERROR_TIMEOUT, Runner};
 use super::workload::WorkloadControl;
 
 /// The maximum free space at the start of a round, on top of `disk.free.min.bytes` if that is set.
@@ -41,6 +41,7 @@ impl Runner {
         let min_free_bytes = if self.configuration.has_min_free { MIN_FREE_BYTES } else { 0 };
         let free_bytes = min_free_bytes + self.rng.below(FREE_BYTES_MAX);
         self.host.set_free_bytes(Some(free_bytes))?;
+
         // Run the workload until the disk is full.
         let control = WorkloadControl::new();
         control.allow_refusals();
@@ -49,7 +50,9 @@ impl Runner {
             control.wait_after_first_stop(OPERATIONS_WHILE_FULL).await;
             control.stop();
         };
-        tokio::join!(self.workload.work(&server.address, &control), watch).0?;
+        let (worked, ()) = tokio::join!(self.workload.work(&server.address, &control), watch);
+        worked?;
+
         if let Some(status) = self.wait_for_fatal_error(&mut server).await {
             report.record_crash_point("ended");
             self.check_exit_status(status)?;
@@ -64,7 +67,7 @@ impl Runner {
             }
             server.kill().await;
         }
-        self.after_crash(true)?;
+        self.after_crash(DiskState::Failed)?;
         self.host.set_free_bytes(None)?;
         Ok(())
     }
@@ -115,12 +118,14 @@ impl Runner {
             let _ = tokio::time::timeout(RECOVERY_TIMEOUT, progress).await;
             control.stop();
         };
-        tokio::join!(self.workload.work(&server.address, &control), watch).0?;
+        let (worked, ()) = tokio::join!(self.workload.work(&server.address, &control), watch);
+        worked?;
+
         if control.has_lost_connection() {
-            let ending = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await.map_or_else(
-                || "a client lost its connection".to_owned(),
-                |status| format!("the broker exited with {}", describe_exit(status)),
-            );
+            let ending = match server.wait_for_exit(FATAL_ERROR_TIMEOUT).await {
+                Some(status) => format!("the broker exited with {}", describe_exit(status)),
+                None => "a client lost its connection".to_owned(),
+            };
             let detail = format!("{ending}; last log line: {}", self.host.last_log_line());
             return Err(Fault::new(FaultKind::End, PLACE, detail).into());
         }

@@ -57,10 +57,11 @@ pub struct Fault {
 impl Fault {
     /// Creates a violation that affects one change. A long `detail` is truncated.
     pub fn new(kind: FaultKind, place: impl Into<String>, detail: impl Into<String>) -> Self {
-        let detail: String = detail.into();
-        let truncate_at = detail.char_indices().nth(DETAIL_CHARS_MAX).map(|(at, _)| at);
-        let detail =
-            truncate_at.and_then(|at| detail.get(..at)).map_or_else(|| detail.clone(), |start| format!("{start} …"));
+        let mut detail: String = detail.into();
+        if let Some((end, _)) = detail.char_indices().nth(DETAIL_CHARS_MAX) {
+            detail.truncate(end);
+            detail.push_str(" …");
+        }
         Self { kind, place: place.into(), changes: 1, detail }
     }
 

@@ -61,7 +61,9 @@ impl BrokerCommand {
 /// Finds three free ports. If another process takes one before the broker binds it, the broker fails to start.
 fn free_ports() -> io::Result<[u16; 3]> {
     let bind = || TcpListener::bind("127.0.0.1:0");
-    let (first, second, third) = (bind()?, bind()?, bind()?);
+    let first = bind()?;
+    let second = bind()?;
+    let third = bind()?;
     Ok([first.local_addr()?.port(), second.local_addr()?.port(), third.local_addr()?.port()])
 }
 
@@ -113,7 +115,7 @@ impl Host {
 
     /// Starts the broker without waiting for it to be ready.
     pub(super) fn launch(&self, configuration: &Configuration) -> Result<BrokerProcess, TortureError> {
-        let registry_port = self.registry_port.filter(|_| configuration.has_registry);
+        let registry_port = if configuration.has_registry { self.registry_port } else { None };
         let registry = registry_port.map(|port| format!("127.0.0.1:{port}"));
         let log = File::options().create(true).append(true).open(&self.log);
         let mut log = log.map_err(TortureError::io("open", &self.log))?;
@@ -132,6 +134,7 @@ impl Host {
             }
         };
         command.envs(self.shim.iter().flat_map(Shim::environment));
+
         let spawned = ProcessGroup::spawn(command.stderr(log).kill_on_drop(true));
         let (mut child, group) = spawned.map_err(TortureError::io("start", Path::new("the broker")))?;
         let stdin = child.stdin.take();
@@ -196,7 +199,8 @@ impl Host {
     pub(super) fn logged_error(&self) -> Option<String> {
         let log = self.read_log();
         let (_, last_run) = log.rsplit_once(START_LINE)?;
-        last_run.lines().find_map(|line| Some(line.split_once(" ERROR ")?.1.to_owned()))
+        let (_, error) = last_run.lines().find_map(|line| line.split_once(" ERROR "))?;
+        Some(error.to_owned())
     }
 
     /// The first panic in the log whose location begins with `prefix`, with its message.
@@ -204,7 +208,7 @@ impl Host {
         let log = self.read_log();
         let marker = format!("panicked at {prefix}");
         let lines: Vec<&str> = log.lines().skip_while(|line| !line.contains(&marker)).take(2).collect();
-        (!lines.is_empty()).then(|| lines.join(" "))
+        if lines.is_empty() { None } else { Some(lines.join(" ")) }
     }
 
     fn startup_violation(&self, reason: &str) -> Fault {

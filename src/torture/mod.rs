@@ -9,6 +9,7 @@
 //! selects what is injected.
 
 mod backup;
+mod backup_round;
 mod clients;
 mod configuration;
 mod crashable;
@@ -209,6 +210,7 @@ pub(crate) async fn run_with(
         Mode::Power | Mode::DiskFull => Some(shim::compile(root.path())?),
         Mode::Kill | Mode::Open => None,
     };
+
     let mut seed = plan.seed;
     while report.rounds < plan.rounds && (report.is_good() || plan.keeps_going) {
         let dir = root.path().join(seed.to_string());
@@ -234,8 +236,12 @@ pub(crate) async fn run_with(
                     refusal.detail = format!("{}; the broker logged: {error}", refusal.detail);
                 }
                 // Keep only the first failing directory for debugging.
-                let kept_dir =
-                    if report.is_good() { Some(keep(&dir, &plan.dir)?) } else { remove(&dir).map(|()| None)? };
+                let kept_dir = if report.is_good() {
+                    Some(keep(&dir, &plan.dir)?)
+                } else {
+                    remove(&dir)?;
+                    None
+                };
                 report.repeat_command.get_or_insert_with(|| repeat_command(plan, roles, mode, seed));
                 report.record_violations(violations, seed, kept_dir);
             }

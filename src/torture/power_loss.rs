@@ -53,13 +53,13 @@ fn file_id(metadata: &Metadata) -> String {
 }
 
 fn entries(dir: &Path) -> io::Result<Vec<Entry>> {
-    let entry = |entry: io::Result<fs::DirEntry>| {
+    let mut entries = Vec::new();
+    for entry in fs::read_dir(dir)? {
         let entry = entry?;
         let metadata = entry.metadata()?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        Ok(Entry { id: file_id(&metadata), is_dir: metadata.is_dir(), name })
-    };
-    let mut entries = fs::read_dir(dir)?.map(entry).collect::<io::Result<Vec<_>>>()?;
+        entries.push(Entry { id: file_id(&metadata), is_dir: metadata.is_dir(), name });
+    }
     // Sort the entries, so that the same seed makes the same choices whatever the file system's listing order.
     entries.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(entries)
@@ -114,7 +114,9 @@ impl PowerLoss<'_> {
         };
         let entry = |line: &str| {
             let mut fields = line.splitn(3, ' ');
-            let (id, kind, name) = (fields.next()?, fields.next()?, fields.next()?);
+            let id = fields.next()?;
+            let kind = fields.next()?;
+            let name = fields.next()?;
             Some(Entry { id: id.to_owned(), is_dir: kind == "d", name: name.to_owned() })
         };
         let mut entries: Vec<Entry> = text.lines().filter_map(entry).collect();
@@ -131,12 +133,13 @@ impl PowerLoss<'_> {
         };
         let current = if_linked.unwrap_or_else(|| before.clone());
         let len = if self.rng.percent(self.survival_percent) { current.len() } else { before.len() };
+
         let file = File::create_new(to)?;
         file.set_len(u64::try_from(len).unwrap_or(u64::MAX))?;
         for start in (0..len).step_by(DISK_PAGE_BYTES) {
             let end = len.min(start + DISK_PAGE_BYTES);
-            let (old, new) = (before.get(start..end.min(before.len())), current.get(start..end.min(current.len())));
-            let (old, new) = (old.unwrap_or_default(), new.unwrap_or_default());
+            let old = before.get(start..end.min(before.len())).unwrap_or_default();
+            let new = current.get(start..end.min(current.len())).unwrap_or_default();
             let page = if old != new && self.rng.percent(self.survival_percent) { new } else { old };
             // Skip all-zero pages. They become holes, which read as zeros.
             if page.iter().any(|byte| *byte != 0) {
@@ -161,7 +164,8 @@ mod tests {
     /// Creates a directory with synced files and later unsynced changes. Returns its path, the shim's `synced` path and
     /// the synced contents.
     fn dir_with_unsynced_changes(dir: &Path) -> (PathBuf, PathBuf, BTreeMap<String, Vec<u8>>) {
-        let (data, synced) = (dir.join("data"), dir.join("synced"));
+        let data = dir.join("data");
+        let synced = dir.join("synced");
         fs::create_dir_all(data.join("logs")).unwrap();
         fs::create_dir(&synced).unwrap();
         fs::write(data.join("renamed"), vec![1; 3 * DISK_PAGE_BYTES]).unwrap();

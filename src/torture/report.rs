@@ -135,8 +135,8 @@ impl Display for Report {
         if self.refused > 0 {
             writeln!(out, "  rejected  {} requests with a retriable error", self.refused)?;
         }
-        let (starts, median, slowest) = (self.starts, self.median_start_ms, self.slowest_start_ms);
-        writeln!(out, "  startups  {starts}, median {median} ms, max {slowest} ms")?;
+        let Self { starts, median_start_ms, slowest_start_ms, .. } = self;
+        writeln!(out, "  startups  {starts}, median {median_start_ms} ms, max {slowest_start_ms} ms")?;
         if self.is_good() {
             writeln!(out, "No acknowledged write was lost or partially applied.")?;
             if self.rollbacks > 0 {
@@ -157,7 +157,7 @@ impl Display for Report {
         if let Some(command) = &self.repeat_command {
             writeln!(out, "  to repeat the first failure: {command}")?;
         }
-        let (bad, rounds, lost) = (self.bad_rounds, self.rounds, self.lost_changes);
-        writeln!(out, "FAILED in {bad} of {rounds} rounds; {lost} acknowledged changes were lost.")
+        let Self { bad_rounds, rounds, lost_changes, .. } = self;
+        writeln!(out, "FAILED in {bad_rounds} of {rounds} rounds; {lost_changes} acknowledged changes were lost.")
     }
 }

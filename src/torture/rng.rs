@@ -1,5 +1,7 @@
 //! The seeded random number generator that makes a run's choices reproducible.
 
+use std::time::Duration;
+
 use rand_xoshiro::Xoshiro256PlusPlus;
 use rand_xoshiro::rand_core::{Rng as _, SeedableRng};
 
@@ -58,4 +60,10 @@ impl WorkloadRng {
         }
         subset
     }
+}
+
+/// Sleeps for a random duration of up to `within`.
+pub(super) async fn random_sleep(rng: &mut WorkloadRng, within: Duration) {
+    let within_us = u64::try_from(within.as_micros()).unwrap_or(u64::MAX).max(1);
+    tokio::time::sleep(Duration::from_micros(rng.below(within_us))).await;
 }

@@ -5,11 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::backup::Backups;
-use super::configuration::{Configuration, Variation};
+use super::configuration::{Configuration, Startup, Variation};
 use super::fault::{Fault, FaultKind};
 use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};
 use super::report::Report;
-use super::rng::WorkloadRng;
+use super::rng::{WorkloadRng, random_sleep};
 use super::shim::{Shim, ShimLibrary};
 use super::workload::{Workload, WorkloadControl};
 use super::{Mode, Plan, Role, RoundFailure, Scenario, TortureError};
@@ -42,6 +42,13 @@ pub(super) struct Runner {
     pub(super) ready_after: Duration,
     /// A copy of the data directory as the last crash left it, for debugging.
     crash_copy: PathBuf,
+}
+
+/// Whether a write or an fsync has failed before a crash.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DiskState {
+    Healthy,
+    Failed,
 }
 
 /// What the broker is doing when it is killed.
@@ -178,18 +185,18 @@ impl Runner {
     }
 
     pub(super) fn draw_configuration(&mut self) -> Configuration {
-        self.draw(false)
+        self.draw(Startup::Later)
     }
 
-    fn draw(&mut self, is_first: bool) -> Configuration {
+    fn draw(&mut self, startup: Startup) -> Configuration {
         if !self.host.command.is_own() {
             return Configuration::default();
         }
-        Configuration::draw(&mut self.rng, self.mode, self.variation, is_first)
+        Configuration::draw(&mut self.rng, self.mode, self.variation, startup)
     }
 
     async fn start_first(&mut self, report: &mut Report) -> Result<BrokerProcess, RoundFailure> {
-        let configuration = self.draw(true);
+        let configuration = self.draw(Startup::First);
         self.start(configuration, report).await
     }
 
@@ -229,7 +236,7 @@ impl Runner {
         if self.configuration.is_relaxed {
             control.keep_mark();
         }
-        let backup = self.configuration.has_backup.then(|| self.backups.spawn()).transpose()?;
+        let backup = if self.configuration.has_backup { Some(self.backups.spawn()?) } else { None };
         let address = running.address.clone();
         let crash = kill_at(running, crash_point, &control, &mut self.rng, &self.host);
         let (work_result, crash_result) = tokio::join!(self.workload.work(&address, &control), crash);
@@ -238,17 +245,20 @@ impl Runner {
         if let Some(backup) = backup {
             self.backups.finish(backup).await?;
         }
-        let has_lost_power = self.after_crash(crash_point == CrashPoint::Failing)?;
+
+        let disk = if crash_point == CrashPoint::Failing { DiskState::Failed } else { DiskState::Healthy };
+        let has_lost_power = self.after_crash(disk)?;
         self.may_have_lost_writes =
             has_lost_power && self.configuration.is_relaxed && crash_point != CrashPoint::Stopped;
         report.record_crash_point(crash_point.name());
+
         for _ in 0..startup_crashes {
             let configuration = self.draw_configuration();
             self.host.set_free_bytes(configuration.free_bytes)?;
             let starting = self.host.launch(&configuration)?;
             random_sleep(&mut self.rng, self.ready_after.mul_f64(1.2)).await;
             starting.kill().await;
-            self.after_crash(false)?;
+            self.after_crash(DiskState::Healthy)?;
         }
         Ok(())
     }
@@ -256,7 +266,7 @@ impl Runner {
     /// Runs after the broker was killed: checks for a panic, simulates a power loss if the shim is loaded, and saves a
     /// copy of the data directory. After a disk error the power loss is usually skipped, so that the next broker must
     /// rewrite data that is in the page cache but not on disk. Returns whether the power was lost.
-    pub(super) fn after_crash(&mut self, had_disk_error: bool) -> Result<bool, RoundFailure> {
+    pub(super) fn after_crash(&mut self, disk: DiskState) -> Result<bool, RoundFailure> {
         // On a full disk, only panics in this crate count, not those in its dependencies.
         let location_prefix = if self.mode == Mode::DiskFull { "src/" } else { "" };
         if self.host.command.is_own()
@@ -264,11 +274,12 @@ impl Runner {
         {
             return Err(Fault::new(FaultKind::End, "a broker thread", panic).into());
         }
+
         let mut has_lost_power = false;
         if let Some(shim) = &self.host.shim {
             shim.clear_sync_failure()?;
             has_lost_power = match self.mode {
-                Mode::Power if !had_disk_error => true,
+                Mode::Power if disk == DiskState::Healthy => true,
                 // A disk-full round may restart the broker first, so the test could not know what is durable.
                 Mode::DiskFull if self.configuration.is_relaxed => false,
                 _ => self.rng.one_in(3),
@@ -303,6 +314,7 @@ async fn kill_at(
             None => Ok(()),
         };
     }
+
     match crash_point {
         CrashPoint::Working | CrashPoint::Starting => random_sleep(rng, Duration::from_millis(5)).await,
         CrashPoint::Idle => {
@@ -325,23 +337,20 @@ async fn kill_at(
         }
         CrashPoint::Failing => {
             control.allow_refusals();
-            host.shim.as_ref().map_or(Ok(()), Shim::fail_next_sync)?;
+            if let Some(shim) = &host.shim {
+                shim.fail_next_sync()?;
+            }
             // If the broker cannot continue safely after the failed fsync, it exits. Otherwise it may keep running.
             server.wait_for_exit(FATAL_ERROR_TIMEOUT).await;
         }
     }
+
     let is_healthy = matches!(crash_point, CrashPoint::Working | CrashPoint::Starting | CrashPoint::Idle);
     if is_healthy && let Some(status) = server.wait_for_exit(Duration::ZERO).await {
         return exit_violation("under load", status);
     }
     server.kill().await;
     Ok(())
-}
-
-/// Sleeps for a random duration of up to `within`.
-pub(super) async fn random_sleep(rng: &mut WorkloadRng, within: Duration) {
-    let within_us = u64::try_from(within.as_micros()).unwrap_or(u64::MAX).max(1);
-    tokio::time::sleep(Duration::from_micros(rng.below(within_us))).await;
 }
 
 /// Copies a directory recursively, replacing `to` if it exists.

@@ -162,6 +162,12 @@ impl WorkloadControl {
         self.progress.send_modify(|progress| progress.has_lost_connection = true);
     }
 
+    fn record_stop(&self) {
+        self.progress.send_modify(|progress| {
+            progress.first_stop_at.get_or_insert(progress.completed);
+        });
+    }
+
     async fn wait(&self, is_reached: impl Fn(&Progress) -> bool) -> bool {
         let mut progress = self.progress.subscribe();
         let reached = progress.wait_for(|progress| progress.is_finished || is_reached(progress)).await;
@@ -187,7 +193,8 @@ impl Workload {
     }
 
     pub(super) fn with_roles(roles: &[Role], variation: Variation, rng: &mut WorkloadRng) -> Self {
-        let (base_timestamp, mut clients) = (Clock::system().now(), Vec::new());
+        let base_timestamp = Clock::system().now();
+        let mut clients = Vec::new();
         for role in roles {
             let workers = role.workers(variation, base_timestamp, rng).into_iter();
             clients.extend(workers.map(|worker| WorkloadClient {
@@ -266,11 +273,8 @@ impl Workload {
     /// Checks a broker that runs on the backup that began during the last call of [`Workload::work`].
     pub(super) async fn check_backup(&self, address: &str) -> Result<(), Vec<Fault>> {
         let checks = self.clients.iter().map(|client| async {
-            let check = async {
-                let Err(error) = client.worker.check_backup(&mut connect(address).await?).await else { return Ok(()) };
-                wait_or_fail(error, client.role.name(), Instant::now()).await
-            };
-            check.await.err().map(|violation| Fault { place: format!("backup of {}", violation.place), ..violation })
+            let violation = client.check_backup(address).await.err()?;
+            Some(Fault { place: format!("backup of {}", violation.place), ..violation })
         });
         fail_if_any(join_all(checks).await)
     }
@@ -284,9 +288,7 @@ impl Workload {
         control.progress.send_modify(|progress| progress.clients_waiting = Some(client_count));
         let work = self.served_clients().map(|client| async move {
             let violation = client.work(address, control).await;
-            control
-                .progress
-                .send_modify(|progress| progress.first_stop_at = progress.first_stop_at.or(Some(progress.completed)));
+            control.record_stop();
             violation
         });
         let violations = join_all(work).await;
@@ -361,6 +363,14 @@ impl WorkloadClient {
         None
     }
 
+    async fn check_backup(&self, address: &str) -> Result<(), Fault> {
+        let mut broker = connect(address).await?;
+        match self.worker.check_backup(&mut broker).await {
+            Ok(()) => Ok(()),
+            Err(error) => wait_or_fail(error, self.role.name(), Instant::now()).await,
+        }
+    }
+
     async fn work(&mut self, address: &str, control: &WorkloadControl) -> Option<Fault> {
         self.has_progressed = false;
         let Ok(mut broker) = Client::connect(address).await else {
@@ -400,10 +410,13 @@ impl WorkloadClient {
 
     fn count_operation(&mut self, control: &WorkloadControl) {
         self.completed += 1;
-        let is_first = !std::mem::replace(&mut self.has_progressed, true);
+        let is_first = !self.has_progressed;
+        self.has_progressed = true;
         control.progress.send_modify(|progress| {
             progress.completed += 1;
-            progress.clients_waiting = progress.clients_waiting.map(|count| count - usize::from(is_first));
+            if is_first && let Some(count) = &mut progress.clients_waiting {
+                *count -= 1;
+            }
         });
     }
 }

@@ -90,8 +90,12 @@ impl Admin {
         });
         let response = self.send_to_any(&request).await?;
         check(response.error_code, response.error_message.as_deref(), || Subject::Request("DescribeAcls"))?;
-        let resources = response.resources.iter();
-        Ok(resources.flat_map(|resource| resource.acls.iter().map(move |acl| read_acl!(resource, acl))).collect())
+
+        let mut acls = Vec::new();
+        for resource in &response.resources {
+            acls.extend(resource.acls.iter().map(|acl| read_acl!(resource, acl)));
+        }
+        Ok(acls)
     }
 
     /// Creates ACLs on one resource pattern. Returns the first error, even if the other ACLs were created.

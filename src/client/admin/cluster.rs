@@ -15,6 +15,7 @@ use super::error::{Subject, check};
 use super::{AdminError, AdminOptions, ByGroup, Node};
 use crate::client::{ClientError, Security};
 use crate::protocol::messages::find_coordinator_response::Coordinator;
+use crate::protocol::messages::metadata_response::MetadataResponseBroker;
 use crate::protocol::messages::{FindCoordinatorRequest, MetadataRequest, MetadataResponse};
 use crate::protocol::{Exchange, StrBytes, message};
 use crate::types::ErrorCode;
@@ -60,6 +61,25 @@ impl Versions {
     pub(super) const SINGLE: Self = Self { max: i16::MAX, batched_from: i16::MAX };
 }
 
+/// The result of one of the requests that [`Cluster::send_to_all`] has sent.
+pub(super) struct NodeResponse<K, A> {
+    pub(super) node_id: i32,
+    /// The groups or partitions that the request covers.
+    pub(super) items: K,
+    pub(super) result: Result<A, AdminError>,
+}
+
+/// The responses of brokers, or the reason why a request could not be built.
+type Responses<K, A> = Result<Vec<NodeResponse<K, A>>, AdminError>;
+
+/// The outcome of the requests to one broker.
+struct NodeOutcome<K, A> {
+    node_id: i32,
+    /// The connection, if it is still usable.
+    connection: Option<BrokerConnection>,
+    responses: Responses<K, A>,
+}
+
 impl Cluster {
     pub(super) fn new(bootstrap: Vec<String>, options: AdminOptions, security: Security) -> Self {
         let deadline = Retries::new(&options).deadline();
@@ -103,6 +123,11 @@ impl Cluster {
         self.deadline.saturating_duration_since(Instant::now()).min(self.options.request_timeout)
     }
 
+    /// The configured request timeout, for the requests that pass one to the broker.
+    pub(super) fn request_timeout_ms(&self) -> i32 {
+        i32::try_from(self.options.request_timeout.as_millis()).unwrap_or(i32::MAX)
+    }
+
     /// The cached brokers, by node id.
     pub(super) fn nodes(&self) -> &BTreeMap<i32, Node> {
         &self.nodes
@@ -110,8 +135,10 @@ impl Cluster {
 
     /// The controller's node id, or that of any broker if the controller is unknown.
     pub(super) fn controller(&self) -> Option<i32> {
-        let controller = self.nodes.contains_key(&self.controller).then_some(self.controller);
-        controller.or_else(|| self.nodes.keys().next().copied())
+        if self.nodes.contains_key(&self.controller) {
+            return Some(self.controller);
+        }
+        self.nodes.keys().next().copied()
     }
 
     /// Sends a `Metadata` request and updates the cached brokers.
@@ -124,12 +151,7 @@ impl Cluster {
             self.coordinators.clear();
         }
         check(response.error_code, None, || Subject::Request("Metadata"))?;
-        let node = |broker: &crate::protocol::messages::metadata_response::MetadataResponseBroker| Node {
-            id: broker.node_id,
-            host: broker.host.to_string(),
-            port: broker.port,
-            rack: broker.rack.as_ref().map(ToString::to_string),
-        };
+
         let nodes: BTreeMap<i32, Node> = response.brokers.iter().map(|broker| (broker.node_id, node(broker))).collect();
         self.connections.retain(|id, _| self.nodes.get(id).map(Node::address) == nodes.get(id).map(Node::address));
         self.nodes = nodes;
@@ -155,10 +177,7 @@ impl Cluster {
             Some(open) => open,
             None => self.open(node_id).await?,
         };
-        let response = match connection.version::<R>(max_version) {
-            Ok(version) => connection.send(&build(version), version, timeout).await,
-            Err(error) => Err(error),
-        };
+        let response = connection.send_newest(max_version, build, timeout).await;
         if matches!(response, Err(AdminError::Connection { .. })) {
             self.last_failed = Some(node_id);
         } else {
@@ -177,59 +196,68 @@ impl Cluster {
         items: BTreeMap<i32, K>,
         max_version: i16,
         build: impl Fn(K, i16) -> Result<Vec<(K, R)>, AdminError>,
-    ) -> Result<Vec<(i32, K, Result<R::Answer, AdminError>)>, AdminError> {
+    ) -> Responses<K, R::Answer> {
         let targets: Vec<_> = items.into_iter().map(|(id, items)| (id, items, self.connections.remove(&id))).collect();
-        let (this, build) = (&*self, &build);
-        let sends = targets.into_iter().map(|(id, items, connection)| async move {
+        let this = &*self;
+        let build = &build;
+        let sends = targets.into_iter().map(|(node_id, items, connection)| async move {
             let opened = match connection {
                 Some(connection) => Ok(connection),
-                None => this.open(id).await,
+                None => this.open(node_id).await,
             };
             match opened {
-                Ok(connection) => (id, this.send_over(connection, items, max_version, build).await),
-                Err(error) => (id, (None, Ok(vec![(items, Err(error))]))),
+                Ok(connection) => this.send_over(node_id, connection, items, max_version, build).await,
+                Err(error) => {
+                    let responses = Ok(vec![NodeResponse { node_id, items, result: Err(error) }]);
+                    NodeOutcome { node_id, connection: None, responses }
+                }
             }
         });
         let outcomes: Vec<_> = futures_util::stream::iter(sends).buffered(CONCURRENT_BROKERS_MAX).collect().await;
-        let mut responses = Vec::new();
+
+        let mut all_responses = Vec::new();
         let mut failure = None;
-        for (id, (connection, result)) in outcomes {
-            match connection {
-                Some(connection) => drop(self.connections.insert(id, connection)),
-                None => self.last_failed = Some(id),
+        for NodeOutcome { node_id, connection, responses } in outcomes {
+            if let Some(connection) = connection {
+                self.connections.insert(node_id, connection);
+            } else {
+                self.last_failed = Some(node_id);
             }
-            match result {
-                Ok(result) => responses.extend(result.into_iter().map(|(items, response)| (id, items, response))),
+            match responses {
+                Ok(responses) => all_responses.extend(responses),
                 Err(error) => failure = Some(error),
             }
         }
-        failure.map_or(Ok(responses), Err)
+        failure.map_or(Ok(all_responses), Err)
     }
 
-    /// Sends the requests for one broker. Also returns the connection if it is still usable.
+    /// Sends the requests for one broker. After an error, the remaining requests get that error without being sent.
     async fn send_over<R: Exchange, K>(
         &self,
+        node_id: i32,
         mut connection: BrokerConnection,
         items: K,
         max_version: i16,
         build: &impl Fn(K, i16) -> Result<Vec<(K, R)>, AdminError>,
-    ) -> (Option<BrokerConnection>, Result<Vec<(K, Result<R::Answer, AdminError>)>, AdminError>) {
+    ) -> NodeOutcome<K, R::Answer> {
         let requests = connection.version::<R>(max_version).and_then(|version| Ok((version, build(items, version)?)));
         let (version, requests) = match requests {
             Ok(requests) => requests,
-            Err(error) => return (Some(connection), Err(error)),
+            Err(error) => return NodeOutcome { node_id, connection: Some(connection), responses: Err(error) },
         };
+
         let mut responses = Vec::new();
         let mut first_error = None;
         for (items, request) in requests {
-            let response = match &first_error {
+            let result = match &first_error {
                 None => connection.send(&request, version, self.request_timeout()).await,
                 Some(error) => Err(AdminError::clone(error)),
             };
-            first_error = response.as_ref().err().cloned();
-            responses.push((items, response));
+            first_error = result.as_ref().err().cloned();
+            responses.push(NodeResponse { node_id, items, result });
         }
-        (first_error.is_none().then_some(connection), Ok(responses))
+        let connection = if first_error.is_none() { Some(connection) } else { None };
+        NodeOutcome { node_id, connection, responses: Ok(responses) }
     }
 
     async fn open(&self, node_id: i32) -> Result<BrokerConnection, AdminError> {
@@ -256,14 +284,11 @@ impl Cluster {
             }
         }
         for address in &self.bootstrap {
-            let result =
-                match BrokerConnection::open(address, &self.options, &self.security, self.request_timeout()).await {
-                    Ok(mut connection) => match connection.version::<R>(max_version) {
-                        Ok(version) => connection.send(&build(version), version, self.request_timeout()).await,
-                        Err(error) => Err(error),
-                    },
-                    Err(error) => Err(error),
-                };
+            let opened = BrokerConnection::open(address, &self.options, &self.security, self.request_timeout()).await;
+            let result = match opened {
+                Ok(mut connection) => connection.send_newest(max_version, &build, self.request_timeout()).await,
+                Err(error) => Err(error),
+            };
             match result {
                 Err(error @ AdminError::Connection { .. }) if !self.request_timeout().is_zero() => last_error = error,
                 result => return result,
@@ -290,6 +315,7 @@ impl Cluster {
         while !pending.is_empty() {
             let mut last_error = self.find_coordinators(&pending, &mut done).await?;
             pending.retain(|id| !done.contains_key(id));
+
             let requests = |ids: Vec<String>, version| {
                 let groups_per_request = if version < versions.batched_from { 1 } else { GROUPS_PER_REQUEST_MAX };
                 let request = |ids: &[String]| {
@@ -299,9 +325,10 @@ impl Cluster {
                 Ok(ids.chunks(groups_per_request).map(request).collect())
             };
             let by_node = self.by_coordinator(&pending);
-            for (node_id, ids, response) in self.send_to_all(by_node, versions.max, requests).await? {
+            let responses = self.send_to_all(by_node, versions.max, requests).await?;
+            for NodeResponse { node_id, items: ids, result } in responses {
                 let node = self.nodes.get(&node_id).ok_or_else(|| unknown_node(node_id));
-                let results = match response.and_then(|response| Ok(read(&response, node?, &ids))) {
+                let results = match result.and_then(|response| Ok(read(&response, node?, &ids))) {
                     Ok(results) => fill_missing(&ids, results),
                     Err(error) if error.is_retriable() => {
                         for id in &ids {
@@ -318,10 +345,15 @@ impl Cluster {
                             self.coordinators.remove(&id);
                             last_error = Some(error);
                         }
-                        result => drop(pending.remove(&id).then(|| done.insert(id, result))),
+                        result => {
+                            if pending.remove(&id) {
+                                done.insert(id, result);
+                            }
+                        }
                     }
                 }
             }
+
             if pending.is_empty() {
                 break;
             }
@@ -377,7 +409,9 @@ impl Cluster {
                 match self.cache_coordinator(&coordinator) {
                     Ok(()) => {}
                     Err(error) if error.is_retriable() => last_error = Some(error),
-                    Err(error) => drop(done.insert(coordinator.key.to_string(), Err(error))),
+                    Err(error) => {
+                        done.insert(coordinator.key.to_string(), Err(error));
+                    }
                 }
             }
             if unresolved.len() == unresolved_count {
@@ -402,10 +436,21 @@ impl Cluster {
 
     /// Caches a broker's address. If the address has changed, closes the old connection.
     pub(super) fn update_node(&mut self, node: Node) {
-        if self.nodes.get(&node.id).is_none_or(|cached| (&cached.host, cached.port) != (&node.host, node.port)) {
+        let is_cached =
+            self.nodes.get(&node.id).is_some_and(|cached| cached.host == node.host && cached.port == node.port);
+        if !is_cached {
             self.connections.remove(&node.id);
             self.nodes.insert(node.id, node);
         }
+    }
+}
+
+fn node(broker: &MetadataResponseBroker) -> Node {
+    Node {
+        id: broker.node_id,
+        host: broker.host.to_string(),
+        port: broker.port,
+        rack: broker.rack.as_ref().map(ToString::to_string),
     }
 }
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::error::{Subject, check};
+use super::topics::TopicResult;
 use super::{Admin, AdminError, ByTopic};
 use crate::protocol::message;
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use crate::protocol::messages::{
     DescribeConfigsRequest, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
@@ -17,8 +17,8 @@ const TOPIC: i8 = 2;
 /// The wire value of the `DEFAULT_CONFIG` config source.
 const DEFAULT_CONFIG: i8 = 5;
 /// The wire values of the `IncrementalAlterConfigs` operations.
-pub(super) const SET: i8 = 0;
-pub(super) const DELETE: i8 = 1;
+const SET: i8 = 0;
+const DELETE: i8 = 1;
 
 /// A config and its effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,30 +71,31 @@ impl Admin {
         name: &str,
         configs: &BTreeMap<&str, Option<&str>>,
     ) -> Result<(), AdminError> {
+        let config = |(name, value): (&&str, &Option<&str>)| alterable_config(name, *value);
         let build = |_, _| {
-            let config = |name: &&str| {
-                let value = configs.get(name).copied().flatten();
-                message!(AlterableConfig {
-                    name: (*name).into(),
-                    config_operation: if value.is_some() { SET } else { DELETE },
-                    value: value.map(Into::into),
-                })
-            };
             let resource = message!(AlterConfigsResource {
                 resource_type: TOPIC,
                 resource_name: name.into(),
-                configs: configs.keys().map(config).collect(),
+                configs: configs.iter().map(config).collect(),
             });
             message!(IncrementalAlterConfigsRequest { resources: vec![resource] })
         };
         let read = |response: &IncrementalAlterConfigsResponse| {
-            let result = |result: &AlterConfigsResourceResponse| {
-                let message = result.error_message.as_ref().map(ToString::to_string);
-                (result.resource_name.to_string(), result.error_code, message)
-            };
-            response.responses.iter().map(result).collect()
+            let results = response.responses.iter();
+            results
+                .map(|topic| TopicResult::new(&topic.resource_name, topic.error_code, topic.error_message.as_deref()))
+                .collect()
         };
         let mut altered = self.change_topics(build, read).await?;
         altered.remove(name).unwrap_or_else(|| Err(AdminError::NotAnswered(Subject::Topic(name.to_owned()))))
     }
+}
+
+/// The change that sets a config or, for `None`, deletes it.
+pub(super) fn alterable_config(name: &str, value: Option<&str>) -> AlterableConfig {
+    message!(AlterableConfig {
+        name: name.into(),
+        config_operation: if value.is_some() { SET } else { DELETE },
+        value: value.map(Into::into),
+    })
 }

@@ -11,14 +11,10 @@ use tokio::time::Instant;
 
 use super::error::{Subject, check};
 use super::{AdminError, AdminOptions};
-use crate::client::{Client, ClientError, Security, with_timeout};
-use crate::protocol::messages::ApiVersionsRequest;
-use crate::protocol::{Exchange, message};
+use crate::client::{API_VERSIONS_VERSION, Client, ClientError, Security, api_versions_request, with_timeout};
+use crate::protocol::Exchange;
 use crate::security::{Stream, tls};
 
-/// The `ApiVersions` version to use. It is the first that identifies the client software, and is supported since Kafka
-/// 2.4.
-pub(super) const API_VERSIONS_VERSION: i16 = 3;
 /// The timeout for establishing a connection (`socket.connection.setup.timeout.ms`).
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The range of size prefixes that result from misreading the start of a TLS alert record as a Kafka response.
@@ -51,22 +47,21 @@ impl BrokerConnection {
         let failed = |error| connection_error(address, error);
         // Use at most half of the timeout, so that there is time to try another broker if this one does not respond.
         let setup_timeout = CONNECT_TIMEOUT.min(timeout / 2);
-        let mut client = Client::over(with_timeout(setup_timeout, security.open(address)).await.map_err(failed)?);
+        let stream = with_timeout(setup_timeout, security.open(address)).await.map_err(failed)?;
+        let mut client = Client::over(stream);
         client.set_client_id(Some(&options.client_id));
         client.set_numbering(options.numbering);
         client.set_timeout(timeout);
         let response = client.call(&api_versions_request(), API_VERSIONS_VERSION).await.map_err(failed)?;
         check(response.error_code, None, || Subject::Request("ApiVersions"))?;
-        let range = |api: &crate::protocol::messages::api_versions_response::ApiVersion| {
-            (api.api_key, (api.min_version, api.max_version))
-        };
+        let versions = response.api_keys.iter().map(|api| (api.api_key, (api.min_version, api.max_version)));
         Ok(Self {
             address: address.to_owned(),
             client,
             security: security.clone(),
             authenticate_at: Some(Instant::now()),
             has_credentials_or_sent_request: security.credentials.is_some(),
-            versions: response.api_keys.iter().map(range).collect(),
+            versions: versions.collect(),
             options: options.clone(),
         })
     }
@@ -75,9 +70,24 @@ impl BrokerConnection {
     pub(super) fn version<R: Exchange>(&self, max_version: i16) -> Result<i16, AdminError> {
         let (min, max) = R::VERSIONS;
         let broker_range = self.options.numbering.number(R::KEY).and_then(|key| self.versions.get(&key));
-        let common = broker_range.map(|(oldest, newest)| ((*oldest).max(min), (*newest).min(max).min(max_version)));
-        let newest = common.and_then(|(oldest, newest)| (oldest <= newest).then_some(newest));
-        newest.ok_or(AdminError::UnsupportedVersion { api: R::NAME })
+        if let Some(&(broker_min, broker_max)) = broker_range {
+            let newest = broker_max.min(max).min(max_version);
+            if newest >= broker_min.max(min) {
+                return Ok(newest);
+            }
+        }
+        Err(AdminError::UnsupportedVersion { api: R::NAME })
+    }
+
+    /// Builds a request in the newest version that both sides support, and sends it.
+    pub(super) async fn send_newest<R: Exchange>(
+        &mut self,
+        max_version: i16,
+        build: impl FnOnce(i16) -> R,
+        timeout: Duration,
+    ) -> Result<R::Answer, AdminError> {
+        let version = self.version::<R>(max_version)?;
+        self.send(&build(version), version, timeout).await
     }
 
     /// Sends a request and waits for its response. The connection must be dropped after a connection error.
@@ -105,21 +115,13 @@ impl BrokerConnection {
 
     async fn authenticate_if_due(&mut self, timeout: Duration) -> Result<(), ClientError> {
         let is_due = self.authenticate_at.is_some_and(|due| Instant::now() >= due);
-        if let Some(credentials) = self.security.credentials.as_ref().filter(|_| is_due) {
+        if is_due && let Some(credentials) = &self.security.credentials {
             let outcome = tokio::time::timeout(timeout, credentials.authenticate(&mut self.client)).await;
             let lifetime = outcome.map_err(|_| ClientError::TimedOut(timeout))??;
             self.authenticate_at = lifetime.map(|lifetime| from_now(lifetime / 4 * 3));
         }
         Ok(())
     }
-}
-
-/// The `ApiVersions` request, which also tells the broker this client's software name and version.
-pub(super) fn api_versions_request() -> ApiVersionsRequest {
-    message!(ApiVersionsRequest {
-        client_software_name: "streamkeeper".into(),
-        client_software_version: env!("CARGO_PKG_VERSION").into(),
-    })
 }
 
 /// Wraps a connection error, and distinguishes TLS failures, which are not retriable, from network failures.
@@ -131,7 +133,11 @@ fn connection_error(address: &str, error: ClientError) -> AdminError {
         }
         _ => None,
     };
-    AdminError::Connection { address: address.to_owned(), error: Arc::new(tls_failure.map_or(error, ClientError::Tls)) }
+    let error = match tls_failure {
+        Some(reason) => ClientError::Tls(reason),
+        None => error,
+    };
+    AdminError::Connection { address: address.to_owned(), error: Arc::new(error) }
 }
 
 /// The maximum timeout. It is effectively infinite, but does not overflow an `Instant`.
@@ -185,7 +191,8 @@ impl Retries {
         }
         tokio::time::sleep_until(next_attempt).await;
         self.backoff = self.backoff.saturating_mul(2).min(self.backoff_max);
-        (self.attempt_started, self.previous_error) = (next_attempt, cause);
+        self.attempt_started = next_attempt;
+        self.previous_error = cause;
         Ok(())
     }
 }

@@ -80,9 +80,8 @@ impl Admin {
             if let Some(credential) = credential {
                 request.upsertions.push(credential.to_upsertion(user, *mechanism)?);
             } else {
-                request
-                    .deletions
-                    .push(message!(ScramCredentialDeletion { name: user.into(), mechanism: mechanism.code() }));
+                let deletion = message!(ScramCredentialDeletion { name: user.into(), mechanism: mechanism.code() });
+                request.deletions.push(deletion);
             }
         }
         let response = self.send_to_node(self.cluster.controller(), &request).await?;

@@ -16,9 +16,9 @@ impl Admin {
         &mut self,
         offsets: &BTreeMap<TopicPartition, i64>,
     ) -> Result<ByPartition<i64>, AdminError> {
-        let timeout_ms = i32::try_from(self.cluster.options.request_timeout.as_millis()).unwrap_or(i32::MAX);
+        let timeout_ms = self.cluster.request_timeout_ms();
         let build = |offsets: &_, _| Ok(request(offsets, timeout_ms));
-        self.send_to_leaders(offsets.clone(), (i16::MAX, Until::All), build, read).await
+        self.send_to_leaders(offsets.clone(), i16::MAX, Until::All, build, read).await
     }
 }
 

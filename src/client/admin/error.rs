@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::TopicPartition;
+use super::types::TopicPartition;
 use crate::client::ClientError;
 use crate::types::ErrorCode;
 
@@ -85,7 +85,10 @@ impl fmt::Display for Subject {
 }
 
 fn message_suffix(message: Option<&str>) -> String {
-    message.filter(|message| !message.is_empty()).map(|message| format!(": {message}")).unwrap_or_default()
+    match message {
+        None | Some("") => String::new(),
+        Some(message) => format!(": {message}"),
+    }
 }
 
 impl AdminError {

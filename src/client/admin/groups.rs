@@ -2,11 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::cluster::Versions;
+use super::cluster::{NodeResponse, Versions};
 use super::error::{Subject, check};
 use super::{AclOperation, Admin, AdminError, ByGroup, GroupState, GroupType, Node};
 use crate::protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, ListGroupsRequest, ListGroupsResponse};
 use crate::protocol::{Exchange, message};
+
+/// The first `ListGroups` versions that report and filter by the group's state, and by its type.
+const STATES_FROM: i16 = 4;
+const TYPES_FROM: i16 = 5;
 
 /// Filters for listing groups. A group must match all three filters, and an empty filter matches every group.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -77,13 +81,15 @@ impl Admin {
         self.cluster.refresh().await?;
         let brokers = self.cluster.nodes().keys().map(|id| (*id, 0)).collect();
         let request = |_, version| {
-            if (version < 4 && !options.states.is_empty()) || (version < 5 && !options.types.is_empty()) {
+            let lacks_state_filter = version < STATES_FROM && !options.states.is_empty();
+            let lacks_type_filter = version < TYPES_FROM && !options.types.is_empty();
+            if lacks_state_filter || lacks_type_filter {
                 return Err(AdminError::UnsupportedVersion { api: ListGroupsRequest::NAME });
             }
             Ok(vec![(version, list_request(options))])
         };
         let mut listed = BTreeMap::new();
-        for (_, version, result) in self.cluster.send_to_all(brokers, i16::MAX, request).await? {
+        for NodeResponse { items: version, result, .. } in self.cluster.send_to_all(brokers, i16::MAX, request).await? {
             let response = result?;
             check(response.error_code, None, || Subject::Request(ListGroupsRequest::NAME))?;
             listed.extend(listings(&response, version).map(|group| (group.group_id.clone(), group)));
@@ -99,13 +105,14 @@ impl Admin {
     /// Returns an [`AdminError`] if the whole request fails. Per-group errors are returned in the map.
     pub async fn delete_groups(&mut self, group_ids: &[&str]) -> Result<ByGroup<()>, AdminError> {
         let read = |response: &DeleteGroupsResponse, _: &Node, _: &[String]| {
-            let result = |result: &crate::protocol::messages::delete_groups_response::DeletableGroupResult| {
+            let mut results = ByGroup::new();
+            for result in &response.results {
                 let group_id = result.group_id.to_string();
                 let subject = || Subject::Group(group_id.clone());
                 let deleted = check(result.error_code, result.error_message.as_deref(), subject);
-                (group_id, deleted)
-            };
-            response.results.iter().map(result).collect()
+                results.insert(group_id, deleted);
+            }
+            results
         };
         let build = |ids: &[_], _| message!(DeleteGroupsRequest { groups_names: ids.to_vec() });
         self.cluster.send_to_coordinators(group_ids, Versions::BATCHED, build, read).await
@@ -125,10 +132,14 @@ fn list_request(options: &ListGroupsOptions) -> ListGroupsRequest {
 }
 
 fn listings(response: &ListGroupsResponse, version: i16) -> impl Iterator<Item = GroupListing> {
-    response.groups.iter().map(move |group| GroupListing {
-        group_id: group.group_id.to_string(),
-        group_type: (version >= 5).then(|| GroupType::parse(&group.group_type).unwrap_or(GroupType::Unknown)),
-        protocol: group.protocol_type.to_string(),
-        state: (version >= 4).then(|| GroupState::parse(&group.group_state).unwrap_or(GroupState::Unknown)),
+    response.groups.iter().map(move |group| {
+        let group_type = GroupType::parse(&group.group_type).unwrap_or(GroupType::Unknown);
+        let state = GroupState::parse(&group.group_state).unwrap_or(GroupState::Unknown);
+        GroupListing {
+            group_id: group.group_id.to_string(),
+            group_type: (version >= TYPES_FROM).then_some(group_type),
+            protocol: group.protocol_type.to_string(),
+            state: (version >= STATES_FROM).then_some(state),
+        }
     })
 }

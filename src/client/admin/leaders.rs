@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cluster::NodeResponse;
 use super::connect::Retries;
-use super::error::{Subject, check};
-use super::{Admin, AdminError, ByPartition, TopicPartition};
+use super::error::Subject;
+use super::{Admin, AdminError, ByPartition, ByTopic, TopicDescription, TopicPartition};
 use crate::protocol::Exchange;
 use crate::types::ErrorCode;
 
@@ -25,7 +26,8 @@ impl Admin {
     pub(super) async fn send_to_leaders<R: Exchange, V: Clone, T>(
         &mut self,
         mut pending: BTreeMap<TopicPartition, V>,
-        (max_version, until): (i16, Until),
+        max_version: i16,
+        until: Until,
         build: impl Fn(&BTreeMap<TopicPartition, V>, i16) -> Result<R, AdminError>,
         read: impl Fn(R::Answer) -> Vec<(TopicPartition, Result<T, AdminError>)>,
     ) -> Result<ByPartition<T>, AdminError> {
@@ -43,8 +45,10 @@ impl Admin {
                 let request = build(&partitions, version)?;
                 Ok(vec![(partitions, request)])
             };
-            for (leader, partitions, response) in self.cluster.send_to_all(by_leader, max_version, request).await? {
-                match response {
+
+            let responses = self.cluster.send_to_all(by_leader, max_version, request).await?;
+            for NodeResponse { node_id: leader, items: partitions, result } in responses {
+                match result {
                     Ok(response) => {
                         last_error = self.collect_results(read(response), &mut pending, &mut done).or(last_error);
                         // A retriable error clears the cached leader. So a pending partition that still has a cached
@@ -63,7 +67,9 @@ impl Admin {
                     Err(error) => return Err(error),
                 }
             }
-            if pending.is_empty() || until == Until::Any && !done.is_empty() {
+
+            let is_satisfied = pending.is_empty() || (until == Until::Any && !done.is_empty());
+            if is_satisfied {
                 break;
             }
             if let Err(timed_out) = retries.wait(last_error).await {
@@ -89,8 +95,11 @@ impl Admin {
                     self.cluster.rotate_broker();
                     last_error = Some(error);
                 }
-                result if pending.remove(&partition).is_some() => drop(done.insert(partition, result)),
-                _ => {}
+                result => {
+                    if pending.remove(&partition).is_some() {
+                        done.insert(partition, result);
+                    }
+                }
             }
         }
         last_error
@@ -115,25 +124,30 @@ impl Admin {
         let to_resolve: Vec<TopicPartition> =
             pending.keys().filter(|partition| topics.contains(&partition.topic)).cloned().collect();
         for partition in to_resolve {
-            let subject = || Subject::Partition(partition.clone());
-            let not_found = || check(ErrorCode::UnknownTopicOrPartition.code(), None, subject).err();
-            let topic = described.get(&partition.topic);
-            let lookup = match topic {
-                Some(Ok(topic)) => topic.partitions.get(&partition.partition).ok_or_else(not_found),
-                Some(Err(error)) => Err(Some(error.clone())),
-                None => Err(not_found()),
-            };
-            match lookup {
-                Ok(described) => match &described.leader {
-                    Some(leader) => drop(self.leaders.insert(partition, leader.id)),
-                    None => last_error = check(ErrorCode::LeaderNotAvailable.code(), None, subject).err(),
-                },
+            match leader_of(&described, &partition) {
+                Ok(Some(leader)) => {
+                    self.leaders.insert(partition, leader);
+                }
+                Ok(None) => last_error = Some(partition_error(&partition, ErrorCode::LeaderNotAvailable)),
                 Err(error) => {
                     pending.remove(&partition);
-                    done.extend(error.map(|error| (partition, Err(error))));
+                    done.insert(partition, Err(error));
                 }
             }
         }
         Ok(last_error)
     }
+}
+
+/// The node id of a partition's leader, if it has one.
+fn leader_of(topics: &ByTopic<TopicDescription>, partition: &TopicPartition) -> Result<Option<i32>, AdminError> {
+    let not_found = || partition_error(partition, ErrorCode::UnknownTopicOrPartition);
+    let topic = topics.get(&partition.topic).ok_or_else(not_found)?;
+    let topic = topic.as_ref().map_err(AdminError::clone)?;
+    let described = topic.partitions.get(&partition.partition).ok_or_else(not_found)?;
+    Ok(described.leader.as_ref().map(|leader| leader.id))
+}
+
+fn partition_error(partition: &TopicPartition, code: ErrorCode) -> AdminError {
+    AdminError::Refused { subject: Subject::Partition(partition.clone()), code, message: None }
 }

@@ -85,7 +85,7 @@ impl Admin {
         isolation: Isolation,
     ) -> Result<ByPartition<ListedOffset>, AdminError> {
         let build = |partitions: &_, version| list_request(partitions, version, isolation);
-        self.send_to_leaders(specs.clone(), (i16::MAX, Until::All), build, read).await
+        self.send_to_leaders(specs.clone(), i16::MAX, Until::All, build, read).await
     }
 }
 
@@ -111,15 +111,13 @@ fn list_request(
     version: i16,
     isolation: Isolation,
 ) -> Result<ListOffsetsRequest, AdminError> {
-    if partitions.values().any(|spec| spec.timestamp_and_min_version().1 > version) {
-        return Err(AdminError::UnsupportedVersion { api: ListOffsetsRequest::NAME });
-    }
     let mut topics: BTreeMap<&str, Vec<ListOffsetsPartition>> = BTreeMap::new();
     for (partition, spec) in partitions {
-        let entry = message!(ListOffsetsPartition {
-            partition_index: partition.partition,
-            timestamp: spec.timestamp_and_min_version().0
-        });
+        let (timestamp, min_version) = spec.timestamp_and_min_version();
+        if version < min_version {
+            return Err(AdminError::UnsupportedVersion { api: ListOffsetsRequest::NAME });
+        }
+        let entry = message!(ListOffsetsPartition { partition_index: partition.partition, timestamp: timestamp });
         topics.entry(&partition.topic).or_default().push(entry);
     }
     let topic =

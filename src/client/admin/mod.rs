@@ -42,6 +42,7 @@ mod quotas;
 mod records;
 mod remove_members;
 mod resource_configs;
+mod results;
 mod share_offsets;
 mod static_membership;
 mod topics;
@@ -62,9 +63,10 @@ pub use self::error::{AdminError, Subject};
 pub use self::groups::{DescribeGroupsOptions, GroupDescription, GroupListing, ListGroupsOptions};
 pub use self::log_offsets::{Isolation, ListedOffset, OffsetSpec};
 pub use self::offsets::CommittedOffset;
+pub use self::results::{ByGroup, ByPartition, ByTopic, all};
 pub use self::share_offsets::ShareOffset;
 pub use self::topics::{PartitionDescription, TopicDescription};
-pub use self::types::{AclOperation, ByGroup, ByPartition, ByTopic, GroupState, GroupType, Node, TopicPartition, all};
+pub use self::types::{AclOperation, GroupState, GroupType, Node, TopicPartition};
 
 pub(crate) use self::acls::{AclEntry, AclFilter, ResourcePattern};
 use self::cluster::Cluster;
@@ -75,7 +77,7 @@ pub(crate) use self::quotas::ClientQuotaEntity;
 pub(crate) use self::resource_configs::ConfigResourceType;
 pub(crate) use self::static_membership::{StaticMembership, StaticMembershipOptions};
 pub(crate) use self::transactions::TransactionalWriter;
-use super::Security;
+use super::{API_VERSIONS_VERSION, Security, api_versions_request};
 use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use crate::protocol::messages::{ApiVersionsResponse, DescribeClusterRequest};
 use crate::protocol::{Exchange, Numbering, message};
@@ -204,8 +206,7 @@ impl Admin {
     /// Requests the API versions that one broker supports.
     pub(crate) async fn api_versions(&mut self, node_id: i32) -> Result<ApiVersionsResponse, AdminError> {
         self.cluster.begin_call();
-        let response =
-            self.cluster.send(node_id, connect::API_VERSIONS_VERSION, |_| connect::api_versions_request()).await?;
+        let response = self.cluster.send(node_id, API_VERSIONS_VERSION, |_| api_versions_request()).await?;
         error::check(response.error_code, None, || Subject::Request("ApiVersions")).map(|()| response)
     }
 

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use super::topics::TopicResult;
 use super::{Admin, AdminError, ByTopic};
 use crate::config::NewTopic;
 use crate::protocol::message;
 use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
-use crate::protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
 use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use crate::protocol::messages::create_topics_response::CreatableTopicResult;
 use crate::protocol::messages::{
     CreatePartitionsRequest, CreatePartitionsResponse, CreateTopicsRequest, CreateTopicsResponse,
 };
@@ -28,10 +27,10 @@ impl Admin {
             message!(CreateTopicsRequest { topics: topics, timeout_ms: timeout_ms })
         };
         let read = |response: &CreateTopicsResponse| {
-            let topic = |topic: &CreatableTopicResult| {
-                (topic.name.to_string(), topic.error_code, topic.error_message.as_ref().map(ToString::to_string))
-            };
-            response.topics.iter().map(topic).collect()
+            let topics = response.topics.iter();
+            topics
+                .map(|topic| TopicResult::new(&topic.name, topic.error_code, topic.error_message.as_deref()))
+                .collect()
         };
         self.change_topics(build, read).await
     }
@@ -51,10 +50,10 @@ impl Admin {
             message!(CreatePartitionsRequest { topics: counts.iter().map(topic).collect(), timeout_ms: timeout_ms })
         };
         let read = |response: &CreatePartitionsResponse| {
-            let topic = |topic: &CreatePartitionsTopicResult| {
-                (topic.name.to_string(), topic.error_code, topic.error_message.as_ref().map(ToString::to_string))
-            };
-            response.results.iter().map(topic).collect()
+            let topics = response.results.iter();
+            topics
+                .map(|topic| TopicResult::new(&topic.name, topic.error_code, topic.error_message.as_deref()))
+                .collect()
         };
         self.change_topics(build, read).await
     }
@@ -63,14 +62,14 @@ impl Admin {
 /// Converts a topic to its form in the given `CreateTopics` version.
 pub(crate) fn creatable_topic(topic: &NewTopic, version: i16) -> CreatableTopic {
     // Older brokers require explicit values, so send their usual default of 1.
-    let default = if version < DEFAULTS_FROM { 1 } else { -1 };
+    let default: i16 = if version < DEFAULTS_FROM { 1 } else { -1 };
     let config = |(name, value): (&String, &String)| {
         message!(CreatableTopicConfig { name: name.as_str().into(), value: Some(value.as_str().into()) })
     };
     message!(CreatableTopic {
         name: topic.name.as_str().into(),
-        num_partitions: topic.partition_count.unwrap_or(default),
-        replication_factor: topic.replication_factor.unwrap_or(i16::try_from(default).unwrap_or(1)),
+        num_partitions: topic.partition_count.unwrap_or(default.into()),
+        replication_factor: topic.replication_factor.unwrap_or(default),
         configs: topic.configs.iter().map(config).collect(),
     })
 }

@@ -42,6 +42,16 @@ impl CommittedOffset {
 /// A group's committed offsets, by partition.
 type CommittedOffsets = BTreeMap<TopicPartition, CommittedOffset>;
 
+/// Each partition of an `OffsetCommit` or `OffsetDelete` response with its error code. The two differ only in their types.
+macro_rules! error_codes {
+    ($response:expr) => {
+        $response.topics.iter().flat_map(|topic| {
+            let partitions = topic.partitions.iter();
+            partitions.map(|entry| (TopicPartition::new(&*topic.name, entry.partition_index), entry.error_code))
+        })
+    };
+}
+
 impl Admin {
     /// Returns the committed offsets of groups, for the given partitions or, with `None`, for all partitions.
     ///
@@ -85,10 +95,7 @@ impl Admin {
     ) -> Result<ByPartition<()>, AdminError> {
         let build = |_: &[StrBytes], version| commit_request(group_id, member, offsets, version);
         let read = |response: &OffsetCommitResponse, _: &Node, _: &[String]| {
-            let partitions = response.topics.iter().flat_map(|topic| {
-                topic.partitions.iter().map(|entry| (&*topic.name, entry.partition_index, entry.error_code))
-            });
-            ByGroup::from([(group_id.to_owned(), per_partition(group_id, partitions))])
+            ByGroup::from([(group_id.to_owned(), per_partition(group_id, error_codes!(response)))])
         };
         let versions = Versions { max: BY_NAME_VERSION, ..Versions::SINGLE };
         single_result(group_id, self.cluster.send_to_coordinators(&[group_id], versions, build, read).await?)
@@ -114,9 +121,7 @@ impl Admin {
             message!(OffsetDeleteRequest { group_id: group_id.into(), topics: topics.collect() })
         };
         let read = |response: &OffsetDeleteResponse, _: &Node, _: &[String]| {
-            let partitions = response.topics.iter().flat_map(|topic| {
-                topic.partitions.iter().map(|entry| (&*topic.name, entry.partition_index, entry.error_code))
-            });
+            let partitions = error_codes!(response);
             let result = check(response.error_code, None, || Subject::Group(group_id.to_owned()));
             ByGroup::from([(group_id.to_owned(), result.and_then(|()| per_partition(group_id, partitions)))])
         };
@@ -140,17 +145,18 @@ pub(super) fn by_topic(partitions: &[TopicPartition]) -> BTreeMap<&str, Vec<i32>
 
 /// Collects results by partition. If any partition has a retriable error, returns that error so that the whole request
 /// is retried.
-fn per_partition<'a>(
+fn per_partition(
     group_id: &str,
-    partitions: impl Iterator<Item = (&'a str, i32, i16)>,
+    partitions: impl Iterator<Item = (TopicPartition, i16)>,
 ) -> Result<ByPartition<()>, AdminError> {
     let mut results = ByPartition::new();
-    for (topic, index, code) in partitions {
-        let partition = TopicPartition::new(topic, index);
+    for (partition, code) in partitions {
         let result = check(code, None, || Subject::GroupPartition(group_id.to_owned(), partition.clone()));
         match result {
             Err(error) if error.is_retriable() => return Err(error),
-            result => drop(results.insert(partition, result)),
+            result => {
+                results.insert(partition, result);
+            }
         }
     }
     Ok(results)
@@ -173,48 +179,61 @@ fn fetch_request(ids: &[StrBytes], version: i16, filter: Option<&BTreeMap<&str, 
     message!(OffsetFetchRequest { groups: ids.iter().map(group).collect() })
 }
 
-/// A partition in an `OffsetFetch` response: topic, index, error code, offset, leader epoch and metadata.
-type FetchedPartition<'a> = (&'a str, i32, i16, i64, i32, Option<&'a StrBytes>);
-
-fn read_fetch_response(response: &OffsetFetchResponse, _: &Node, ids: &[String]) -> ByGroup<CommittedOffsets> {
-    if let ([id], true) = (ids, response.groups.is_empty()) {
-        let partitions = response.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(|entry| {
-                let (offset, epoch) = (entry.committed_offset, entry.committed_leader_epoch);
-                (&*topic.name, entry.partition_index, entry.error_code, offset, epoch, entry.metadata.as_ref())
-            })
-        });
-        return ByGroup::from([(id.clone(), collect_offsets(id, response.error_code, partitions))]);
-    }
-    let group = |group: &crate::protocol::messages::offset_fetch_response::OffsetFetchResponseGroup| {
-        let partitions = group.topics.iter().flat_map(|topic| {
-            topic.partitions.iter().map(|entry| {
-                let (offset, epoch) = (entry.committed_offset, entry.committed_leader_epoch);
-                (&*topic.name, entry.partition_index, entry.error_code, offset, epoch, entry.metadata.as_ref())
-            })
-        });
-        (group.group_id.to_string(), collect_offsets(&group.group_id, group.error_code, partitions))
-    };
-    response.groups.iter().map(group).collect()
+/// A partition in an `OffsetFetch` response.
+struct FetchedPartition {
+    partition: TopicPartition,
+    error_code: i16,
+    /// The offset is negative if the group has committed none.
+    committed: CommittedOffset,
 }
 
-fn collect_offsets<'a>(
+/// The partitions in the topics of an `OffsetFetch` response. The batched versions differ only in their types.
+macro_rules! fetched_partitions {
+    ($topics:expr) => {
+        $topics.iter().flat_map(|topic| {
+            topic.partitions.iter().map(|entry| FetchedPartition {
+                partition: TopicPartition::new(&*topic.name, entry.partition_index),
+                error_code: entry.error_code,
+                committed: CommittedOffset {
+                    offset: entry.committed_offset,
+                    leader_epoch: (entry.committed_leader_epoch != NO_EPOCH).then_some(entry.committed_leader_epoch),
+                    metadata: entry.metadata.as_ref().map(ToString::to_string).unwrap_or_default(),
+                },
+            })
+        })
+    };
+}
+
+fn read_fetch_response(response: &OffsetFetchResponse, _: &Node, ids: &[String]) -> ByGroup<CommittedOffsets> {
+    if response.groups.is_empty()
+        && let [id] = ids
+    {
+        let offsets = collect_offsets(id, response.error_code, fetched_partitions!(response.topics));
+        return ByGroup::from([(id.clone(), offsets)]);
+    }
+
+    let mut results = ByGroup::new();
+    for group in &response.groups {
+        let offsets = collect_offsets(&group.group_id, group.error_code, fetched_partitions!(group.topics));
+        results.insert(group.group_id.to_string(), offsets);
+    }
+    results
+}
+
+fn collect_offsets(
     group_id: &str,
     error_code: i16,
-    partitions: impl Iterator<Item = FetchedPartition<'a>>,
+    partitions: impl Iterator<Item = FetchedPartition>,
 ) -> Result<CommittedOffsets, AdminError> {
     check(error_code, None, || Subject::Group(group_id.to_owned()))?;
-    let mut committed = CommittedOffsets::new();
-    for (topic, index, code, offset, epoch, metadata) in partitions {
-        let partition = TopicPartition::new(topic, index);
-        check(code, None, || Subject::GroupPartition(group_id.to_owned(), partition.clone()))?;
-        if offset >= 0 {
-            let metadata = metadata.map(ToString::to_string).unwrap_or_default();
-            let leader_epoch = (epoch != NO_EPOCH).then_some(epoch);
-            committed.insert(partition, CommittedOffset { offset, leader_epoch, metadata });
+    let mut offsets = CommittedOffsets::new();
+    for FetchedPartition { partition, error_code, committed } in partitions {
+        check(error_code, None, || Subject::GroupPartition(group_id.to_owned(), partition.clone()))?;
+        if committed.offset >= 0 {
+            offsets.insert(partition, committed);
         }
     }
-    Ok(committed)
+    Ok(offsets)
 }
 
 fn commit_request(
@@ -228,7 +247,7 @@ fn commit_request(
     const EPOCHS_FROM: i16 = 6;
     let mut topics: BTreeMap<&str, Vec<OffsetCommitRequestPartition>> = BTreeMap::new();
     for (partition, committed) in offsets {
-        let epoch = committed.leader_epoch.filter(|_| version >= EPOCHS_FROM).unwrap_or(NO_EPOCH);
+        let epoch = if version >= EPOCHS_FROM { committed.leader_epoch.unwrap_or(NO_EPOCH) } else { NO_EPOCH };
         topics.entry(&partition.topic).or_default().push(message!(OffsetCommitRequestPartition {
             partition_index: partition.partition,
             committed_offset: committed.offset,

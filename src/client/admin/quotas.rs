@@ -25,9 +25,14 @@ impl Admin {
         filter: &[(&str, Option<&EntityName>)],
     ) -> Result<BTreeMap<ClientQuotaEntity, BTreeMap<String, f64>>, AdminError> {
         let component = |(entity_type, name): &(&str, Option<&EntityName>)| {
+            let match_type = match name {
+                None => SPECIFIED,
+                Some(name) if name.text().is_some() => EXACT,
+                Some(_) => DEFAULT,
+            };
             message!(ComponentData {
                 entity_type: (*entity_type).into(),
-                match_type: name.map_or(SPECIFIED, |name| if name.text().is_some() { EXACT } else { DEFAULT }),
+                match_type: match_type,
                 match_: name.and_then(EntityName::text).map(Into::into),
             })
         };
@@ -35,14 +40,17 @@ impl Admin {
         let request = message!(DescribeClientQuotasRequest { components: components, strict: true });
         let response = self.send_to_any(&request).await?;
         check(response.error_code, response.error_message.as_deref(), || Subject::Request("DescribeClientQuotas"))?;
-        let entries = response.entries.unwrap_or_default().into_iter().map(|entry| {
+
+        let mut quotas = BTreeMap::new();
+        for entry in response.entries.unwrap_or_default() {
             let entity = entry.entity.iter().map(|part| {
                 let name = part.entity_name.as_deref().map(|name| EntityName::Named(name.into()));
                 (part.entity_type.to_string(), name.unwrap_or(EntityName::Default))
             });
-            (entity.collect(), entry.values.iter().map(|quota| (quota.key.to_string(), quota.value)).collect())
-        });
-        Ok(entries.collect())
+            let values = entry.values.iter().map(|quota| (quota.key.to_string(), quota.value));
+            quotas.insert(entity.collect(), values.collect());
+        }
+        Ok(quotas)
     }
 
     /// Alters the quotas of one entity. A value of `None` removes the quota.

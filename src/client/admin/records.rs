@@ -95,7 +95,7 @@ impl Admin {
         transactional_id: Option<&StrBytes>,
         batches: BTreeMap<TopicPartition, Bytes>,
     ) -> Result<ByPartition<i64>, AdminError> {
-        let timeout_ms = i32::try_from(self.cluster.options.request_timeout.as_millis()).unwrap_or(i32::MAX);
+        let timeout_ms = self.cluster.request_timeout_ms();
         let build = |batches: &BTreeMap<TopicPartition, Bytes>, _| {
             let mut topics: BTreeMap<&str, Vec<PartitionProduceData>> = BTreeMap::new();
             for (partition, records) in batches {
@@ -119,7 +119,7 @@ impl Admin {
             read_produce_response(response)
         };
         self.wait_for_quota().await;
-        let appended = self.send_to_leaders(batches, (PRODUCE_VERSION, Until::All), build, read).await;
+        let appended = self.send_to_leaders(batches, PRODUCE_VERSION, Until::All, build, read).await;
         self.throttle(throttle_ms.into_inner());
         appended
     }
@@ -162,7 +162,7 @@ impl Admin {
             read_fetch_response(response)
         };
         self.wait_for_quota().await;
-        let mut fetched = self.send_to_leaders(offsets.clone(), (FETCH_VERSION, Until::Any), build, read).await?;
+        let mut fetched = self.send_to_leaders(offsets.clone(), FETCH_VERSION, Until::Any, build, read).await?;
         self.throttle(throttle_ms.into_inner());
         if self.throttled_until.is_some() {
             // Kafka's response to a fetch that exceeds a quota has no partitions.
@@ -177,8 +177,10 @@ impl Admin {
     }
 
     fn throttle(&mut self, throttle_time_ms: i32) {
-        let pause = u64::try_from(throttle_time_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis);
-        self.throttled_until = pause.map(|pause| Instant::now() + pause.min(THROTTLE_MAX));
+        self.throttled_until = match u64::try_from(throttle_time_ms) {
+            Ok(0) | Err(_) => None,
+            Ok(ms) => Some(Instant::now() + Duration::from_millis(ms).min(THROTTLE_MAX)),
+        };
     }
 
     /// Waits until the throttle time has passed. The broker does not read from the connection while it throttles, so

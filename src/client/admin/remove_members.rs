@@ -15,7 +15,8 @@ impl Admin {
         let group_id = details.group.group_id.as_str();
         let mut route = CoordinatorRoute::to_group(group_id);
         for member in &details.members {
-            let (member_id, instance_id) = (member.member_id.as_str(), member.instance_id.as_deref().map(Into::into));
+            let member_id = member.member_id.as_str();
+            let instance_id = member.instance_id.as_deref().map(Into::into);
             let removed = if details.group.group_type == GroupType::Streams {
                 // `LeaveGroup` does not apply to streams groups.
                 let leave = message!(StreamsGroupHeartbeatRequest {

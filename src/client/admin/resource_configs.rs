@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::configs::{DELETE, SET};
+use super::configs::alterable_config;
 use super::error::{Subject, check};
 use super::{Admin, AdminError};
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
-use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use crate::protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
 use crate::protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest, ListConfigResourcesRequest};
 use crate::protocol::{Exchange, message};
 
@@ -31,7 +31,7 @@ impl ConfigResourceType {
     }
 
     fn node_id(self, name: &str) -> Option<i32> {
-        name.parse().ok().filter(|_| self.is_per_broker())
+        if self.is_per_broker() { name.parse().ok() } else { None }
     }
 
     fn subject(self, name: &str) -> Subject {
@@ -100,7 +100,8 @@ impl Admin {
         };
         let missing = |name: &String| (name.clone(), Err(AdminError::NotAnswered(resource_type.subject(name))));
         let mut described: ConfigsByResource = names.iter().map(missing).collect();
-        for names in names.chunks(if resource_type.is_per_broker() { 1 } else { RESOURCES_PER_REQUEST_MAX }) {
+        let resources_per_request = if resource_type.is_per_broker() { 1 } else { RESOURCES_PER_REQUEST_MAX };
+        for names in names.chunks(resources_per_request) {
             let resources = names.iter().map(resource).collect();
             let request = message!(DescribeConfigsRequest { resources: resources, include_synonyms: true });
             let node_id = names.first().and_then(|name| resource_type.node_id(name));
@@ -121,13 +122,7 @@ impl Admin {
         name: &str,
         changes: &[(String, Option<String>)],
     ) -> Result<(), AdminError> {
-        let config = |(key, value): &(String, Option<String>)| {
-            message!(AlterableConfig {
-                name: key.as_str().into(),
-                config_operation: if value.is_some() { SET } else { DELETE },
-                value: value.as_deref().map(Into::into),
-            })
-        };
+        let config = |(key, value): &(String, Option<String>)| alterable_config(key, value.as_deref());
         let resource = message!(AlterConfigsResource {
             resource_type: resource_type as i8,
             resource_name: name.into(),

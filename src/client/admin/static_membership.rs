@@ -10,6 +10,12 @@ use crate::protocol::messages::leave_group_request::MemberIdentity;
 use crate::protocol::messages::{HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, SyncGroupRequest};
 use crate::protocol::{StrBytes, message};
 
+// The first versions that have the instance id.
+const JOIN_VERSION: i16 = 5;
+const SYNC_VERSION: i16 = 3;
+const HEARTBEAT_VERSION: i16 = 3;
+const LEAVE_VERSION: i16 = 3;
+
 /// The `JoinGroup` parameters. All clients that compete for the membership must use the same ones, because the
 /// coordinator rejects a join with a different protocol while the group has a member.
 #[derive(Clone, Debug)]
@@ -46,16 +52,20 @@ impl Admin {
             protocol_type: options.protocol_type.clone(),
             protocols: vec![protocol],
         });
-        let joined = self.send_to_coordinator(route, (&join, 5), |response| response.error_code).await?;
-        let (generation, member_id) = (joined.generation_id, joined.member_id.as_str().into());
-        let membership = StaticMembership { generation, member_id, instance_id: options.instance_id.clone() };
+        let joined = self.send_to_coordinator(route, (&join, JOIN_VERSION), |response| response.error_code).await?;
+        let membership = StaticMembership {
+            generation: joined.generation_id,
+            member_id: joined.member_id.as_str().into(),
+            instance_id: options.instance_id.clone(),
+        };
+
         let sync = message!(SyncGroupRequest {
             group_id: route.key.clone(),
             generation_id: membership.generation,
             member_id: membership.member_id.clone(),
             group_instance_id: Some(membership.instance_id.clone()),
         });
-        self.send_to_coordinator(route, (&sync, 3), |response| response.error_code).await?;
+        self.send_to_coordinator(route, (&sync, SYNC_VERSION), |response| response.error_code).await?;
         Ok(membership)
     }
 
@@ -71,7 +81,8 @@ impl Admin {
             member_id: membership.member_id.clone(),
             group_instance_id: Some(membership.instance_id.clone()),
         });
-        self.send_to_coordinator(route, (&heartbeat, 3), |response| response.error_code).await.map(drop)
+        self.send_to_coordinator(route, (&heartbeat, HEARTBEAT_VERSION), |response| response.error_code).await?;
+        Ok(())
     }
 
     /// Leaves the group. Has no effect if another client has taken over the membership.
@@ -85,6 +96,7 @@ impl Admin {
             group_instance_id: Some(membership.instance_id.clone()),
         });
         let leave = message!(LeaveGroupRequest { group_id: route.key.clone(), members: vec![member] });
-        self.send_to_coordinator(route, (&leave, 3), |response| response.error_code).await.map(drop)
+        self.send_to_coordinator(route, (&leave, LEAVE_VERSION), |response| response.error_code).await?;
+        Ok(())
     }
 }

@@ -6,7 +6,6 @@ use super::connect::Retries;
 use super::error::{Subject, check};
 use super::{Admin, AdminError, ByTopic, Node};
 use crate::protocol::messages::delete_topics_request::DeleteTopicState;
-use crate::protocol::messages::delete_topics_response::DeletableTopicResult;
 use crate::protocol::messages::metadata_request::MetadataRequestTopic;
 use crate::protocol::messages::metadata_response::MetadataResponseTopic;
 use crate::protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, MetadataRequest};
@@ -38,6 +37,19 @@ pub struct PartitionDescription {
     pub replicas: Vec<i32>,
     /// The node ids of the in-sync replicas.
     pub in_sync_replicas: Vec<i32>,
+}
+
+/// The result for one topic in the response to a topic mutation.
+pub(super) struct TopicResult {
+    name: String,
+    result: Result<(), AdminError>,
+}
+
+impl TopicResult {
+    pub(super) fn new(name: &str, error_code: i16, error_message: Option<&str>) -> Self {
+        let result = check(error_code, error_message, || Subject::Topic(name.to_owned()));
+        Self { name: name.to_owned(), result }
+    }
 }
 
 impl Admin {
@@ -83,19 +95,19 @@ impl Admin {
         while !pending.is_empty() {
             let topic = |name: &String| message!(MetadataRequestTopic { name: Some(name.as_str().into()) });
             let topics = Some(pending.iter().map(topic).collect());
+            let request = message!(MetadataRequest { topics: topics, allow_auto_topic_creation: false });
             let mut last_error = None;
-            match self
-                .cluster
-                .metadata(message!(MetadataRequest { topics: topics, allow_auto_topic_creation: false }))
-                .await
-            {
+            match self.cluster.metadata(request).await {
                 Ok(response) => {
                     for topic in &response.topics {
                         let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
                         match self.topic_description(topic) {
                             Err(error) if error.is_retriable() => last_error = Some(error),
-                            described if pending.remove(&name) => drop(done.insert(name, described)),
-                            _ => {}
+                            described => {
+                                if pending.remove(&name) {
+                                    done.insert(name, described);
+                                }
+                            }
                         }
                     }
                 }
@@ -129,44 +141,45 @@ impl Admin {
             request
         };
         let read = |response: &DeleteTopicsResponse| {
-            let topic = |topic: &DeletableTopicResult| {
-                let name = topic.name.as_ref().map(ToString::to_string).unwrap_or_default();
-                (name, topic.error_code, topic.error_message.as_ref().map(ToString::to_string))
-            };
-            response.responses.iter().map(topic).collect()
+            let topics = response.responses.iter().map(|topic| {
+                let name = topic.name.as_deref().unwrap_or_default();
+                TopicResult::new(name, topic.error_code, topic.error_message.as_deref())
+            });
+            topics.collect()
         };
         self.change_topics(build, read).await
     }
 
     /// Sends a topic mutation to the controller, with retries. `build` creates the request from a version and a timeout
-    /// in milliseconds. `read` extracts each topic's name, error code and error message from the response.
+    /// in milliseconds. `read` extracts each topic's result from the response.
     pub(super) async fn change_topics<R: Exchange>(
         &mut self,
         build: impl Fn(i16, i32) -> R,
-        read: impl Fn(&R::Answer) -> Vec<(String, i16, Option<String>)>,
+        read: impl Fn(&R::Answer) -> Vec<TopicResult>,
     ) -> Result<ByTopic<()>, AdminError> {
         let is_throttled = |error: &AdminError| error.code() == Some(ErrorCode::ThrottlingQuotaExceeded);
         let mut results: ByTopic<()> = ByTopic::new();
         let mut retries = self.cluster.begin_call();
         loop {
-            match self.change_topics_once(&build, &read).await {
+            let changed = match self.change_topics_once(&build, &read).await {
                 Err(error) if error.is_retriable() => {
                     retries.wait(Some(error)).await?;
                     // The controller may have changed. If the refresh fails, the next attempt reports the error.
                     drop(self.cluster.refresh().await);
+                    continue;
                 }
-                changed => {
-                    // Keep the results of earlier attempts, except for topics that were throttled by the controller
-                    // mutation quota (KIP-599).
-                    results.retain(|_, result| !result.as_ref().is_err_and(is_throttled));
-                    for (name, result) in changed? {
-                        results.entry(name).or_insert(result);
-                    }
-                    let throttled = results.values().filter_map(|result| result.clone().err()).find(is_throttled);
-                    if throttled.is_none() || retries.wait(throttled).await.is_err() {
-                        return Ok(results);
-                    }
-                }
+                changed => changed?,
+            };
+
+            // Keep the results of earlier attempts, except for topics that were throttled by the controller mutation
+            // quota (KIP-599).
+            results.retain(|_, result| !result.as_ref().is_err_and(is_throttled));
+            for (name, result) in changed {
+                results.entry(name).or_insert(result);
+            }
+            let throttled = results.values().filter_map(|result| result.clone().err()).find(is_throttled);
+            if throttled.is_none() || retries.wait(throttled).await.is_err() {
+                return Ok(results);
             }
         }
     }
@@ -174,19 +187,21 @@ impl Admin {
     async fn change_topics_once<R: Exchange>(
         &mut self,
         build: impl Fn(i16, i32) -> R,
-        read: impl Fn(&R::Answer) -> Vec<(String, i16, Option<String>)>,
+        read: impl Fn(&R::Answer) -> Vec<TopicResult>,
     ) -> Result<ByTopic<()>, AdminError> {
-        let timeout_ms = i32::try_from(self.cluster.options.request_timeout.as_millis()).unwrap_or(i32::MAX);
+        let timeout_ms = self.cluster.request_timeout_ms();
         let build = |version| build(version, timeout_ms);
         let response = match self.cluster.controller() {
             Some(node_id) => self.cluster.send(node_id, i16::MAX, build).await?,
             None => self.cluster.send_to_any(i16::MAX, build).await?,
         };
         let mut changed = ByTopic::new();
-        for (name, code, message) in read(&response) {
-            match check(code, message.as_deref(), || Subject::Topic(name.clone())) {
+        for TopicResult { name, result } in read(&response) {
+            match result {
                 Err(error) if error.code() == Some(ErrorCode::NotController) => return Err(error),
-                result => drop(changed.insert(name, result)),
+                result => {
+                    changed.insert(name, result);
+                }
             }
         }
         Ok(changed)

@@ -14,6 +14,9 @@ use crate::protocol::messages::{
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId};
 
 const TRANSACTION_TIMEOUT_MS: i32 = 60_000;
+const INIT_PRODUCER_ID_VERSION: i16 = 4;
+const ADD_PARTITIONS_VERSION: i16 = 3;
+const END_TXN_VERSION: i16 = 3;
 
 /// The sole writer for a transactional id. It must not be used after an error.
 #[derive(Debug)]
@@ -54,7 +57,9 @@ impl TransactionalWriter {
             producer_epoch: self.epoch.0,
             committed: true,
         });
-        self.admin.send_to_coordinator(&mut self.route, (&end, 3), |response| response.error_code).await?;
+        self.admin
+            .send_to_coordinator(&mut self.route, (&end, END_TXN_VERSION), |response| response.error_code)
+            .await?;
         Ok(offset)
     }
 
@@ -67,14 +72,16 @@ impl TransactionalWriter {
             producer_id: self.producer_id.0,
             producer_epoch: self.epoch.0,
         });
-        let granted =
-            self.admin.send_to_coordinator(&mut self.route, (&request, 4), |response| response.error_code).await?;
+        let request = (&request, INIT_PRODUCER_ID_VERSION);
+        let granted = self.admin.send_to_coordinator(&mut self.route, request, |response| response.error_code).await?;
         if self.producer_id.0 >= 0 && granted.producer_id != self.producer_id.0 {
             // The transactional id has expired on the coordinator, so another writer may have written in the meantime.
             return Err(self.partition_error(ErrorCode::InvalidProducerIdMapping, None));
         }
-        (self.producer_id, self.epoch) = (ProducerId(granted.producer_id), ProducerEpoch(granted.producer_epoch));
-        (self.sequence, self.route.has_stray_requests) = (0, false);
+        self.producer_id = ProducerId(granted.producer_id);
+        self.epoch = ProducerEpoch(granted.producer_epoch);
+        self.sequence = 0;
+        self.route.has_stray_requests = false;
         Ok(())
     }
 
@@ -87,7 +94,9 @@ impl TransactionalWriter {
             v3_and_below_producer_epoch: self.epoch.0,
             v3_and_below_topics: vec![topic],
         });
-        self.admin.send_to_coordinator(&mut self.route, (&request, 3), add_partition_error_code).await.map(drop)
+        let request = (&request, ADD_PARTITIONS_VERSION);
+        self.admin.send_to_coordinator(&mut self.route, request, add_partition_error_code).await?;
+        Ok(())
     }
 
     async fn append(&mut self, batch: BatchBuilder) -> Result<i64, AdminError> {

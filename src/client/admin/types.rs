@@ -3,23 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::AdminError;
-
-/// One result per requested group, by group id.
-pub type ByGroup<T> = BTreeMap<String, Result<T, AdminError>>;
-/// One result per requested topic, by topic name.
-pub type ByTopic<T> = BTreeMap<String, Result<T, AdminError>>;
-/// One result per requested partition.
-pub type ByPartition<T> = BTreeMap<TopicPartition, Result<T, AdminError>>;
-
-/// Combines per-item results into one result, like the `all()` methods of Kafka's admin client.
-///
-/// # Errors
-/// Returns the first error in key order.
-pub fn all<K: Ord, T>(results: BTreeMap<K, Result<T, AdminError>>) -> Result<BTreeMap<K, T>, AdminError> {
-    results.into_iter().map(|(key, result)| Ok((key, result?))).collect()
-}
-
 /// A topic name and partition index. Displayed as `topic-0`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TopicPartition {
@@ -158,9 +141,12 @@ macro_rules! operations {
             /// Decodes the authorized operations bit field of a response. Returns `None` if the operations were not
             /// requested.
             pub(super) fn read(bits: i32) -> Option<BTreeSet<Self>> {
+                if bits == i32::MIN {
+                    return None;
+                }
                 let all = [$(($bit, Self::$name),)+];
                 let allowed = all.into_iter().filter(|(bit, _)| bits & (1 << bit) != 0);
-                (bits != i32::MIN).then(|| allowed.map(|(_, operation)| operation).collect())
+                Some(allowed.map(|(_, operation)| operation).collect())
             }
         }
     };

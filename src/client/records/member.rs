@@ -104,8 +104,11 @@ impl Member {
             member_id: self.id.as_str().into(),
             member_epoch: self.epoch,
             rebalance_timeout_ms: -1,
-            topic_partitions: (self.epoch != LEAVE_EPOCH).then(|| owned.collect()),
+            topic_partitions: None,
         });
+        if self.epoch != LEAVE_EPOCH {
+            heartbeat.topic_partitions = Some(owned.collect());
+        }
         if self.epoch == JOIN_EPOCH {
             heartbeat.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
             match &self.subscription {

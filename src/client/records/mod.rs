@@ -3,6 +3,7 @@
 //! The producer uses large batches and keeps at most one batch per partition in flight, which keeps ordering and
 //! retries simple. This module is not meant to replace a full Kafka client in applications.
 
+mod batch_filter;
 mod member;
 mod partitioner;
 mod producer;
@@ -10,6 +11,7 @@ mod reader;
 
 use bytes::Bytes;
 
+pub(crate) use self::batch_filter::BatchFilter;
 pub(crate) use self::member::{HeartbeatOutcome, Member, Subscription};
 pub(crate) use self::partitioner::partition_of;
 pub(crate) use self::producer::Producer;

@@ -95,6 +95,7 @@ impl Producer {
                 message: Some(format!("the topic has {count} partitions, numbered from 0")),
             });
         };
+
         let len = record.size_estimate();
         if queue.batches.back().is_none_or(|batch| batch.bytes + len > BATCH_BYTES_MAX) {
             if is_sticky && !queue.batches.is_empty() {
@@ -133,14 +134,15 @@ impl Producer {
             let mut failure = None;
             for (partition, result) in admin.append(batches).await? {
                 let Some(queue) = self.queue(&partition) else { continue };
-                match (result, queue.batches.front().map_or(0, |batch| batch.records.len())) {
-                    (Ok(_), count) => {
+                let count = queue.batches.front().map_or(0, |batch| batch.records.len());
+                match result {
+                    Ok(_) => {
                         queue.batches.pop_front();
                         queue.sequence = add_to_sequence(queue.sequence, i32::try_from(count).unwrap_or(i32::MAX));
                     }
                     // The topic's `max.message.bytes` is lower than the default, so retry with smaller batches.
-                    (Err(error), 2..) if error.code() == Some(ErrorCode::MessageTooLarge) => queue.split_first(),
-                    (Err(error), _) => failure = Some(error),
+                    Err(error) if count > 1 && error.code() == Some(ErrorCode::MessageTooLarge) => queue.split_first(),
+                    Err(error) => failure = Some(error),
                 }
             }
             if let Some(error) = failure {
@@ -167,16 +169,14 @@ impl Producer {
         let mut batches = BTreeMap::new();
         for (name, topic) in &self.topics {
             for (queue, index) in topic.partitions.iter().zip(0..) {
-                if let Some(batch) = queue.batches.front() {
-                    let partition = TopicPartition::new(name, index);
-                    let built =
-                        batch.build(self.codec, identity, queue.sequence).map_err(|error| AdminError::Refused {
-                            subject: Subject::Partition(partition.clone()),
-                            code: ErrorCode::MessageTooLarge,
-                            message: Some(error.to_string()),
-                        })?;
-                    batches.insert(partition, built);
-                }
+                let Some(batch) = queue.batches.front() else { continue };
+                let partition = TopicPartition::new(name, index);
+                let built = batch.build(self.codec, identity, queue.sequence).map_err(|error| AdminError::Refused {
+                    subject: Subject::Partition(partition.clone()),
+                    code: ErrorCode::MessageTooLarge,
+                    message: Some(error.to_string()),
+                })?;
+                batches.insert(partition, built);
             }
         }
         Ok(batches)
@@ -204,7 +204,8 @@ impl Batch {
         let mut builder = BatchBuilder::new().compression(codec).producer(id, epoch, sequence);
         for record in &self.records {
             let headers: Vec<_> = record.headers.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
-            let (key, value) = (record.key.as_deref(), record.value.as_deref());
+            let key = record.key.as_deref();
+            let value = record.value.as_deref();
             builder.push(&NewRecord { timestamp: record.timestamp, key, value, headers: &headers })?;
         }
         Ok(builder.build()?.freeze())

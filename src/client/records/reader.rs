@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 use std::time::Duration;
 
+use super::batch_filter::BatchFilter;
 use crate::client::admin::{Admin, AdminError, Isolation, OffsetSpec, TopicPartition, all};
-use crate::protocol::batch::{BatchError, BatchHeader, Record, RecordIter, TimestampType, records};
+use crate::protocol::batch::{BatchError, Record, RecordIter, TimestampType, records, split};
 use crate::protocol::messages::fetch_response::PartitionData;
 use crate::types::ErrorCode;
 
@@ -75,10 +76,13 @@ impl RecordReader {
 
     /// The positions of the partitions that have not reached their end offset.
     fn unread_positions(&self) -> BTreeMap<TopicPartition, i64> {
-        let is_unread = |(partition, position): &(&TopicPartition, &i64)| {
-            self.ends.get(partition).is_none_or(|end| *position < end)
-        };
-        self.positions.iter().filter(is_unread).map(|(partition, position)| (partition.clone(), *position)).collect()
+        let mut unread = BTreeMap::new();
+        for (partition, &position) in &self.positions {
+            if self.ends.get(partition).is_none_or(|&end| position < end) {
+                unread.insert(partition.clone(), position);
+            }
+        }
+        unread
     }
 
     /// Whether all partitions have reached their end offset.
@@ -95,32 +99,34 @@ impl RecordReader {
         mut on_record: impl FnMut(&FetchedRecord<'_>) -> V,
     ) -> Result<Vec<OffsetReset>, ReadError> {
         let mut requested = self.unread_positions();
-        if let Some((partition, offset)) = self.truncated.pop_first().and_then(|key| requested.remove_entry(&key)) {
+        if let Some(partition) = self.truncated.pop_first()
+            && let Some(&offset) = requested.get(&partition)
+        {
             requested = BTreeMap::from([(partition, offset)]);
         }
         let fetched = admin.fetch(&requested, self.isolation, wait).await?;
+
         let mut out_of_range = Vec::new();
         for (partition, data) in fetched {
-            match data {
-                Ok(data) => {
-                    let Some(position) = self.positions.get_mut(&partition) else { continue };
-                    let old_position = *position;
-                    let end = self.ends.get(&partition).copied().unwrap_or(i64::MAX);
-                    let result = visit_records(&partition, &data, (position, end), &mut on_record);
-                    let flow = result.map_err(|error| ReadError::Batch {
-                        partition: partition.clone(),
-                        offset: *position,
-                        error,
-                    })?;
-                    if flow.is_break() {
-                        break;
-                    }
-                    if *position == old_position && data.records.is_some_and(|records| !records.is_empty()) {
-                        self.truncated.insert(partition);
-                    }
+            let data = match data {
+                Ok(data) => data,
+                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => {
+                    out_of_range.push(partition);
+                    continue;
                 }
-                Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => out_of_range.push(partition),
                 Err(error) => return Err(error.into()),
+            };
+            let Some(position) = self.positions.get_mut(&partition) else { continue };
+            let old_position = *position;
+            let end = self.ends.get(&partition).copied().unwrap_or(i64::MAX);
+            match visit_records(&partition, &data, position, end, &mut on_record) {
+                Ok(ControlFlow::Continue(())) => {}
+                Ok(ControlFlow::Break(())) => break,
+                Err(error) => return Err(ReadError::Batch { partition, offset: *position, error }),
+            }
+            let has_bytes = data.records.is_some_and(|records| !records.is_empty());
+            if has_bytes && *position == old_position {
+                self.truncated.insert(partition);
             }
         }
         self.reset_offsets(admin, out_of_range).await
@@ -138,12 +144,11 @@ impl RecordReader {
         }
         let [first, end] = earliest_and_latest_offsets(admin, &out_of_range, self.isolation).await?;
         for partition in out_of_range {
-            let (Some(position), Some(first), Some(end)) =
-                (self.positions.get_mut(&partition), first.get(&partition), end.get(&partition))
-            else {
-                continue;
-            };
-            let (from, to) = (*position, (*position).clamp(*first, (*end).max(*first)));
+            let Some(position) = self.positions.get_mut(&partition) else { continue };
+            let Some(&first) = first.get(&partition) else { continue };
+            let Some(&end) = end.get(&partition) else { continue };
+            let from = *position;
+            let to = from.clamp(first, end.max(first));
             *position = to;
             resets.push(OffsetReset { partition, from, to });
         }
@@ -171,27 +176,21 @@ pub(crate) async fn earliest_and_latest_offsets(
 fn visit_records<V: Into<Visit>>(
     partition: &TopicPartition,
     data: &PartitionData,
-    (position, end): (&mut i64, i64),
+    position: &mut i64,
+    end: i64,
     on_record: &mut impl FnMut(&FetchedRecord<'_>) -> V,
 ) -> Result<ControlFlow<()>, BatchError> {
-    let mut aborted: Vec<_> = data.aborted_transactions.iter().flatten().collect();
-    aborted.sort_by_key(|transaction| transaction.first_offset);
-    let mut aborted = aborted.into_iter().peekable();
-    let mut aborted_producers = BTreeSet::new();
+    let mut filter = BatchFilter::new(data);
     let bytes = data.records.clone().unwrap_or_default();
-    let mut rest = &bytes[..];
-    while rest.len() >= BatchHeader::LEN {
-        let header = BatchHeader::parse(rest)?;
-        // The last batch may be truncated.
-        let Some((batch, after)) = rest.split_at_checked(header.total_len()) else { break };
+    for item in split(&bytes) {
+        let (header, batch) = match item {
+            Ok(batch) => batch,
+            // The last batch may be truncated.
+            Err(BatchError::Truncated) => break,
+            Err(error) => return Err(error),
+        };
         header.check_crc(batch)?;
-        while let Some(started_txn) = aborted.next_if(|transaction| transaction.first_offset <= header.last_offset().0)
-        {
-            aborted_producers.insert(started_txn.producer_id);
-        }
-        if header.attributes.is_control() {
-            aborted_producers.remove(&header.producer_id.0);
-        } else if !(header.attributes.is_transactional() && aborted_producers.contains(&header.producer_id.0)) {
+        if filter.accepts(&header) {
             let decompressed = records(&header, batch, BATCH_BYTES_MAX)?;
             for record in RecordIter::new(&header, &decompressed) {
                 let record = record?;
@@ -214,7 +213,6 @@ fn visit_records<V: Into<Visit>>(
             }
         }
         *position = (*position).max(header.last_offset().0 + 1);
-        rest = after;
     }
     Ok(ControlFlow::Continue(()))
 }

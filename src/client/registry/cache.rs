@@ -30,13 +30,18 @@ impl Cache {
         while (self.order.len() > ENTRIES_MAX || self.text_bytes > TEXT_BYTES_MAX)
             && let Some(oldest) = self.order.pop_front()
         {
-            self.text_bytes -= self.entries.remove(&oldest).as_ref().map_or(0, text_bytes);
+            if let Some(evicted) = self.entries.remove(&oldest) {
+                self.text_bytes -= text_bytes(&evicted);
+            }
         }
     }
 }
 
 fn text_bytes(lookup: &Lookup) -> usize {
-    lookup.as_ref().map_or_else(|error| error.to_string().len(), |schema| schema.text_bytes)
+    match lookup {
+        Ok(schema) => schema.text_bytes,
+        Err(error) => error.to_string().len(),
+    }
 }
 
 #[cfg(test)]
@@ -47,7 +52,8 @@ mod tests {
     #[test]
     fn oldest_entries_are_evicted_by_count_and_by_size() {
         for (bytes, capacity) in [(1, ENTRIES_MAX), (TEXT_BYTES_MAX / 16, 16)] {
-            let (mut cache, last) = (Cache::default(), i32::try_from(capacity).unwrap());
+            let mut cache = Cache::default();
+            let last = i32::try_from(capacity).unwrap();
             for id in 0..=last {
                 cache.insert(SchemaKey::Id(id), Err(RegistryError::Unusable("x".repeat(bytes))));
             }

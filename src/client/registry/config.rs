@@ -74,10 +74,10 @@ impl RegistryConfig {
     /// Whether a property configures the registry client.
     pub(crate) fn is_property(key: &str) -> bool {
         let name = key.strip_prefix(PREFIX).unwrap_or(key);
-        key == Self::URL
-            || name != key && name.starts_with("ssl.")
-            || [BASIC_SOURCE, USER_INFO, BEARER_SOURCE, TOKEN].contains(&name)
-            || TOKEN_HEADERS.iter().any(|(property, _)| *property == name)
+        let is_tls_property = key.starts_with(PREFIX) && name.starts_with("ssl.");
+        let is_credential = [BASIC_SOURCE, USER_INFO, BEARER_SOURCE, TOKEN].contains(&name);
+        let is_token_header = TOKEN_HEADERS.iter().any(|(property, _)| *property == name);
+        key == Self::URL || is_tls_property || is_credential || is_token_header
     }
 
     /// `urls` is a comma-separated list. Unrelated properties are ignored. An error never contains a secret.
@@ -88,25 +88,32 @@ impl RegistryConfig {
     ) -> Result<Self, ConfigError> {
         properties.retain(|key, _| Self::is_property(key));
         let settings = Settings::with_prefix(PREFIX, properties);
-        let server = |text: &str| -> Result<ServerConfig, ConfigError> {
-            // The text is not quoted, because a malformed URL may have a password anywhere.
-            let invalid = || {
-                let expected = "http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH], or several separated by commas";
-                ConfigError::new(Self::URL, format!("the schema registry's URL is invalid; expected {expected}"))
-            };
-            let (url, user_info) = parse_url(text).ok_or_else(invalid)?;
-            let mut headers = credentials(&settings, user_info)?;
-            headers.insert(HOST, HeaderValue::from_str(&url.authority).map_err(|_| invalid())?);
-            Ok(ServerConfig { tls: url.is_https.then(|| tls::client_config(&settings)).transpose()?, url, headers })
-        };
-        Ok(Self { servers: split_urls(urls).into_iter().map(server).collect::<Result<_, _>>()?, timeout })
+        let servers = split_urls(urls).into_iter().map(|url| ServerConfig::new(url, &settings));
+        Ok(Self { servers: servers.collect::<Result<_, _>>()?, timeout })
     }
+}
+
+impl ServerConfig {
+    fn new(url: &str, settings: &Settings) -> Result<Self, ConfigError> {
+        let (url, user_info) = parse_url(url).ok_or_else(invalid_url)?;
+        let mut headers = credentials(settings, user_info)?;
+        headers.insert(HOST, HeaderValue::from_str(&url.authority).map_err(|_| invalid_url())?);
+        let tls = if url.is_https { Some(tls::client_config(settings)?) } else { None };
+        Ok(Self { url, tls, headers })
+    }
+}
+
+/// The URL is not quoted, because a malformed one may have a password anywhere.
+fn invalid_url() -> ConfigError {
+    let expected = "http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH], or several separated by commas";
+    ConfigError::new(RegistryConfig::URL, format!("the schema registry's URL is invalid; expected {expected}"))
 }
 
 /// Splits a list of URLs. A password may contain commas, so if there is one, only a scheme starts a new URL.
 fn split_urls(list: &str) -> Vec<&str> {
     let list = list.trim().trim_end_matches(',');
-    let (mut urls, mut start) = (Vec::new(), 0);
+    let mut urls = Vec::new();
+    let mut start = 0;
     for (at, _) in list.match_indices(',') {
         let rest = list.get(at + 1..).unwrap_or_default().trim_start();
         if !list.contains('@') || rest.starts_with("http://") || rest.starts_with("https://") {
@@ -127,8 +134,15 @@ fn parse_url(text: &str) -> Option<(BaseUrl, Option<Vec<u8>>)> {
         "https" => (true, 443),
         _ => return None,
     };
-    let (user_info, rest) = rest.rsplit_once('@').map_or((None, rest), |(user_info, rest)| (Some(user_info), rest));
-    let uri: Uri = format!("http://{rest}").parse().ok().filter(|_| !rest.contains(['?', '#', ',']))?;
+    let (user_info, rest) = match rest.rsplit_once('@') {
+        Some((user_info, rest)) => (Some(user_info), rest),
+        None => (None, rest),
+    };
+    if rest.contains(['?', '#', ',']) {
+        return None;
+    }
+
+    let uri: Uri = format!("http://{rest}").parse().ok()?;
     let authority = uri.authority().filter(|authority| !authority.host().is_empty())?;
     let port = if authority.as_str() == authority.host() { default_port } else { authority.port_u16()? };
     let url = BaseUrl {
@@ -158,25 +172,33 @@ fn credentials(settings: &Settings, from_url: Option<Vec<u8>>) -> Result<HeaderM
         Some("STATIC_TOKEN") => Some(required(TOKEN, "STATIC_TOKEN")?),
         Some(_) => return Err(settings.error(BEARER_SOURCE, "only STATIC_TOKEN is supported")),
     };
-    let mut values = match (user_info, token) {
+
+    let mut headers = HeaderMap::new();
+    match (user_info, token) {
         (Some(_), Some(_)) => return Err(settings.error(TOKEN, "cannot be combined with a user name and password")),
         (Some(mut user_info), None) => {
             if !user_info.contains(&b':') {
                 user_info.push(b':');
             }
-            vec![(USER_INFO, AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(user_info)))]
+            let value = format!("Basic {}", BASE64_STANDARD.encode(user_info));
+            headers.insert(AUTHORIZATION, header_value(settings, USER_INFO, &value)?);
         }
-        (None, Some(token)) => vec![(TOKEN, AUTHORIZATION, format!("Bearer {token}"))],
-        (None, None) => Vec::new(),
-    };
-    for (key, header) in TOKEN_HEADERS {
-        values.extend(settings.text(key).map(|value| (key, HeaderName::from_static(header), value.to_owned())));
+        (None, Some(token)) => {
+            headers.insert(AUTHORIZATION, header_value(settings, TOKEN, &format!("Bearer {token}"))?);
+        }
+        (None, None) => {}
     }
-    let header = |(key, name, value): (&str, HeaderName, String)| {
-        let value = HeaderValue::try_from(value).map_err(|_| settings.error(key, "contains a control character"));
-        value.map(|value| (name, value))
-    };
-    values.into_iter().map(header).collect()
+    for (key, header) in TOKEN_HEADERS {
+        if let Some(value) = settings.text(key) {
+            headers.insert(HeaderName::from_static(header), header_value(settings, key, value)?);
+        }
+    }
+    Ok(headers)
+}
+
+/// `key` is the property that `value` comes from.
+fn header_value(settings: &Settings, key: &str, value: &str) -> Result<HeaderValue, ConfigError> {
+    HeaderValue::from_str(value).map_err(|_| settings.error(key, "contains a control character"))
 }
 
 #[cfg(test)]

@@ -48,7 +48,8 @@ pub(crate) struct Report {
 /// # Errors
 /// Fails if a registry cannot be reached or listed. An item that is rejected is only added to the report.
 pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes: bool) -> Result<Report> {
-    let (source, target) = (Api(Transport::new(source)), Api(Transport::new(target)));
+    let source = Api(Transport::new(source));
+    let target = Api(Transport::new(target));
     let mut copier = Copier { source, target, copied: BTreeMap::new(), max_id: 0, report: Report::default() };
     // Only Streamkeeper has this route, so swapped arguments change nothing in another registry.
     if copier.target.get::<IgnoredAny>("the highest id", MAX_ID_PATH).await?.is_none() {
@@ -61,7 +62,9 @@ pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes:
         let reason = "the source has no schemas, but the target has; check the URLs and their order";
         return Err(RegistryError::Failed(reason.to_owned()));
     }
-    let (mut modes, mut skipped) = (Vec::new(), BTreeSet::new());
+
+    let mut modes = Vec::new();
+    let mut skipped = BTreeSet::new();
     for subject in wanted.keys().map(|(subject, _)| subject.clone()).collect::<BTreeSet<_>>() {
         if let Some(reason) = copier.source.obstacle(&subject).await? {
             copier.report.failures.push(format!("subject '{subject}' {reason}"));
@@ -83,6 +86,7 @@ pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes:
     if prunes {
         copier.prune(&mut present).await?;
     }
+
     copier.report.extra = present.keys().filter(|name| !wanted.contains_key(*name)).cloned().collect();
     for name in wanted.keys() {
         copier.copy_with_references(name, &wanted, &present).await?;
@@ -138,7 +142,8 @@ impl Copier {
                 let fetched = self.source.version(&name).await;
                 // A version that is missing now has been deleted permanently since it was listed.
                 let Some(body) = self.note(fetched)?.flatten() else { continue };
-                self.max_id = self.max_id.max(body.get("id").and_then(Value::as_i64).unwrap_or(0));
+                let id = body.get("id").and_then(Value::as_i64).unwrap_or(0);
+                self.max_id = self.max_id.max(id);
                 let references = referenced_versions(&body, wanted);
                 stack.push((name, Some(body)));
                 stack.extend(references.into_iter().map(|name| (name, None)));
@@ -154,10 +159,13 @@ impl Copier {
             self.report.failures.push(format!("{} refers to {}", describe(&name), describe(missing)));
             return Ok(());
         }
-        let imported = self.target.import(&name, body, wanted.get(&name) == Some(&true)).await;
+        let deleted = wanted.get(&name) == Some(&true);
+        let imported = self.target.import(&name, body, deleted).await;
         if self.note(imported)?.is_some() {
             self.report.versions += 1;
-            self.report.changed += usize::from(present.get(&name) != wanted.get(&name));
+            if present.get(&name) != wanted.get(&name) {
+                self.report.changed += 1;
+            }
             self.copied.insert(name, true);
         }
         Ok(())
@@ -168,7 +176,8 @@ impl Copier {
         let name = "the highest id";
         let response: Option<Value> =
             self.source.get(name, &format!("/schemas/ids/{}?fetchMaxId=true", self.max_id)).await?;
-        let max_id = response.and_then(|body| body.get("maxId")?.as_i64()).unwrap_or(0).max(self.max_id);
+        let source_max_id = response.and_then(|body| body.get("maxId")?.as_i64()).unwrap_or(0);
+        let max_id = source_max_id.max(self.max_id);
         self.target.change(name, &Method::PUT, MAX_ID_PATH, Some(&json!({"maxId": max_id}))).await.map(drop)
     }
 
@@ -177,24 +186,24 @@ impl Copier {
     async fn prune(&mut self, present: &mut Versions) -> Result<()> {
         let mut pending = Vec::new();
         for name in present.keys() {
-            let (Some(wanted), Some(found)) = (self.source.version(name).await?, self.target.version(name).await?)
-            else {
-                pending.push(name.clone());
-                continue;
-            };
-            let content = if wanted.get("guid").is_some_and(Value::is_string) { "guid" } else { "schema" };
-            if ["id", content].into_iter().any(|field| wanted.get(field) != found.get(field)) {
+            let wanted = self.source.version(name).await?;
+            let found = self.target.version(name).await?;
+            let is_kept = matches!((wanted, found), (Some(wanted), Some(found)) if is_same_version(&wanted, &found));
+            if !is_kept {
                 pending.push(name.clone());
             }
         }
+
         // A subject that the source no longer has may still be read-only from an earlier copy.
         for subject in pending.iter().map(|(subject, _)| subject).collect::<BTreeSet<_>>() {
             let opened = self.target.set_mode(subject, None).await;
             self.note(opened)?;
         }
+
         // A version cannot be deleted before those that refer to it.
         loop {
-            let (count, mut rejections) = (pending.len(), Vec::new());
+            let count = pending.len();
+            let mut rejections = Vec::new();
             for name in std::mem::take(&mut pending) {
                 match self.target.delete(&name).await {
                     Ok(()) => {
@@ -216,7 +225,8 @@ impl Copier {
     }
 
     async fn copy_config(&mut self, subject: &str) -> Result<()> {
-        let (name, path) = (scope_name("config", subject), scope_path("config", subject));
+        let name = scope_name("config", subject);
+        let path = scope_path("config", subject);
         let wanted: Option<Value> = self.source.get(&name, &path).await?;
         let previous: Option<Value> = self.target.get(&name, &path).await?;
         if wanted == previous {
@@ -239,16 +249,32 @@ impl Copier {
     }
 }
 
+/// Compares the GUIDs if the source has them, and otherwise the texts.
+fn is_same_version(wanted: &Value, found: &Value) -> bool {
+    let content = if wanted.get("guid").is_some_and(Value::is_string) { "guid" } else { "schema" };
+    wanted.get("id") == found.get("id") && wanted.get(content) == found.get(content)
+}
+
 /// The listed versions that a version refers to. A reference to version -1 means the latest.
 fn referenced_versions(body: &Value, listed: &Versions) -> Vec<VersionName> {
     let references = body.get("references").cloned().and_then(|list| serde_json::from_value(list).ok());
     let references: Vec<Reference> = references.unwrap_or_default();
-    let find = |Reference { subject, version, .. }| {
-        let numbers = if version < 0 { (0, i32::MAX) } else { (version, version) };
-        let (name, _) = listed.range((subject.clone(), numbers.0)..=(subject, numbers.1)).next_back()?;
-        Some(name.clone())
-    };
-    references.into_iter().filter_map(find).collect()
+
+    let mut names = Vec::new();
+    for Reference { subject, version, .. } in references {
+        let (first, last) = if version < 0 { (0, i32::MAX) } else { (version, version) };
+        if let Some((name, _)) = listed.range((subject.clone(), first)..=(subject, last)).next_back() {
+            names.push(name.clone());
+        }
+    }
+    names
+}
+
+/// Which items a list has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Listed {
+    Live,
+    LiveAndDeleted,
 }
 
 /// The requests of a copy. An empty subject stands for the whole registry.
@@ -265,23 +291,18 @@ impl Api {
     }
 
     /// Reads all pages of a list. Registries may shorten a page, or ignore `offset` and `limit`.
-    async fn list<T: DeserializeOwned + Ord>(
-        &mut self,
-        name: &str,
-        path: &str,
-        deleted: bool,
-    ) -> Result<Option<BTreeSet<T>>> {
-        let (mut items, mut offset) = (BTreeSet::new(), 0);
+    async fn list<T: DeserializeOwned + Ord>(&mut self, name: &str, path: &str, listed: Listed) -> Result<BTreeSet<T>> {
+        let deleted = listed == Listed::LiveAndDeleted;
+        let mut items = BTreeSet::new();
+        let mut offset = 0;
         loop {
             let page_path = format!("{path}?deleted={deleted}&offset={offset}&limit={PAGE_ITEMS}");
-            let Some(page) = self.get::<Vec<T>>(name, &page_path).await? else {
-                return Ok((offset > 0).then_some(items));
-            };
+            let page: Vec<T> = self.get(name, &page_path).await?.unwrap_or_default();
             let count = items.len();
             offset += page.len();
             items.extend(page);
             if items.len() == count {
-                return Ok(Some(items));
+                return Ok(items);
             }
         }
     }
@@ -290,11 +311,12 @@ impl Api {
         // This gives the usual error for a wrong URL, which a list would take for an empty registry.
         self.0.call::<IgnoredAny>("the subjects", "/subjects?limit=1", None).await?;
         let mut versions = Versions::new();
-        for subject in self.list::<String>("the subjects", "/subjects", true).await?.unwrap_or_default() {
-            let (name, path) = (format!("the versions of subject '{subject}'"), versions_path(&subject));
+        for subject in self.list::<String>("the subjects", "/subjects", Listed::LiveAndDeleted).await? {
+            let name = format!("the versions of subject '{subject}'");
+            let path = versions_path(&subject);
             // In this order, a version that is registered in between does not look soft-deleted.
-            let all = self.list::<i32>(&name, &path, true).await?.unwrap_or_default();
-            let live = self.list::<i32>(&name, &path, false).await?.unwrap_or_default();
+            let all = self.list::<i32>(&name, &path, Listed::LiveAndDeleted).await?;
+            let live = self.list::<i32>(&name, &path, Listed::Live).await?;
             versions.extend(all.into_iter().map(|number| ((subject.clone(), number), !live.contains(&number))));
         }
         Ok(versions)
@@ -310,9 +332,11 @@ impl Api {
             return Ok(Some("is in a context, and contexts are not supported"));
         }
         let config: Option<Value> = self.get(&scope_name("config", subject), &scope_path("config", subject)).await?;
-        let is_alias =
-            config.as_ref().and_then(|config| config.get("alias")?.as_str()).is_some_and(|alias| !alias.is_empty());
-        Ok(is_alias.then_some("is an alias, which hides its own versions; remove the alias during the copy"))
+        let alias = config.as_ref().and_then(|config| config.get("alias")?.as_str());
+        if alias.is_some_and(|alias| !alias.is_empty()) {
+            return Ok(Some("is an alias, which hides its own versions; remove the alias during the copy"));
+        }
+        Ok(None)
     }
 
     async fn import(&mut self, name: &VersionName, mut body: Value, deleted: bool) -> Result<()> {
@@ -339,7 +363,8 @@ impl Api {
     }
 
     async fn set_mode(&mut self, subject: &str, mode: Option<&str>) -> Result<()> {
-        let (name, path) = (scope_name("mode", subject), scope_path("mode", subject));
+        let name = scope_name("mode", subject);
+        let path = scope_path("mode", subject);
         match mode {
             Some(mode) => {
                 self.change(&name, &Method::PUT, &format!("{path}?force=true"), Some(&json!({"mode": mode}))).await?

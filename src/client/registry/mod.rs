@@ -18,6 +18,7 @@ use self::cache::Cache;
 pub(crate) use self::config::RegistryConfig;
 use self::transport::Transport;
 pub(crate) use self::transport::{MEDIA_TYPE, RESPONSE_BYTES_MAX};
+pub(crate) use crate::schema::VersionSelector as Version;
 use crate::schema::wire::SchemaKey;
 use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SCHEMA_BYTES_MAX, Schema, SchemaType};
 
@@ -36,23 +37,6 @@ pub(crate) enum RegistryError {
     /// The registry cannot be reached or has rejected the request.
     #[error("{0}")]
     Failed(String),
-}
-
-/// A version of a subject.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Version {
-    #[default]
-    Latest,
-    Number(i32),
-}
-
-impl fmt::Display for Version {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Latest => f.write_str("latest"),
-            Self::Number(number) => number.fmt(f),
-        }
-    }
 }
 
 /// A parsed schema from a registry.
@@ -86,11 +70,30 @@ struct Reference {
     version: i32,
 }
 
+impl Reference {
+    fn bytes(&self) -> usize {
+        size_of::<Self>() + self.name.len() + self.subject.len()
+    }
+}
+
+/// A schema that another one refers to, under the name of the reference.
+struct FetchedDependency {
+    name: String,
+    text: String,
+}
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct RuleSet {
     domain_rules: Option<Vec<IgnoredAny>>,
     encoding_rules: Option<Vec<IgnoredAny>>,
+}
+
+impl RuleSet {
+    /// Whether a serializer must apply rules to each record.
+    fn applies_to_records(&self) -> bool {
+        [&self.domain_rules, &self.encoding_rules].into_iter().flatten().any(|rules| !rules.is_empty())
+    }
 }
 
 pub(crate) struct RegistryClient {
@@ -171,15 +174,17 @@ impl RegistryClient {
         if text.len() > SCHEMA_BYTES_MAX {
             return Err(unusable(key, &format_args!("it is larger than {SCHEMA_BYTES_MAX} bytes")));
         }
-        let texts = self.dependencies(key, references.unwrap_or_default()).await?;
-        let dependencies: Vec<_> = texts.iter().map(|(name, text)| Dependency { name, text }).collect();
+
+        let fetched = self.dependencies(key, references.unwrap_or_default()).await?;
+        let dependencies: Vec<_> =
+            fetched.iter().map(|FetchedDependency { name, text }| Dependency { name, text }).collect();
+        let dependency_bytes: usize = fetched.iter().map(|dependency| dependency.text.len()).sum();
         let schema = Schema::parse(schema_type.unwrap_or_default(), &text, &dependencies);
-        let mut rules = rule_set.into_iter().flat_map(|set| [set.domain_rules, set.encoding_rules]).flatten();
         Ok(Arc::new(RegisteredSchema {
             key,
             schema: schema.map_err(|error| unusable(key, &error))?,
-            has_rules: rules.any(|rules| !rules.is_empty()),
-            text_bytes: text.len() + texts.iter().map(|(_, text)| text.len()).sum::<usize>(),
+            has_rules: rule_set.is_some_and(|rule_set| rule_set.applies_to_records()),
+            text_bytes: text.len() + dependency_bytes,
         }))
     }
 
@@ -188,13 +193,17 @@ impl RegistryClient {
         &mut self,
         key: SchemaKey,
         references: Vec<Reference>,
-    ) -> Result<Vec<(String, String)>, RegistryError> {
-        let (mut resolved, mut names, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+    ) -> Result<Vec<FetchedDependency>, RegistryError> {
+        let mut resolved = Vec::new();
+        let mut names = BTreeSet::new();
+        let mut bytes = 0;
         // The path of a depth-first search: each schema with its references that have not been visited yet.
         let mut stack = vec![(None, references.into_iter())];
         while let Some((_, unvisited)) = stack.last_mut() {
             let Some(Reference { name, subject, version }) = unvisited.next() else {
-                resolved.extend(stack.pop().and_then(|(dependency, _)| dependency));
+                if let Some((Some(dependency), _)) = stack.pop() {
+                    resolved.push(dependency);
+                }
                 continue;
             };
             if !names.insert(name.clone()) {
@@ -203,6 +212,7 @@ impl RegistryClient {
             if names.len() > DEPENDENCIES_MAX {
                 return Err(unusable(key, &format_args!("it refers to more than {DEPENDENCIES_MAX} schemas")));
             }
+
             let description = format!("version {version} of subject '{subject}'");
             let path = format!("{}/{version}?deleted=true", versions_path(&subject));
             let response: SchemaResponse = match self.transport.call(&description, &path, None).await {
@@ -210,12 +220,11 @@ impl RegistryClient {
                 response => response?,
             };
             let references = response.references.unwrap_or_default();
-            let reference_bytes = |it: &Reference| size_of::<Reference>() + it.name.len() + it.subject.len();
-            bytes += response.schema.len() + references.iter().map(reference_bytes).sum::<usize>();
+            bytes += response.schema.len() + references.iter().map(Reference::bytes).sum::<usize>();
             if bytes > DEPENDENCY_BYTES_MAX {
                 return Err(unusable(key, &format_args!("its references exceed {DEPENDENCY_BYTES_MAX} bytes")));
             }
-            stack.push((Some((name, response.schema)), references.into_iter()));
+            stack.push((Some(FetchedDependency { name, text: response.schema }), references.into_iter()));
         }
         Ok(resolved)
     }

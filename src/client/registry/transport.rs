@@ -37,6 +37,13 @@ struct Server {
     connection: Connection,
 }
 
+/// A response that is not worth a retry.
+struct FinalResponse<'a> {
+    server: &'a Server,
+    status: StatusCode,
+    body: Bytes,
+}
+
 #[derive(Deserialize)]
 struct ErrorBody {
     error_code: i32,
@@ -61,8 +68,8 @@ impl Transport {
         body: Option<&Value>,
     ) -> Result<T, RegistryError> {
         let method = if body.is_some() { Method::POST } else { Method::GET };
-        let (server, status, response) = self.send(name, &method, path, body).await?;
-        server.parse(name, status, &response)
+        let FinalResponse { server, status, body } = self.send(name, &method, path, body).await?;
+        server.parse(name, status, &body)
     }
 
     /// Like `call`, with any method. Returns `None` for status 404, whatever its error code, and
@@ -74,42 +81,46 @@ impl Transport {
         path: &str,
         body: Option<&Value>,
     ) -> Result<Option<T>, RegistryError> {
-        match self.send(name, method, path, body).await? {
-            (_, StatusCode::NOT_FOUND, _) => Ok(None),
-            (server, status, response) if status.is_success() => server.parse(name, status, &response).map(Some),
-            (server, status, response) => {
-                Err(RegistryError::Unusable(server.failure(name, &server.describe_status(status, &response))))
-            }
+        let FinalResponse { server, status, body } = self.send(name, method, path, body).await?;
+        if status == StatusCode::NOT_FOUND {
+            return Ok(None);
         }
+        if !status.is_success() {
+            return Err(RegistryError::Unusable(server.failure(name, &server.describe_status(status, &body))));
+        }
+        server.parse(name, status, &body).map(Some)
     }
 
-    /// Returns the first response that is not worth a retry, and its server.
+    /// Tries the servers in turn, in several rounds.
     async fn send(
         &mut self,
         name: &str,
         method: &Method,
         path: &str,
         body: Option<&Value>,
-    ) -> Result<(&Server, StatusCode, Bytes), RegistryError> {
-        let (started_at, mut pauses) = (Instant::now(), RETRY_PAUSES.into_iter());
+    ) -> Result<FinalResponse<'_>, RegistryError> {
+        let started_at = Instant::now();
+        let mut pauses = RETRY_PAUSES.into_iter();
         loop {
             let mut failures = Vec::new();
             let mut is_throttled = false;
             for (index, server) in self.servers.iter_mut().enumerate() {
                 let reason = match timeout(self.timeout, server.send(method, path, body)).await {
-                    Ok(Ok((status, body))) if is_retriable(status) => {
+                    Ok(Ok((status, body))) if http::is_retriable(status) => {
                         is_throttled |= status == StatusCode::TOO_MANY_REQUESTS;
                         server.describe_status(status, &body)
                     }
                     Ok(Ok((status, body))) => {
                         self.servers.rotate_left(index);
-                        return Ok((self.servers.first().expect("this server is now the first"), status, body));
+                        let server = self.servers.first().expect("this server is now the first");
+                        return Ok(FinalResponse { server, status, body });
                     }
                     Ok(Err(error)) => describe_error(&error),
                     Err(_) => format!("no response within {:?}", self.timeout),
                 };
                 failures.push(server.failure(name, &reason));
             }
+
             let has_time = started_at.elapsed() < self.timeout;
             match pauses.next() {
                 Some(pause) if has_time => sleep(pause).await,
@@ -176,14 +187,12 @@ impl Server {
     }
 }
 
-fn is_retriable(status: StatusCode) -> bool {
-    status.is_server_error() || [StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
-}
-
 fn describe_error(error: &AnyError) -> String {
     if http::is_not_http(error) {
         return "the response is not HTTP; if the registry uses TLS, use an https:// URL".to_owned();
     }
-    let tls_failure = http::describe_tls_failure(error);
-    tls_failure.map_or_else(|| error.to_string(), |reason| reason.replace("ssl.", "schema.registry.ssl."))
+    match http::describe_tls_failure(error) {
+        Some(reason) => reason.replace("ssl.", "schema.registry.ssl."),
+        None => error.to_string(),
+    }
 }

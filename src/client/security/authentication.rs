@@ -54,18 +54,7 @@ impl Credentials {
                 start_exchange(client, Mechanism::Plain, write_plain(user, password)).await?
             }
             Self::Password { scram: Some(mechanism), user, password } => {
-                let unverified =
-                    || ClientError::Login("the broker failed to prove that it knows the password".to_owned());
-                let client_first = scram::client_first(user, &scram::random_text());
-                let challenge =
-                    start_exchange(client, Mechanism::Scram(*mechanism), client_first.clone()).await?.auth_bytes;
-                let messages =
-                    scram::client_final(*mechanism, password, &client_first, &String::from_utf8_lossy(&challenge));
-                let (proof, expected) = messages.ok_or_else(unverified)?;
-                let server_final = send_message(client, proof).await?;
-                is_same_secret(&server_final.auth_bytes, expected.as_bytes())
-                    .then_some(server_final)
-                    .ok_or_else(unverified)?
+                exchange_scram(client, *mechanism, user, password).await?
             }
             Self::Tokens(tokens) => {
                 let token = tokens.get().await?;
@@ -76,8 +65,32 @@ impl Credentials {
                 outcome?
             }
         };
-        Ok(u64::try_from(final_response.session_lifetime_ms).ok().filter(|ms| *ms > 0).map(Duration::from_millis))
+        match u64::try_from(final_response.session_lifetime_ms) {
+            Ok(0) | Err(_) => Ok(None),
+            Ok(ms) => Ok(Some(Duration::from_millis(ms))),
+        }
     }
+}
+
+/// Returns the broker's final response, once that has proved that the broker knows the password.
+async fn exchange_scram(
+    client: &mut Client<impl Stream>,
+    mechanism: ScramMechanism,
+    user: &str,
+    password: &str,
+) -> Result<SaslAuthenticateResponse, ClientError> {
+    let unverified = || ClientError::Login("the broker failed to prove that it knows the password".to_owned());
+    let client_first = scram::client_first(user, &scram::random_text());
+    let server_first = start_exchange(client, Mechanism::Scram(mechanism), client_first.clone()).await?;
+
+    let challenge = String::from_utf8_lossy(&server_first.auth_bytes);
+    let (proof, expected) =
+        scram::client_final(mechanism, password, &client_first, &challenge).ok_or_else(unverified)?;
+    let server_final = send_message(client, proof).await?;
+    if !is_same_secret(&server_final.auth_bytes, expected.as_bytes()) {
+        return Err(unverified());
+    }
+    Ok(server_final)
 }
 
 async fn present_token(

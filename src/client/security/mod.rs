@@ -51,8 +51,8 @@ impl Security {
         let settings = Settings::new(settings.into_iter().map(|(key, value)| (key.into(), value.into())).collect());
         let protocol = protocol(&settings)?;
         Ok(Self {
-            tls: protocol.has_tls.then(|| tls::client_config(&settings)).transpose()?,
-            credentials: protocol.has_sasl.then(|| Credentials::new(&settings)).transpose()?.map(Arc::new),
+            tls: if protocol.has_tls { Some(tls::client_config(&settings)?) } else { None },
+            credentials: if protocol.has_sasl { Some(Arc::new(Credentials::new(&settings)?)) } else { None },
             #[cfg(test)]
             dial: None,
         })

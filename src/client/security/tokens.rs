@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HOST, RETRY_AFTER};
-use hyper::{Request, StatusCode, Uri};
+use hyper::{Request, Uri};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rustls::ClientConfig;
 use rustls::pki_types::UnixTime;
@@ -62,7 +62,8 @@ struct CachedToken {
 impl CachedToken {
     fn new(token: &str, response: &Value, now: u64) -> Self {
         // Some issuers send the number as a string.
-        let from_response = response.get("expires_in").and_then(|it| it.as_u64().or_else(|| it.as_str()?.parse().ok()));
+        let seconds = |value: &Value| value.as_u64().or_else(|| value.as_str()?.parse().ok());
+        let from_response = response.get("expires_in").and_then(seconds);
         let from_exp_claim = expiry(token).map(|at| at.saturating_sub(now));
         let lifetime = from_response.into_iter().chain(from_exp_claim).min().unwrap_or(DEFAULT_LIFETIME_SECONDS);
         let refresh_at = now.saturating_add(lifetime.saturating_mul(4) / 5);
@@ -121,6 +122,7 @@ impl Endpoint {
             _ => return Err(no_url()),
         };
         let (host, path) = url.authority().zip(url.path_and_query()).ok_or_else(no_url)?;
+
         let find = |key: &str, option: &str| {
             let key = format!("sasl.oauthbearer.{key}");
             let value = settings.text(&key).or_else(|| options.get(option).map(String::as_str));
@@ -134,6 +136,7 @@ impl Endpoint {
             .map(|text| if is_encoded { utf8_percent_encode(text, FORM_ESCAPES).to_string() } else { text.to_owned() });
         let scope =
             find("scope", "scope").map(|scope| format!("&scope={}", utf8_percent_encode(scope, NON_ALPHANUMERIC)));
+
         let request = Request::post(path.to_string())
             .header(HOST, host.as_str())
             .header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(format!("{id}:{secret}"))))
@@ -153,8 +156,12 @@ impl Endpoint {
 
     async fn token(&self, now: impl Fn() -> u64) -> Result<String, ClientError> {
         let mut cached = self.cached.lock().await;
-        let Some(current) = cached.as_mut().filter(|cached| now() < cached.expires_at) else {
-            return Ok(cached.insert(self.fetch(self.backoff_max, &now).await?).token.clone());
+        let current = match cached.as_mut() {
+            Some(current) if now() < current.expires_at => current,
+            _ => {
+                let fresh = self.fetch(self.backoff_max, &now).await?;
+                return Ok(cached.insert(fresh).token.clone());
+            }
         };
         if now() >= current.refresh_at {
             // If the refresh fails or is cancelled, try again after half of the token's remaining lifetime.
@@ -180,23 +187,26 @@ impl Endpoint {
             };
             let (head, body) = exchange.await.map_err(|error| io::Error::other(describe(&error)))?;
             let status = head.status;
-            if !status.is_server_error()
-                && ![StatusCode::REQUEST_TIMEOUT, StatusCode::TOO_MANY_REQUESTS].contains(&status)
-            {
+            if !http::is_retriable(status) {
                 let response: Value = serde_json::from_slice(&body).unwrap_or_default();
                 let field = |name| response.get(name).and_then(Value::as_str);
-                let token = field("access_token").filter(|_| status.is_success());
+                if status.is_success()
+                    && let Some(token) = field("access_token")
+                {
+                    return Ok(CachedToken::new(token, &response, now()));
+                }
                 let reason = format!("{status}, {:?}", field("error").unwrap_or("no access_token"));
-                let token = token.ok_or_else(|| ClientError::Login(describe(&reason)))?;
-                return Ok(CachedToken::new(token, &response, now()));
+                return Err(ClientError::Login(describe(&reason)));
             }
+
             if budget.is_zero() {
                 return Err(io::Error::other(describe(&status)).into());
             }
             let retry_after = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
             let pause = backoff.max(Duration::from_secs(retry_after.unwrap_or(0))).min(budget);
             tokio::time::sleep(pause).await;
-            (budget, backoff) = (budget.saturating_sub(pause), backoff.saturating_mul(2));
+            budget = budget.saturating_sub(pause);
+            backoff = backoff.saturating_mul(2);
         }
     }
 }

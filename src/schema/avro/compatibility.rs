@@ -5,7 +5,8 @@ use std::mem;
 
 use super::AvroSchema;
 use super::error::{Quoted, Step, list, located};
-use super::model::{Body, Definition, DefinitionId, Field, Name, Primitive, Type, comparison_steps};
+use super::model::{Body, Definition, DefinitionId, Field, Name, Type, comparison_steps};
+use super::primitive::Primitive;
 use crate::schema::{Comparison, DEPTH_MAX, INCOMPATIBILITIES_MAX};
 
 /// Maximum work for one check. Each type of the reader may have to be compared with each type of the writer.
@@ -95,9 +96,11 @@ impl<'a> Checker<'a> {
     }
 
     fn type_mismatch(&mut self, reader: &Type, writer: &Type) -> bool {
-        let (reader_schema, writer_schema) = (self.reader, self.writer);
+        let reader_schema = self.reader;
+        let writer_schema = self.writer;
         self.fault("TYPE_MISMATCH", || {
-            let (reader, writer) = (describe(reader_schema, reader), describe(writer_schema, writer));
+            let reader = describe(reader_schema, reader);
+            let writer = describe(writer_schema, writer);
             format!("the reader's type {reader} cannot read the writer's type {writer}")
         })
     }
@@ -131,9 +134,12 @@ impl<'a> Checker<'a> {
 
     /// Namespaces count only for aliases. Java ignores an alias without a namespace on a type that has one.
     fn names_match(&mut self, reader: &Definition, writer: &Definition) -> bool {
-        self.steps += comparison_steps([&reader.name, &writer.name].into_iter().chain(&reader.aliases).map(Name::full));
+        let names = [&reader.name, &writer.name].into_iter().chain(&reader.aliases);
+        self.steps += comparison_steps(names.map(Name::full));
+
         let aliases_apply = reader.name.namespace().is_empty() || !writer.name.namespace().is_empty();
-        reader.name.simple() == writer.name.simple() || (aliases_apply && reader.aliases.contains(&writer.name))
+        let is_alias = aliases_apply && reader.aliases.contains(&writer.name);
+        reader.name.simple() == writer.name.simple() || is_alias
     }
 
     /// Checks each pair once, and reports its faults once.
@@ -155,11 +161,15 @@ impl<'a> Checker<'a> {
     }
 
     fn definitions(&mut self, reader: &'a Definition, writer: &'a Definition) -> bool {
-        let (reader_name, writer_name) = (Quoted(reader.name.full()), Quoted(writer.name.full()));
-        let names_match = self.names_match(reader, writer)
-            || self.fault("NAME_MISMATCH", || {
+        let reader_name = Quoted(reader.name.full());
+        let writer_name = Quoted(writer.name.full());
+        let names_match = self.names_match(reader, writer);
+        if !names_match {
+            self.fault("NAME_MISMATCH", || {
                 format!("the reader's type {reader_name} needs an alias for the writer's type {writer_name}")
             });
+        }
+
         let bodies_match = match (&reader.body, &writer.body) {
             (Body::Record { fields: reader, .. }, Body::Record { fields: writer, .. }) => {
                 self.steps += comparison_steps(reader.iter().chain(writer).map(|field| &field.name));
@@ -184,10 +194,12 @@ impl<'a> Checker<'a> {
         self.steps += comparison_steps(reader.iter().chain(writer));
         let known: BTreeSet<_> = reader.iter().collect();
         let mut missing = writer.iter().filter(|symbol| !known.contains(symbol)).map(|symbol| &**symbol).peekable();
-        missing.peek().is_none()
-            || self.fault("MISSING_ENUM_SYMBOLS", || {
-                format!("the reader's enum {name} has no default and lacks the writer's symbols {}", list(missing))
-            })
+        if missing.peek().is_none() {
+            return true;
+        }
+        self.fault("MISSING_ENUM_SYMBOLS", || {
+            format!("the reader's enum {name} has no default and lacks the writer's symbols {}", list(missing))
+        })
     }
 
     fn field(&mut self, reader: &'a Field, writer_fields: &BTreeMap<&str, &'a Field>) -> bool {
@@ -197,15 +209,14 @@ impl<'a> Checker<'a> {
         match (matches.next(), matches.next()) {
             (Some(writer), None) => self.can_read(&reader.of, &writer.of),
             (Some(first), Some(second)) => self.fault("AMBIGUOUS_FIELD_ALIAS", || {
-                let (first, second) = (Quoted(&first.name), Quoted(&second.name));
+                let first = Quoted(&first.name);
+                let second = Quoted(&second.name);
                 format!("the reader's name and aliases match the writer's fields {first} and {second}; remove an alias")
             }),
-            (None, _) => {
-                reader.default.is_some()
-                    || self.fault("READER_FIELD_MISSING_DEFAULT_VALUE", || {
-                        "the writer lacks this field, so the reader needs a default for it".to_owned()
-                    })
-            }
+            (None, _) if reader.default.is_some() => true,
+            (None, _) => self.fault("READER_FIELD_MISSING_DEFAULT_VALUE", || {
+                "the writer lacks this field, so the reader needs a default for it".to_owned()
+            }),
         }
     }
 
@@ -213,7 +224,9 @@ impl<'a> Checker<'a> {
     fn all<T>(&mut self, items: &'a [T], check: impl Fn(&mut Self, &'a T) -> bool) -> bool {
         let mut all_pass = true;
         for item in items {
-            all_pass &= self.steps <= STEPS_MAX && check(self, item);
+            if self.steps > STEPS_MAX || !check(self, item) {
+                all_pass = false;
+            }
         }
         all_pass
     }

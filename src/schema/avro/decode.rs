@@ -5,11 +5,13 @@ use std::fmt::{Debug, Display, Write as _};
 use uuid::Uuid;
 
 use super::error::{PathError, Result, Step};
-use super::json::{DOUBLE_NAN, FLOAT_NAN, non_finite_name, push_escaped, push_escaped_bytes, push_string};
-use super::logical::Logical;
-use super::model::{Body, Field, Primitive, Type};
+use super::json::{DOUBLE_NAN, FLOAT_NAN, non_finite_name};
+use super::logical::{Logical, Storage};
+use super::model::{Body, Field, Type};
+use super::primitive::Primitive;
 use super::{AvroSchema, union};
 use crate::schema::decoded::{DecodedRecord, PIECE_BYTES, pieces};
+use crate::schema::json_string::{HexCase, push_escaped, push_escaped_bytes, push_string};
 use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX};
 
 pub(super) fn decode(schema: &AvroSchema, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord> {
@@ -17,7 +19,7 @@ pub(super) fn decode(schema: &AvroSchema, payload: &[u8], bytes_max: usize) -> R
     let mut decoder = Decoder { schema, input: Input(payload), out, bytes_max, depth: 0 };
     let result = if let Type::Primitive(Primitive::Bytes, logical, _) = schema.root {
         // Confluent's serializers write top-level bytes without a length.
-        decoder.bytes(payload.len(), logical, false)
+        decoder.bytes(payload.len(), logical, Storage::Bytes)
     } else {
         decoder.value(&schema.root)
     };
@@ -49,7 +51,8 @@ impl<'a> Input<'a> {
     }
 
     fn long(&mut self) -> Result<i64> {
-        let (mut zigzag, mut shift) = (0_u64, 0);
+        let mut zigzag = 0_u64;
+        let mut shift = 0;
         loop {
             let [byte] = self.array()?;
             if shift == 63 && byte > 1 {
@@ -131,7 +134,7 @@ impl Decoder<'_> {
                     let symbol = self.input.choice("enum symbols", symbols)?;
                     self.string(symbol)
                 }
-                Body::Fixed { size, logical } => self.bytes(*size, *logical, true),
+                Body::Fixed { size, logical } => self.bytes(*size, *logical, Storage::Fixed),
             },
         }
     }
@@ -159,16 +162,15 @@ impl Decoder<'_> {
             }
             Primitive::Float => {
                 let value = f32::from_le_bytes(self.input.array()?);
-                let bits = Some(value.to_bits()).filter(|bits| *bits != FLOAT_NAN);
-                self.floating_point(value, bits.map(u64::from));
+                self.floating_point(value, value.to_bits().into(), FLOAT_NAN.into());
             }
             Primitive::Double => {
                 let value = f64::from_le_bytes(self.input.array()?);
-                self.floating_point(value, Some(value.to_bits()).filter(|bits| *bits != DOUBLE_NAN));
+                self.floating_point(value, value.to_bits(), DOUBLE_NAN);
             }
             Primitive::Bytes => {
                 let length = self.input.length()?;
-                self.bytes(length, logical, false)?;
+                self.bytes(length, logical, Storage::Bytes)?;
             }
             Primitive::String => {
                 let text = self.input.string()?;
@@ -178,19 +180,19 @@ impl Decoder<'_> {
         Ok(())
     }
 
-    /// `bits` is `None` for the standard NaN. Other NaNs, such as Go's, are printed with their bits.
-    fn floating_point(&mut self, value: impl Into<f64> + Debug + Copy, bits: Option<u64>) {
-        match (non_finite_name(value.into()), bits) {
-            (None, _) => self.display(format_args!("{value:?}")),
-            (Some("NaN"), Some(bits)) => self.display(format_args!("\"NaN({bits:#x})\"")),
-            (Some(name), _) => push_string(&mut self.out, name),
+    /// A NaN other than the standard one, such as Go's, is printed with its bits.
+    fn floating_point(&mut self, value: impl Into<f64> + Debug + Copy, bits: u64, standard_nan: u64) {
+        match non_finite_name(value.into()) {
+            None => self.display(format_args!("{value:?}")),
+            Some("NaN") if bits != standard_nan => self.display(format_args!("\"NaN({bits:#x})\"")),
+            Some(name) => push_string(&mut self.out, name, HexCase::Upper),
         }
     }
 
-    fn bytes(&mut self, length: usize, logical: Option<Logical>, is_fixed: bool) -> Result<()> {
+    fn bytes(&mut self, length: usize, logical: Option<Logical>, storage: Storage) -> Result<()> {
         let bytes = self.input.take(length)?;
         let converted = match logical {
-            Some(Logical::Decimal(decimal)) => decimal.push(&mut self.out, bytes, is_fixed),
+            Some(Logical::Decimal(decimal)) => decimal.push(&mut self.out, bytes, storage),
             Some(Logical::Uuid) => Uuid::from_slice(bytes).ok().map(|uuid| self.display(format_args!("\"{uuid}\""))),
             _ => None,
         };
@@ -209,7 +211,7 @@ impl Decoder<'_> {
     fn string(&mut self, text: &str) -> Result<()> {
         self.out.push('"');
         for piece in pieces(text) {
-            push_escaped(&mut self.out, piece);
+            push_escaped(&mut self.out, piece, HexCase::Upper);
             self.check_size()?;
         }
         self.out.push('"');
@@ -261,8 +263,12 @@ impl Decoder<'_> {
         let mut input = self.input;
         let names_a_branch = |key| union::named_branch(self.schema, branches, key).is_some();
         match branch {
-            Type::Primitive(Primitive::Float, ..) => input.array().is_ok_and(|b| !f32::from_le_bytes(b).is_finite()),
-            Type::Primitive(Primitive::Double, ..) => input.array().is_ok_and(|b| !f64::from_le_bytes(b).is_finite()),
+            Type::Primitive(Primitive::Float, ..) => {
+                input.array().is_ok_and(|bytes| !f32::from_le_bytes(bytes).is_finite())
+            }
+            Type::Primitive(Primitive::Double, ..) => {
+                input.array().is_ok_and(|bytes| !f64::from_le_bytes(bytes).is_finite())
+            }
             Type::Map(..) => input.block().is_ok_and(|count| count > 0) && input.string().is_ok_and(names_a_branch),
             Type::Named(id) => match &self.schema.definition(*id).body {
                 Body::Record { fields, .. } => matches!(&**fields, [only] if names_a_branch(&only.name)),

@@ -8,7 +8,8 @@ use uuid::Uuid;
 use super::error::{PathError, Quoted, Result, Step, list};
 use super::json::{DOUBLE_NAN, FLOAT_NAN};
 use super::logical::{Logical, integer};
-use super::model::{Body, Field, Primitive, Type, comparison_steps};
+use super::model::{Body, Field, Type, comparison_steps};
+use super::primitive::Primitive;
 use super::{AvroSchema, union};
 use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX, Value};
 
@@ -21,10 +22,10 @@ const STEPS_PER_BYTE: usize = 100;
 pub(super) fn encode(schema: &AvroSchema, value: &Value, json_length: usize) -> Result<Vec<u8>> {
     if let Type::Primitive(Primitive::Bytes, logical, _) = schema.root {
         // Confluent's serializers write top-level bytes without a length.
-        return bytes(value, logical, None, false);
+        return bytes(value, logical, None, Origin::Record);
     }
     let steps_left = json_length.saturating_mul(STEPS_PER_BYTE).saturating_add(STEPS_BASE);
-    let mut encoder = Encoder { schema, out: Vec::new(), depth: 0, steps_left, is_in_default: false };
+    let mut encoder = Encoder { schema, out: Vec::new(), depth: 0, steps_left, origin: Origin::Record };
     let result = encoder.value(&schema.root, value);
     // An exceeded limit is the real cause of any other error.
     encoder.charge(0)?;
@@ -36,17 +37,26 @@ struct Encoder<'a> {
     out: Vec<u8>,
     depth: usize,
     steps_left: usize,
-    /// Whether the value is part of a field's default, which follows the specification's rules for defaults.
-    is_in_default: bool,
+    origin: Origin,
+}
+
+/// Where a value comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Origin {
+    Record,
+    /// A field's default, which follows the specification's rules for defaults.
+    Default,
 }
 
 impl Encoder<'_> {
     fn value(&mut self, of: &Type, value: &Value) -> Result<()> {
-        self.charge(match value {
+        let steps = match value {
             Value::String(text) | Value::Number(text) => comparison_steps([text]),
             Value::Object(members) => 1 + comparison_steps(members.iter().map(|(key, _)| key)),
             _ => 1,
-        })?;
+        };
+        self.charge(steps)?;
+
         match (of, value) {
             (Type::Primitive(primitive, logical, _), _) => self.primitive(*primitive, *logical, value),
             (Type::Array(of, _), Value::Array(items)) => self.block(items, |encoder, index, item| {
@@ -66,7 +76,7 @@ impl Encoder<'_> {
                 (Body::Record { .. }, _) => Err(PathError::expected("an object", value)),
                 (Body::Enum { symbols, .. }, _) => self.symbol(symbols, value),
                 (Body::Fixed { size, logical }, _) => {
-                    self.out.extend(bytes(value, *logical, Some(*size), self.is_in_default)?);
+                    self.out.extend(bytes(value, *logical, Some(*size), self.origin)?);
                     Ok(())
                 }
             },
@@ -94,7 +104,7 @@ impl Encoder<'_> {
             }
             (Primitive::Float, _) => self.out.extend(float(value).ok_or_else(mismatch)?.to_le_bytes()),
             (Primitive::Double, _) => self.out.extend(double(value).ok_or_else(mismatch)?.to_le_bytes()),
-            (Primitive::Bytes, _) => self.with_length(&bytes(value, logical, None, self.is_in_default)?),
+            (Primitive::Bytes, _) => self.with_length(&bytes(value, logical, None, self.origin)?),
             (Primitive::String, Value::String(text)) => self.with_length(text.as_bytes()),
             _ => return Err(mismatch()),
         }
@@ -115,7 +125,9 @@ impl Encoder<'_> {
         self.charge(fields.len())?;
         let mut members: BTreeMap<_, _> = members.iter().map(|(key, value)| (key.as_str(), value)).collect();
         let values: Vec<_> = fields.iter().map(|field| members.remove(&*field.name)).collect();
-        if let Some(unknown) = members.keys().next().filter(|_| !self.is_in_default) {
+        if self.origin == Origin::Record
+            && let Some(unknown) = members.keys().next()
+        {
             let known = list(fields.iter().map(|field| &*field.name));
             return Err(PathError::new(format!("no such field; the fields are {known}")).at(Step::Field(unknown)));
         }
@@ -131,9 +143,9 @@ impl Encoder<'_> {
         }
         let default =
             field.default.as_ref().ok_or_else(|| PathError::new("the field is missing and has no default"))?;
-        let was_in_default = mem::replace(&mut self.is_in_default, true);
+        let outer_origin = mem::replace(&mut self.origin, Origin::Default);
         let result = self.value(&field.of, default);
-        self.is_in_default = was_in_default;
+        self.origin = outer_origin;
         result
     }
 
@@ -143,23 +155,26 @@ impl Encoder<'_> {
         let mut wrapped_error = None;
         if let Value::Object(members) = value
             && let [(key, inner)] = members.as_slice()
-            && !self.is_in_default
+            && self.origin == Origin::Record
             && let Some(index) = union::named_branch(self.schema, branches, key)
             && let Some(branch) = branches.get(index)
         {
             let Err(error) = self.branch(index, branch, inner) else { return Ok(()) };
             wrapped_error = Some(error);
         }
+
         let mut candidates: Vec<_> = branches.iter().enumerate().collect();
         candidates.retain(|(_, branch)| union::is_candidate(self.schema, branch, value));
-        if !self.is_in_default {
+        if self.origin == Origin::Record {
             candidates.sort_by_key(|(_, branch)| union::rank(self.schema, branch));
         }
         let mut plain_error = None;
         for (index, branch) in &candidates {
             let Err(error) = self.branch(*index, branch, value) else { return Ok(()) };
             self.charge(1)?;
-            plain_error = Some(error).filter(|_| candidates.len() == 1);
+            if candidates.len() == 1 {
+                plain_error = Some(error);
+            }
         }
         Err(wrapped_error.or(plain_error).unwrap_or_else(|| self.no_branch(branches, value, candidates.len())))
     }
@@ -236,9 +251,9 @@ impl Encoder<'_> {
 }
 
 /// The contents of a `bytes` value, or of a `fixed` value of the given size.
-fn bytes(value: &Value, logical: Option<Logical>, size: Option<usize>, is_default: bool) -> Result<Vec<u8>> {
+fn bytes(value: &Value, logical: Option<Logical>, size: Option<usize>, origin: Origin) -> Result<Vec<u8>> {
     let text = match (logical, value) {
-        (Some(Logical::Decimal(_)), Value::String(text)) if !is_default && looks_like_decimal(text) => {
+        (Some(Logical::Decimal(_)), Value::String(text)) if origin == Origin::Record && looks_like_decimal(text) => {
             let message =
                 format!("write the decimal {} without quotes, because a string stands for bytes", Quoted(text));
             return Err(PathError::new(message));
@@ -251,16 +266,24 @@ fn bytes(value: &Value, logical: Option<Logical>, size: Option<usize>, is_defaul
         }
         _ => value.as_str(),
     };
-    let bytes = text.and_then(|text| text.chars().map(|c| u8::try_from(c).ok()).collect::<Option<Vec<_>>>());
-    bytes.filter(|bytes| size.is_none_or(|size| bytes.len() == size)).ok_or_else(|| {
-        let count = size.map(|size| format!("{size} ")).unwrap_or_default();
-        let expectation = match logical {
-            Some(Logical::Decimal(decimal)) => decimal.expectation(),
-            Some(Logical::Uuid) => "a UUID".to_owned(),
-            _ => format!("bytes as a string of {count}characters from U+0000 to U+00FF"),
-        };
-        PathError::expected(&expectation, value)
-    })
+    if let Some(bytes) = text.and_then(one_byte_per_char)
+        && size.is_none_or(|size| bytes.len() == size)
+    {
+        return Ok(bytes);
+    }
+
+    let count = size.map(|size| format!("{size} ")).unwrap_or_default();
+    let expectation = match logical {
+        Some(Logical::Decimal(decimal)) => decimal.expectation(),
+        Some(Logical::Uuid) => "a UUID".to_owned(),
+        _ => format!("bytes as a string of {count}characters from U+0000 to U+00FF"),
+    };
+    Err(PathError::expected(&expectation, value))
+}
+
+/// Fails if a character is above U+00FF.
+fn one_byte_per_char(text: &str) -> Option<Vec<u8>> {
+    text.chars().map(|char| u8::try_from(char).ok()).collect()
 }
 
 /// The bytes of a decimal can look like this too, but rejecting them is better than storing a wrong amount.

@@ -1,4 +1,4 @@
-//! JSON as Java's Avro library reads and writes it: with comments, and with Java's spelling of escapes and numbers.
+//! JSON as Java's Avro library reads and writes it: with comments, and with Java's spelling of numbers.
 
 use std::borrow::Cow;
 
@@ -16,7 +16,8 @@ pub(super) fn without_comments(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let mut out = String::with_capacity(text.len());
-    let (mut rest, mut depth) = (text, 0_usize);
+    let mut rest = text;
+    let mut depth = 0_usize;
     while let Some(first) = rest.chars().next() {
         let comment_length = if rest.starts_with("//") {
             Some(rest.find(['\n', '\r']).unwrap_or(rest.len()))
@@ -37,63 +38,13 @@ pub(super) fn without_comments(text: &str) -> Cow<'_, str> {
         match first {
             '[' | '{' => depth += 1,
             ']' | '}' if depth > 1 => depth -= 1,
-            ']' | '}' | '"' if depth == 0 || first != '"' => break,
+            // The schema ends here.
+            ']' | '}' => break,
+            '"' if depth == 0 => break,
             _ => {}
         }
     }
     Cow::Owned(out + rest)
-}
-
-/// Appends a JSON string.
-pub(super) fn push_string(out: &mut String, text: &str) {
-    out.push('"');
-    push_escaped(out, text);
-    out.push('"');
-}
-
-/// Appends the contents of a JSON string.
-pub(super) fn push_escaped(out: &mut String, text: &str) {
-    let mut rest = text;
-    while let Some(position) = rest.bytes().position(needs_escape) {
-        let (plain, special) = rest.split_at(position);
-        out.push_str(plain);
-        let (special, after) = special.split_at(1);
-        special.bytes().for_each(|byte| push_escape(out, byte));
-        rest = after;
-    }
-    out.push_str(rest);
-}
-
-/// Appends the contents of a string in Avro's JSON encoding of bytes: one character from U+0000 to U+00FF per byte.
-pub(super) fn push_escaped_bytes(out: &mut String, bytes: &[u8]) {
-    for &byte in bytes {
-        if needs_escape(byte) || byte > b'~' {
-            push_escape(out, byte);
-        } else {
-            out.push(char::from(byte));
-        }
-    }
-}
-
-fn needs_escape(byte: u8) -> bool {
-    byte < b' ' || byte == b'"' || byte == b'\\'
-}
-
-fn push_escape(out: &mut String, byte: u8) {
-    out.push('\\');
-    match byte {
-        b'"' | b'\\' => out.push(char::from(byte)),
-        0x08 => out.push('b'),
-        b'\t' => out.push('t'),
-        b'\n' => out.push('n'),
-        0x0c => out.push('f'),
-        b'\r' => out.push('r'),
-        _ => {
-            out.push_str("u00");
-            let digits = [byte >> 4, byte & 0xf].into_iter().filter_map(|digit| char::from_digit(digit.into(), 16));
-            out.extend(digits.map(|digit| digit.to_ascii_uppercase()));
-        }
-    }
 }
 
 /// A copy in which all numbers have Java's spelling.

@@ -10,6 +10,7 @@ mod json;
 mod logical;
 mod model;
 mod parse;
+mod primitive;
 mod print;
 #[cfg(test)]
 mod tests;

@@ -1,6 +1,7 @@
 //! The types of a parsed schema. Named types are referred to by index, so recursive types need no cyclic pointers.
 
 use super::logical::Logical;
+use super::primitive::Primitive;
 use crate::schema::Value;
 
 /// An index into `AvroSchema::definitions`.
@@ -8,39 +9,6 @@ pub(super) type DefinitionId = usize;
 
 /// The attributes that Avro does not reserve, in their original order.
 pub(super) type Properties = Box<[(String, Value)]>;
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Primitive {
-    Null,
-    Boolean,
-    Int,
-    Long,
-    Float,
-    Double,
-    Bytes,
-    String,
-}
-
-impl Primitive {
-    pub(super) fn from_name(name: &str) -> Option<Self> {
-        [Self::Null, Self::Boolean, Self::Int, Self::Long, Self::Float, Self::Double, Self::Bytes, Self::String]
-            .into_iter()
-            .find(|primitive| primitive.name() == name)
-    }
-
-    pub(super) fn name(self) -> &'static str {
-        match self {
-            Self::Null => "null",
-            Self::Boolean => "boolean",
-            Self::Int => "int",
-            Self::Long => "long",
-            Self::Float => "float",
-            Self::Double => "double",
-            Self::Bytes => "bytes",
-            Self::String => "string",
-        }
-    }
-}
 
 #[derive(Debug)]
 pub(super) enum Type {

@@ -6,7 +6,8 @@ use super::AvroSchema;
 use super::error::{PathError, Quoted, Result, Step};
 use super::json::{parse_java_double, with_java_numbers, without_comments};
 use super::logical::Logical;
-use super::model::{Body, Definition, DefinitionId, Field, Name, Primitive, Properties, Type};
+use super::model::{Body, Definition, DefinitionId, Field, Name, Properties, Type};
+use super::primitive::Primitive;
 use crate::schema::{Dependency, SchemaError, Value};
 
 /// Maximum total size of the full names in a schema and its dependencies. Each use of a name repeats its namespace, so
@@ -77,9 +78,11 @@ impl Parser {
             return Err(PathError::new(undefined(text)));
         }
         let name = self.name(text, namespace)?;
-        let defined = self.defined(name.full()).or_else(|| self.defined(text));
-        self.forward_uses += usize::from(defined.is_none());
-        Ok(Type::Named(defined.unwrap_or_else(|| self.id(&name))))
+        if let Some(id) = self.defined(name.full()).or_else(|| self.defined(text)) {
+            return Ok(Type::Named(id));
+        }
+        self.forward_uses += 1;
+        Ok(Type::Named(self.id(&name)))
     }
 
     fn defined(&self, full_name: &str) -> Option<DefinitionId> {
@@ -141,7 +144,9 @@ impl Parser {
         if Primitive::from_name(name.full()).is_some() {
             return Err(PathError::new(format!("{} is the name of a primitive type", Quoted(name.full()))));
         }
-        let (namespace, forward_uses) = (name.namespace(), self.forward_uses);
+
+        let namespace = name.namespace();
+        let forward_uses = self.forward_uses;
         let body = match keyword {
             "enum" => enum_body(json)?,
             "fixed" => fixed_body(json)?,
@@ -149,8 +154,8 @@ impl Parser {
         };
         let aliases = aliases(json)?.into_iter().map(|alias| self.name(alias, namespace));
         let aliases = distinct(aliases.collect::<Result<_>>()?).into();
-        let properties =
-            properties(json, |key| TYPE_ATTRIBUTES.contains(&key) || (keyword, key) == ("enum", "default"));
+        let is_reserved = |key: &str| TYPE_ATTRIBUTES.contains(&key) || (keyword == "enum" && key == "default");
+        let properties = properties(json, is_reserved);
         let definition = Definition { name, doc: optional_string(json, "doc"), aliases, properties, body };
         self.define(definition, self.forward_uses > forward_uses)
     }
@@ -214,7 +219,9 @@ fn enum_body(json: &Value) -> Result<Body> {
     let symbols = strings(required_array(json, "symbols")?, "a string in \"symbols\"")?;
     check_unique("enum symbol", symbols.iter().copied())?;
     let default = optional_string(json, "default");
-    if let Some(default) = default.as_deref().filter(|default| !symbols.contains(default)) {
+    if let Some(default) = default.as_deref()
+        && !symbols.contains(&default)
+    {
         return Err(PathError::new(format!("the enum's default {} is not one of its symbols", Quoted(default))));
     }
     Ok(Body::Enum { symbols: symbols.into_iter().map(Box::from).collect(), default })
@@ -288,10 +295,12 @@ fn distinct<T: Ord + Clone>(mut items: Vec<T>) -> Vec<T> {
     items
 }
 
-fn check_unique<'a>(what: &str, mut names: impl Iterator<Item = &'a str>) -> Result<()> {
+fn check_unique<'a>(what: &str, names: impl Iterator<Item = &'a str>) -> Result<()> {
     let mut seen = BTreeSet::new();
-    match names.find(|name| !seen.insert(*name)) {
-        Some(name) => Err(PathError::new(format!("duplicate {what} {}", Quoted(name)))),
-        None => Ok(()),
+    for name in names {
+        if !seen.insert(name) {
+            return Err(PathError::new(format!("duplicate {what} {}", Quoted(name))));
+        }
     }
+    Ok(())
 }

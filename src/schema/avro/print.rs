@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::AvroSchema;
 use super::error::Quoted;
-use super::json::push_string;
-use super::model::{Body, Definition, DefinitionId, Field, Name, Primitive, Type};
+use super::model::{Body, Definition, DefinitionId, Field, Name, Type};
+use super::primitive::Primitive;
+use crate::schema::json_string::{HexCase, push_string};
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,10 +31,12 @@ pub(super) fn check(schema: &AvroSchema) -> Result<(), SchemaError> {
             "the schema is nested more than {DEPTH_MAX} levels deep when each type is written out at its first use"
         )));
     }
-    stored.unnameable.map_or(Ok(()), |name| {
+    if let Some(name) = stored.unnameable {
         let name = Quoted(name.full());
-        Err(SchemaError(format!("the type {name} needs a namespace, because its name is ambiguous where it is used")))
-    })
+        let message = format!("the type {name} needs a namespace, because its name is ambiguous where it is used");
+        return Err(SchemaError(message));
+    }
+    Ok(())
 }
 
 struct Printer<'a> {
@@ -108,7 +111,9 @@ impl<'a> Printer<'a> {
         let namespace = definition.name.namespace();
         self.key("type").string(definition.keyword());
         self.key("name").string(definition.name.simple());
-        self.optional("namespace", Some(namespace).filter(|namespace| *namespace != outer_namespace));
+        if namespace != outer_namespace {
+            self.key("namespace").string(namespace);
+        }
         self.optional("doc", definition.doc.as_deref());
         match &definition.body {
             Body::Record { fields, .. } => self.key("fields").array(fields, |printer, field| {
@@ -198,7 +203,7 @@ impl<'a> Printer<'a> {
 
     fn string(&mut self, text: &str) {
         self.separate();
-        push_string(&mut self.out, text);
+        push_string(&mut self.out, text, HexCase::Upper);
     }
 
     fn literal(&mut self, text: &str) {

@@ -4,7 +4,8 @@
 //! the wrapped reading first. The decoder prints the plain form only if the encoder can read it in just one way.
 
 use super::AvroSchema;
-use super::model::{Body, Primitive, Type};
+use super::model::{Body, Type};
+use super::primitive::Primitive;
 use crate::schema::Value;
 
 /// The values of larger unions are always wrapped, which bounds the decoder's work per value.
@@ -39,18 +40,26 @@ fn kinds(schema: &AvroSchema, of: &Type) -> u8 {
 /// Whether a plain value of `branch` could be taken for a value of another branch.
 pub(super) fn is_ambiguous(schema: &AvroSchema, branches: &[Type], branch: &Type) -> bool {
     let own = kinds(schema, branch);
-    own != NULL
-        && (branches.len() > PLAIN_BRANCHES_MAX
-            || branches.iter().filter(|other| kinds(schema, other) & own != 0).count() > 1)
+    if own == NULL {
+        return false;
+    }
+    if branches.len() > PLAIN_BRANCHES_MAX {
+        return true;
+    }
+    let overlapping = branches.iter().filter(|other| kinds(schema, other) & own != 0);
+    // The branch itself is one of them.
+    overlapping.count() > 1
 }
 
 /// The index of the branch that the key of a wrapper names. A simple name suffices if only one branch has it.
 pub(super) fn named_branch(schema: &AvroSchema, branches: &[Type], key: &str) -> Option<usize> {
-    branches.iter().position(|branch| schema.type_name(branch) == key).or_else(|| {
-        let has_key = |branch| schema.type_name(branch).strip_suffix(key).is_some_and(|rest| rest.ends_with('.'));
-        let first = branches.iter().position(has_key)?;
-        (branches.iter().rposition(has_key) == Some(first)).then_some(first)
-    })
+    if let Some(index) = branches.iter().position(|branch| schema.type_name(branch) == key) {
+        return Some(index);
+    }
+    let has_key = |branch| schema.type_name(branch).strip_suffix(key).is_some_and(|rest| rest.ends_with('.'));
+    let first = branches.iter().position(has_key)?;
+    let last = branches.iter().rposition(has_key)?;
+    if first == last { Some(first) } else { None }
 }
 
 /// Whether a plain value is of the right kind for `branch`.

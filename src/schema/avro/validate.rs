@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use super::AvroSchema;
 use super::error::{Quoted, describe};
-use super::model::{Body, Definition, Field, Primitive, Type, comparison_steps};
+use super::model::{Body, Definition, Field, Type, comparison_steps};
+use super::primitive::Primitive;
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
 
 /// Maximum work for all defaults of a schema. Defaults of records include those of their fields, so the work can be

@@ -30,7 +30,9 @@ impl Budget {
     pub(super) fn spend(&mut self, steps: usize) -> bool {
         match self.steps_left.checked_sub(steps) {
             Some(left) => self.steps_left = left,
-            None => _ = self.exceeded.get_or_insert(Exceeded::Steps),
+            None => {
+                self.exceeded.get_or_insert(Exceeded::Steps);
+            }
         }
         !self.is_exceeded()
     }

@@ -46,17 +46,17 @@ impl Decimal {
 
     /// The value of a non-negative integer, clamped to `usize`.
     pub(super) fn to_count(&self) -> Option<usize> {
-        (self.is_integer() && !self.negative).then(|| self.to_string().parse().unwrap_or(usize::MAX))
+        if !self.is_integer() || self.negative {
+            return None;
+        }
+        Some(self.to_string().parse().unwrap_or(usize::MAX))
     }
 
     /// `divisor` is positive and has at most `DIVISOR_DIGITS_MAX` digits.
     pub(super) fn is_multiple_of(&self, divisor: &Self) -> bool {
+        let Ok(modulus) = divisor.digits.parse::<u128>() else { return self.digits.is_empty() };
         // The digits do not end in 0, so they cannot make up for a smaller exponent.
-        let (Ok(zeros), Ok(modulus)) =
-            (usize::try_from(self.exponent - divisor.exponent), divisor.digits.parse::<u128>())
-        else {
-            return self.digits.is_empty();
-        };
+        let Ok(zeros) = usize::try_from(self.exponent - divisor.exponent) else { return self.digits.is_empty() };
         // The modulus has fewer than 128 factors of 2 or 5, so further zeros change nothing.
         let digits = self.digits.bytes().map(|digit| digit - b'0').chain(std::iter::repeat_n(0, zeros.min(128)));
         digits.fold(0, |remainder, digit| (remainder * 10 + u128::from(digit)) % modulus) == 0
@@ -70,8 +70,12 @@ impl Decimal {
 
 impl Ord for Decimal {
     fn cmp(&self, other: &Self) -> Ordering {
-        let order = self.magnitude().cmp(&other.magnitude());
-        other.negative.cmp(&self.negative).then(if self.negative { order.reverse() } else { order })
+        match (self.negative, other.negative) {
+            (false, false) => self.magnitude().cmp(&other.magnitude()),
+            (true, true) => other.magnitude().cmp(&self.magnitude()),
+            (false, true) => Ordering::Greater,
+            (true, false) => Ordering::Less,
+        }
     }
 }
 

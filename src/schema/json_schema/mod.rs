@@ -35,11 +35,12 @@ pub(crate) struct JsonSchema {
 impl Language for JsonSchema {
     fn parse(text: &str, dependencies: &[Dependency<'_>]) -> Result<Self, SchemaError> {
         let root = Value::parse(text)?;
-        let dependencies = dependencies.iter().map(|&Dependency { name, text }| match Value::parse(text) {
-            Ok(value) => Ok((name, value)),
-            Err(error) => Err(SchemaError(format!("reference {}: {error}", excerpt(name)))),
-        });
-        let graph = parse::parse(&root, &dependencies.collect::<Result<Vec<_>, _>>()?)?;
+        let mut documents = Vec::new();
+        for &Dependency { name, text } in dependencies {
+            let in_reference = |error| SchemaError(format!("reference {}: {error}", excerpt(name)));
+            documents.push((name, Value::parse(text).map_err(in_reference)?));
+        }
+        let graph = parse::parse(&root, &documents)?;
         Ok(Self { text: root.to_string().into(), graph, patterns: Patterns::default() })
     }
 
@@ -81,7 +82,9 @@ impl Language for JsonSchema {
 /// Removes the whitespace between the tokens of valid JSON or of its start, and checks its depth.
 fn compact(json: &str) -> Result<String, SchemaError> {
     let mut compact = String::with_capacity(json.len());
-    let (mut copied, mut depth, mut in_string) = (0, 0_usize, false);
+    let mut copied = 0;
+    let mut depth = 0_usize;
+    let mut in_string = false;
     let mut bytes = json.bytes().enumerate();
     while let Some((position, byte)) = bytes.next() {
         match byte {

@@ -94,7 +94,8 @@ impl<'a> Parser<'a> {
             if chain.len() > self.nodes.len() {
                 return None;
             }
-            chain.push(std::mem::replace(&mut id, *target));
+            chain.push(id);
+            id = *target;
         }
         for link in chain {
             self.set(link, Node::Ref(id));
@@ -153,6 +154,7 @@ impl<'a> Parser<'a> {
                 schema.string(keyword)?;
             }
         }
+
         let mut parts = self.references(schema)?;
         if parts.is_empty() || schema.draft >= Draft::V2019 {
             parts.extend(self.types(schema)?);
@@ -165,6 +167,7 @@ impl<'a> Parser<'a> {
                 parts.push(self.rules(schema, "string", false)?);
             }
         }
+
         let mut node = self.combine(parts, Node::AllOf);
         let mut properties = self.subschema(schema, "unevaluatedProperties")?;
         let mut items = self.subschema(schema, "unevaluatedItems")?;
@@ -176,11 +179,10 @@ impl<'a> Parser<'a> {
             Node::Array(rules) if rules.contains.is_none() => rules.rest = rules.rest.or(items.take()),
             _ => {}
         }
-        Ok(if properties.or(items).is_some() {
-            Node::Unevaluated { inner: self.add(node), properties, items }
-        } else {
-            node
-        })
+        if properties.is_none() && items.is_none() {
+            return Ok(node);
+        }
+        Ok(Node::Unevaluated { inner: self.add(node), properties, items })
     }
 
     fn references(&mut self, schema: Located<'a>) -> Result<Vec<Node>> {
@@ -188,15 +190,20 @@ impl<'a> Parser<'a> {
         for keyword in ["$ref", "$recursiveRef", "$dynamicRef"] {
             if let Some(reference) = schema.string(keyword)? {
                 let target = self.resolver.resolve(schema, reference);
-                parts.push(Node::Ref(self.enqueue(target.map_err(|problem| schema.invalid(keyword, &problem))?)?));
+                let target = target.map_err(|problem| schema.invalid(keyword, &problem))?;
+                parts.push(Node::Ref(self.enqueue(target)?));
             }
         }
         Ok(parts)
     }
 
     fn enumeration(&mut self, values: &[Value]) -> Result<Node> {
-        let values = values.iter().map(canonical).map(|text| self.grow(text.len()).map(|()| text.into()));
-        Ok(Node::Enum(values.collect::<Result<_>>()?))
+        let mut allowed = Names::new();
+        for text in values.iter().map(canonical) {
+            self.grow(text.len())?;
+            allowed.insert(text.into());
+        }
+        Ok(Node::Enum(allowed))
     }
 
     fn combinations(&mut self, schema: Located<'a>) -> Result<Vec<Node>> {
@@ -303,7 +310,9 @@ impl<'a> Parser<'a> {
         }
         for keyword in ["dependencies", "dependentRequired", "dependentSchemas"] {
             for (name, value) in schema.members(keyword)? {
-                if let ("dependentRequired", _) | ("dependencies", Value::Array(_)) = (keyword, value) {
+                let lists_names =
+                    keyword == "dependentRequired" || (keyword == "dependencies" && matches!(value, Value::Array(_)));
+                if lists_names {
                     rules.dependent_required.insert(name.as_str().into(), schema.names(value)?);
                 } else {
                     rules.dependent_schemas.insert(name.as_str().into(), self.child(schema, value)?);
@@ -335,7 +344,7 @@ impl<'a> Located<'a> {
             "$dynamicRef" | "prefixItems" => Draft::V2020,
             _ => Draft::V4,
         };
-        self.value.get(keyword).filter(|_| self.draft >= since)
+        if self.draft >= since { self.value.get(keyword) } else { None }
     }
 
     fn invalid(&self, keyword: &str, problem: &str) -> SchemaError {

@@ -4,8 +4,8 @@
 //! lookaround or backreferences. A pattern that it cannot compile is valid in a schema, but is not evaluated.
 
 use std::collections::HashMap;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use regex::{Regex, RegexBuilder};
 use regex_syntax::ast::ErrorKind;
 use regex_syntax::ast::parse::Parser;
@@ -36,7 +36,7 @@ impl Patterns {
         if !budget.spend_on(pattern) || pattern.len() > PATTERN_BYTES_MAX {
             return None;
         }
-        let mut cache = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut cache = self.0.lock();
         if !cache.compiled.contains_key(pattern) {
             if cache.bytes > CACHE_BYTES_MAX {
                 *cache = Cache::default();
@@ -50,7 +50,10 @@ impl Patterns {
             cache.compiled.insert(pattern.into(), compiled);
         }
         let (regex, bytes) = cache.compiled.get(pattern)?.as_ref()?;
-        budget.spend(text.len().saturating_mul(bytes >> 16)).then(|| regex.is_match(text))
+        if !budget.spend(text.len().saturating_mul(bytes >> 16)) {
+            return None;
+        }
+        Some(regex.is_match(text))
     }
 }
 
@@ -58,7 +61,8 @@ fn compile(pattern: &str, budget: &mut Budget) -> Option<(Regex, usize)> {
     let pattern = translate(pattern);
     // Case folding of large Unicode classes is the slowest part of compiling.
     let ignores_case = |group: &str| group.chars().take_while(char::is_ascii_alphabetic).any(|flag| flag == 'i');
-    let steps = pattern.len() * if pattern.split("(?").skip(1).any(ignores_case) { 200 } else { 10 };
+    let steps_per_byte = if pattern.split("(?").skip(1).any(ignores_case) { 200 } else { 10 };
+    let steps = pattern.len() * steps_per_byte;
     for bytes in COMPILED_BYTES {
         if !budget.spend(steps + bytes / 64) {
             break;
@@ -79,14 +83,19 @@ pub(super) fn syntax_error(pattern: &str) -> Option<String> {
         return None;
     }
     let error = Parser::new().parse(&translate(pattern)).err()?;
-    let kind = error.kind();
-    matches!(kind, ErrorKind::GroupUnclosed | ErrorKind::GroupUnopened | ErrorKind::ClassUnclosed)
-        .then(|| kind.to_string())
+    match error.kind() {
+        kind @ (ErrorKind::GroupUnclosed | ErrorKind::GroupUnopened | ErrorKind::ClassUnclosed) => {
+            Some(kind.to_string())
+        }
+        _ => None,
+    }
 }
 
 /// Rewrites the constructs that have another meaning in the `regex` crate.
 fn translate(pattern: &str) -> String {
-    let (mut chars, mut out, mut in_class) = (pattern.chars(), String::new(), false);
+    let mut chars = pattern.chars();
+    let mut out = String::new();
+    let mut in_class = false;
     while let Some(char) = chars.next() {
         match char {
             '\\' => match chars.next() {

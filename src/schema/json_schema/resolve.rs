@@ -61,15 +61,18 @@ impl Located<'_> {
 
 /// Searches for the value, so that parsing a valid schema needs no paths.
 fn pointer_to(from: &Value, to: &Value) -> Option<String> {
+    if ptr::eq(from, to) {
+        return Some(String::new());
+    }
     match from {
-        _ if ptr::eq(from, to) => Some(String::new()),
-        Value::Array(items) => items
-            .iter()
-            .enumerate()
-            .find_map(|(index, item)| pointer_to(item, to).map(|rest| format!("/{index}{rest}"))),
-        Value::Object(members) => {
-            members.iter().find_map(|(name, value)| pointer_to(value, to).map(|rest| member_path("", name) + &rest))
-        }
+        Value::Array(items) => items.iter().enumerate().find_map(|(index, item)| {
+            let rest = pointer_to(item, to)?;
+            Some(format!("/{index}{rest}"))
+        }),
+        Value::Object(members) => members.iter().find_map(|(name, value)| {
+            let rest = pointer_to(value, to)?;
+            Some(member_path("", name) + &rest)
+        }),
         _ => None,
     }
 }
@@ -154,9 +157,16 @@ impl<'a> Resolver<'a> {
     fn identify(&mut self, mut schema: Located<'a>) -> Result<Located<'a>, SchemaError> {
         let value = schema.value;
         let text = |keyword| value.get(keyword).and_then(Value::as_str);
-        let id = text("$id").or_else(|| text("id").filter(|_| schema.draft == Draft::V4));
-        let hidden_by_ref = schema.draft <= Draft::V7 && text("$ref").is_some() && !ptr::eq(value, schema.document);
-        let (address, fragment) = split_fragment(id.filter(|_| !hidden_by_ref).unwrap_or_default());
+        let is_hidden_by_ref = schema.draft <= Draft::V7 && text("$ref").is_some() && !ptr::eq(value, schema.document);
+        let id = if is_hidden_by_ref {
+            None
+        } else if schema.draft == Draft::V4 {
+            text("$id").or_else(|| text("id"))
+        } else {
+            text("$id")
+        };
+
+        let (address, fragment) = split_fragment(id.unwrap_or_default());
         if !address.is_empty() {
             schema = self.add_resource(uri::resolve(self.base(schema), address), schema)?;
         }
@@ -214,18 +224,21 @@ impl<'a> Resolver<'a> {
             let anchors: &HashMap<(usize, &str), Located<'a>> = &self.anchors;
             return anchors.get(&(resource.resource, &*fragment)).copied();
         }
-        fragment.split('/').skip(1).try_fold(resource, |parent, token| {
+
+        let mut found = resource;
+        for token in fragment.split('/').skip(1) {
             let token = token.replace("~1", "/").replace("~0", "~");
-            let value = match parent.value {
+            let value = match found.value {
                 Value::Array(items) => items.get(token.parse::<usize>().ok()?)?,
                 Value::Object(members) => {
                     let index = || members.iter().map(|(name, value)| (name.as_str(), value)).collect();
-                    *self.members.entry(parent.value).or_insert_with(index).get(token.as_str())?
+                    *self.members.entry(found.value).or_insert_with(index).get(token.as_str())?
                 }
                 _ => return None,
             };
-            Some(self.child(parent, value))
-        })
+            found = self.child(found, value);
+        }
+        Some(found)
     }
 }
 

@@ -4,9 +4,12 @@
 
 /// Splits a URI into its scheme and authority, and the rest.
 fn split_origin(uri: &str) -> (&str, &str) {
-    let scheme = scheme(uri).len();
-    let authority = uri.get(scheme..).and_then(|rest| rest.strip_prefix("//"));
-    uri.split_at(scheme + authority.map_or(0, |rest| 2 + rest.find('/').unwrap_or(rest.len())))
+    let scheme_len = scheme(uri).len();
+    let authority_len = match uri.split_at(scheme_len).1.strip_prefix("//") {
+        Some(rest) => "//".len() + rest.find('/').unwrap_or(rest.len()),
+        None => 0,
+    };
+    uri.split_at(scheme_len + authority_len)
 }
 
 /// The scheme with its colon, or nothing.
@@ -37,7 +40,9 @@ pub(super) fn resolve(base: &str, reference: &str) -> String {
     for segment in path.split('/') {
         match (segment, segments.last()) {
             (".", _) | ("..", Some(&"")) => {}
-            ("..", Some(&parent)) if parent != ".." => _ = segments.pop(),
+            ("..", Some(&parent)) if parent != ".." => {
+                segments.pop();
+            }
             _ => segments.push(segment),
         }
     }

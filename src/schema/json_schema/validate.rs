@@ -76,7 +76,9 @@ struct Mismatches {
 
 impl Mismatches {
     fn add(&mut self, violation: Box<Violation>) {
-        if let Some(expected) = violation.expected.filter(|_| violation.path.is_empty()) {
+        if violation.path.is_empty()
+            && let Some(expected) = violation.expected
+        {
             self.types.insert(expected);
             return;
         }
@@ -108,6 +110,13 @@ fn check_size(size: Size, actual: usize, unit: &str, keyword: &str) -> Outcome {
         (_, Some(max)) if actual > max => violation(format!("has {actual} {unit}, but max{keyword} is {max}")),
         _ => Ok(()),
     }
+}
+
+/// How many alternatives a value may match.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Allowed {
+    Several,
+    One,
 }
 
 struct Validator<'a> {
@@ -149,8 +158,8 @@ impl Validator<'_> {
             (Node::Object(rules), _) if !rules.typed => Ok(()),
             (Node::Enum(allowed), _) => self.enumeration(allowed, value),
             (Node::AllOf(parts), _) => parts.iter().try_for_each(|part| self.check(*part, value)),
-            (Node::AnyOf(alternatives), _) => self.alternatives(alternatives, value, false),
-            (Node::OneOf(alternatives), _) => self.alternatives(alternatives, value, true),
+            (Node::AnyOf(alternatives), _) => self.alternatives(alternatives, value, Allowed::Several),
+            (Node::OneOf(alternatives), _) => self.alternatives(alternatives, value, Allowed::One),
             (Node::Not(inner), _) => match self.matches(*inner, value) {
                 Some(true) => violation("matches the schema that \"not\" forbids"),
                 _ => Ok(()),
@@ -169,8 +178,10 @@ impl Validator<'_> {
     /// Whether the value is valid, or `None` if that depends on a constraint that is not checked.
     fn matches(&mut self, id: NodeId, value: &Value) -> Option<bool> {
         let unchecked = self.unchecked;
-        let valid = self.check(id, value).is_ok();
-        (!valid || self.unchecked == unchecked).then_some(valid)
+        if self.check(id, value).is_err() {
+            return Some(false);
+        }
+        if self.unchecked == unchecked { Some(true) } else { None }
     }
 
     /// Checks the item or property at `position`. Only properties have a `name`.
@@ -188,14 +199,18 @@ impl Validator<'_> {
         outcome
     }
 
-    fn alternatives(&mut self, alternatives: &[NodeId], value: &Value, exclusive: bool) -> Outcome {
-        let (mut mismatches, mut matched, mut certain_matches) = (Mismatches::default(), false, 0);
+    fn alternatives(&mut self, alternatives: &[NodeId], value: &Value, allowed: Allowed) -> Outcome {
+        let mut mismatches = Mismatches::default();
+        let mut matched = false;
+        let mut certain_matches = 0;
         for alternative in alternatives {
             let unchecked = self.unchecked;
             match self.check(*alternative, value) {
                 Ok(()) => {
                     matched = true;
-                    certain_matches += usize::from(self.unchecked == unchecked);
+                    if self.unchecked == unchecked {
+                        certain_matches += 1;
+                    }
                 }
                 Err(violation) => mismatches.add(violation),
             }
@@ -205,7 +220,7 @@ impl Validator<'_> {
         }
         if !matched {
             mismatches.into_outcome(value)
-        } else if exclusive && certain_matches > 1 {
+        } else if allowed == Allowed::One && certain_matches > 1 {
             violation(format!("matches {certain_matches} alternatives of oneOf, but must match exactly one"))
         } else {
             Ok(())
@@ -259,7 +274,9 @@ impl Validator<'_> {
             ("exclusiveMaximum", &rules.max.exclusive, Ordering::is_lt),
         ];
         for (keyword, limit, holds) in limits {
-            if let Some(limit) = limit.as_ref().filter(|limit| !holds(number.cmp(limit))) {
+            if let Some(limit) = limit
+                && !holds(number.cmp(limit))
+            {
                 self.budget.spend_on(limit.digits());
                 return violation(format!("is {}, but {keyword} is {}", excerpt(text), excerpt(&limit.to_string())));
             }
@@ -274,7 +291,9 @@ impl Validator<'_> {
 
     fn string(&mut self, rules: &StringRules, text: &str) -> Outcome {
         self.budget.spend_on(text);
-        self.unchecked += usize::from(rules.has_format);
+        if rules.has_format {
+            self.unchecked += 1;
+        }
         check_size(rules.size, text.chars().count(), "characters", "Length")?;
         match &rules.pattern {
             Some(pattern) if self.is_match(pattern, text) == Some(false) => {
@@ -286,7 +305,9 @@ impl Validator<'_> {
 
     fn is_match(&mut self, pattern: &str, text: &str) -> Option<bool> {
         let found = self.patterns.is_match(pattern, text, &mut self.budget);
-        self.unchecked += usize::from(found.is_none());
+        if found.is_none() {
+            self.unchecked += 1;
+        }
         found
     }
 
@@ -299,26 +320,39 @@ impl Validator<'_> {
         if rules.unique {
             self.unique(items)?;
         }
-        rules.contains.map_or(Ok(()), |contains| self.contains(contains, items))
+        if let Some(contains) = rules.contains {
+            self.contains(contains, items)?;
+        }
+        Ok(())
     }
 
     fn unique(&mut self, items: &[Value]) -> Outcome {
         let mut seen = HashSet::new();
-        match items.iter().position(|item| !seen.insert(self.canonical(item))) {
-            Some(position) => violation(format!("item {position} is a duplicate, but uniqueItems is true")),
-            None => Ok(()),
+        for (position, item) in items.iter().enumerate() {
+            if !seen.insert(self.canonical(item)) {
+                return violation(format!("item {position} is a duplicate, but uniqueItems is true"));
+            }
         }
+        Ok(())
     }
 
     fn contains(&mut self, contains: Contains, items: &[Value]) -> Outcome {
-        let (evaluated, unchecked) = (self.evaluated.len(), self.unchecked);
-        let matching = |(position, item): &(usize, &Value)| self.child(contains.schema, *position, None, item).is_ok();
-        let found = items.iter().enumerate().filter(matching).count();
+        let evaluated = self.evaluated.len();
+        let unchecked = self.unchecked;
+        let mut found = 0;
+        for (position, item) in items.iter().enumerate() {
+            if self.child(contains.schema, position, None, item).is_ok() {
+                found += 1;
+            }
+        }
         if !contains.evaluates {
             self.evaluated.truncate(evaluated);
         }
-        let Size { min, max } = contains.matches;
-        let size = Size { min: min.or(Some(1)), max: max.filter(|_| self.unchecked == unchecked) };
+
+        let min = contains.matches.min.unwrap_or(1);
+        // An item that skipped a constraint may not really match, so it cannot exceed the maximum.
+        let max = if self.unchecked == unchecked { contains.matches.max } else { None };
+        let size = Size { min: Some(min), max };
         check_size(size, found, "items that match \"contains\"", "Contains")
     }
 
@@ -339,17 +373,13 @@ impl Validator<'_> {
     fn required(&mut self, rules: &ObjectRules, members: &[(String, Value)]) -> Outcome {
         self.budget.spend(members.iter().map(|(name, _)| 1 + name.len() / 32).sum());
         let present: HashSet<_> = members.iter().map(|(name, _)| name.as_str()).collect();
-        let mut missing = |names: &Names| {
-            names
-                .iter()
-                .find(|name| self.budget.spend_on(name) && !present.contains(&***name))
-                .map(|name| excerpt(name))
-        };
-        if let Some(name) = missing(&rules.required) {
+        if let Some(name) = self.first_missing(&rules.required, &present) {
             return violation(format!("the required property \"{name}\" is missing"));
         }
         for (cause, _) in members {
-            if let Some(name) = rules.dependent_required.get(cause.as_str()).and_then(&mut missing) {
+            if let Some(names) = rules.dependent_required.get(cause.as_str())
+                && let Some(name) = self.first_missing(names, &present)
+            {
                 return violation(format!(
                     "the property \"{name}\" is missing, but \"{}\" requires it",
                     excerpt(cause)
@@ -359,9 +389,21 @@ impl Validator<'_> {
         Ok(())
     }
 
+    /// The first of `names` that is not `present`, for a message.
+    fn first_missing(&mut self, names: &Names, present: &HashSet<&str>) -> Option<String> {
+        for name in names {
+            if self.budget.spend_on(name) && !present.contains(&**name) {
+                return Some(excerpt(name));
+            }
+        }
+        None
+    }
+
     /// Checks the name of a property, and returns the schemas that its value must match.
     fn schemas_of(&mut self, rules: &ObjectRules, name: &str) -> Result<Vec<NodeId>, Box<Violation>> {
-        if let Some(Err(mut violation)) = rules.names.map(|names| self.check(names, &Value::String(name.to_owned()))) {
+        if let Some(names) = rules.names
+            && let Err(mut violation) = self.check(names, &Value::String(name.to_owned()))
+        {
             violation.path.push(member_path("", name));
             violation.rule.insert_str(0, "the name violates propertyNames: ");
             return Err(violation);

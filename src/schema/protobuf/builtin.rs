@@ -10,8 +10,10 @@ pub(super) fn file(name: &str) -> Option<Result<FileDescriptorProto>> {
     if name.starts_with("google/protobuf/") {
         return DescriptorPool::global().get_file_by_name(name).map(|file| Ok(file.file_descriptor_proto().clone()));
     }
-    let (_, declarations) = FILES.iter().find(|(path, _)| name.strip_suffix(".proto") == Some(path))?;
-    let package = name.rsplit_once('/')?.0.replace('/', ".");
+    let path = name.strip_suffix(".proto")?;
+    let (_, declarations) = FILES.iter().find(|(known, _)| *known == path)?;
+    let (directory, _) = path.rsplit_once('/')?;
+    let package = directory.replace('/', ".");
     Some(parse::text(&format!("syntax = 'proto3'; package {package}; {declarations}")))
 }
 

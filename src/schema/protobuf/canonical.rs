@@ -38,7 +38,8 @@ impl Form {
 /// `file` must have the declarations of `linked`, in the same order.
 pub(super) fn rewrite(file: &mut FileDescriptorProto, linked: &FileDescriptor, form: Form) {
     let rewriter = Rewriter { symbols: Symbols::new(linked.parent_pool()), file: linked, form };
-    let (package, linked) = (linked.package_name(), linked.file_descriptor_proto());
+    let package = linked.package_name();
+    let linked = linked.file_descriptor_proto();
     for (message, linked) in file.message_type.iter_mut().zip(&linked.message_type) {
         rewriter.message(package, message, linked);
     }
@@ -79,8 +80,10 @@ impl Rewriter<'_> {
             self.name(scope, &mut field.extendee, linked.extendee());
             if self.form == Form::Serialized {
                 field.r#type = linked.r#type;
-                field.json_name = field.json_name.take().or_else(|| Some(camel_case(field.name())));
-                if let (Type::Bytes, Some(default)) = (linked.r#type(), &mut field.default_value) {
+                field.json_name = Some(field.json_name.take().unwrap_or_else(|| camel_case(field.name())));
+                if linked.r#type() == Type::Bytes
+                    && let Some(default) = &mut field.default_value
+                {
                     *default = literal::escape(&literal::unescape(default));
                 }
             }
@@ -115,13 +118,17 @@ impl Rewriter<'_> {
     /// Text keeps an entry that comes before another nested message. The client that sent it counts the messages in
     /// the text, so its consumers would otherwise find a different index for that message than its producers.
     fn restore_maps(&self, scope: &str, message: &mut DescriptorProto, linked: &DescriptorProto) {
-        let is_entry = |nested: &&mut DescriptorProto| options::is_map_entry(nested.options.as_ref());
-        let nested = message.nested_type.iter_mut().rev();
-        let entries = nested.take_while(|nested| self.form != Form::Stored || is_entry(nested));
-        let mut entries: BTreeMap<_, _> = entries
-            .filter(|entry| is_entry(entry) && is_plain(entry))
-            .map(|entry| (entry.name().to_owned(), entry))
-            .collect();
+        let mut entries = BTreeMap::new();
+        for nested in message.nested_type.iter_mut().rev() {
+            let is_entry = options::is_map_entry(nested.options.as_ref());
+            if !is_entry && self.form == Form::Stored {
+                break;
+            }
+            if is_entry && is_plain(nested) {
+                entries.insert(nested.name().to_owned(), nested);
+            }
+        }
+
         for (field, linked) in message.field.iter_mut().zip(&linked.field) {
             let name = map_entry_name(field.name());
             if field.label() == Label::Repeated

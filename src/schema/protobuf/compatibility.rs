@@ -9,13 +9,14 @@ use crate::schema::INCOMPATIBILITIES_MAX;
 /// Compares all messages of the writer's file, and the imported messages that their fields use.
 pub(super) fn check(reader: &FileDescriptor, writer: &FileDescriptor) -> Vec<String> {
     let mut check = Check { reader, writer, pending: VecDeque::new(), seen: BTreeSet::new(), reasons: Vec::new() };
-    let packages = (reader.package_name(), writer.package_name());
-    if packages.0 != packages.1 {
+    let reader_package = reader.package_name();
+    let writer_package = writer.package_name();
+    if reader_package != writer_package {
         check.report(format!(
-            "PACKAGE_CHANGED: the package is {:?} in the reader and {:?} in the writer",
-            packages.0, packages.1
+            "PACKAGE_CHANGED: the package is {reader_package:?} in the reader and {writer_package:?} in the writer"
         ));
     }
+
     for message in writer.parent_pool().all_messages() {
         if message.parent_file() != *writer || message.is_map_entry() {
             continue;
@@ -83,21 +84,29 @@ impl Check<'_> {
     }
 
     fn field(&mut self, read: &FieldDescriptor, written: &FieldDescriptor) {
-        let mut change = self.type_change(read, written).map(|kind| (kind, type_name(read), type_name(written)));
-        if let (None, Some(read_label), Some(written_label)) = (&change, label(read), label(written))
-            && read_label != written_label
-            && !matches!(read.kind(), Kind::String | Kind::Bytes | Kind::Message(_))
-        {
-            change = Some(("FIELD_NUMERIC_LABEL_CHANGED", read_label.to_owned(), written_label.to_owned()));
+        if let Some(kind) = self.type_change(read, written) {
+            self.report_change(kind, read, &type_name(read), &type_name(written));
+            return;
         }
-        if let Some((kind, new, old)) = change {
-            self.report(format!("{kind}: the {} is {new} in the reader and {old} in the writer", describe(read)));
+        let is_numeric = !matches!(read.kind(), Kind::String | Kind::Bytes | Kind::Message(_));
+        if is_numeric
+            && let Some(read_label) = label(read)
+            && let Some(written_label) = label(written)
+            && read_label != written_label
+        {
+            self.report_change("FIELD_NUMERIC_LABEL_CHANGED", read, read_label, written_label);
         }
     }
 
+    fn report_change(&mut self, kind: &str, field: &FieldDescriptor, new: &str, old: &str) {
+        self.report(format!("{kind}: the {} is {new} in the reader and {old} in the writer", describe(field)));
+    }
+
     fn type_change(&mut self, read: &FieldDescriptor, written: &FieldDescriptor) -> Option<&'static str> {
-        if let (Some(read), Some(written)) = (key_and_value(read), key_and_value(written)) {
-            return self.type_change(&read.0, &written.0).or_else(|| self.type_change(&read.1, &written.1));
+        if let Some((read_key, read_value)) = key_and_value(read)
+            && let Some((written_key, written_value)) = key_and_value(written)
+        {
+            return self.type_change(&read_key, &written_key).or_else(|| self.type_change(&read_value, &written_value));
         }
         match (read.kind(), written.kind()) {
             _ if read.is_map() != written.is_map() || read.is_group() != written.is_group() => {
@@ -109,7 +118,13 @@ impl Check<'_> {
             }
             (Kind::Message(_), Kind::Message(_)) => Some("FIELD_NAMED_TYPE_CHANGED"),
             (Kind::Message(_), _) | (_, Kind::Message(_)) => Some("FIELD_KIND_CHANGED"),
-            (read, written) => (family(read) != family(written)).then_some("FIELD_SCALAR_KIND_CHANGED"),
+            (read, written) => {
+                if family(read) == family(written) {
+                    None
+                } else {
+                    Some("FIELD_SCALAR_KIND_CHANGED")
+                }
+            }
         }
     }
 
@@ -121,10 +136,9 @@ impl Check<'_> {
             let moved = oneof.fields().filter_map(|field| writer.get_field(field.number()));
             let moved: Vec<_> = moved.filter(|field| !is_member(field)).collect();
             if let Some(written) = written_oneofs.get(name) {
-                for field in written
-                    .fields()
-                    .filter(|field| !reader.get_field(field.number()).is_some_and(|read| is_member(&read)))
-                {
+                let is_kept =
+                    |field: &FieldDescriptor| reader.get_field(field.number()).as_ref().is_some_and(is_member);
+                for field in written.fields().filter(|field| !is_kept(field)) {
                     self.report(format!(
                         "ONEOF_FIELD_REMOVED: the reader's oneof {name} lacks the {}",
                         describe(&field)
@@ -137,7 +151,8 @@ impl Check<'_> {
                     ));
                 }
             } else if let Some((first, second)) = independent_pair(&moved) {
-                let (first, second) = (describe(first), describe(second));
+                let first = describe(first);
+                let second = describe(second);
                 self.report(format!(
                     "MULTIPLE_FIELDS_MOVED_TO_ONEOF: the {first} and the {second} are in oneof {name} \
                      only in the reader"
@@ -151,7 +166,8 @@ impl Check<'_> {
 fn independent_pair(fields: &[FieldDescriptor]) -> Option<(&FieldDescriptor, &FieldDescriptor)> {
     let (first, others) = fields.split_first()?;
     let oneof = oneof_of(first);
-    Some((first, others.iter().find(|other| oneof.is_none() || oneof_of(other) != oneof)?))
+    let second = others.iter().find(|other| oneof.is_none() || oneof_of(other) != oneof)?;
+    Some((first, second))
 }
 
 fn oneofs(message: &MessageDescriptor) -> impl Iterator<Item = OneofDescriptor> {
@@ -163,8 +179,11 @@ fn oneof_of(field: &FieldDescriptor) -> Option<OneofDescriptor> {
 }
 
 fn key_and_value(field: &FieldDescriptor) -> Option<(FieldDescriptor, FieldDescriptor)> {
+    if !field.is_map() {
+        return None;
+    }
     let kind = field.kind();
-    let entry = kind.as_message().filter(|_| field.is_map())?;
+    let entry = kind.as_message()?;
     Some((entry.map_entry_key_field(), entry.map_entry_value_field()))
 }
 

@@ -15,6 +15,7 @@ use prost_reflect::{Kind, MessageDescriptor};
 use super::{Result, SchemaError, camel_case, fail};
 use crate::schema::DECODED_BYTES_MAX;
 use crate::schema::decoded::{DecodedRecord, PIECE_BYTES, pieces};
+use crate::schema::json_string::{HexCase, push_escaped, push_string};
 
 /// Maximum nesting depth of messages, as in Protobuf's own libraries.
 pub(super) const MESSAGE_DEPTH_MAX: usize = 100;
@@ -27,6 +28,18 @@ const VALUE_BYTES: usize = 32;
 const NUMBER_BYTES: usize = 128;
 /// The memory that ordering a map takes for each entry, in addition to its key.
 const MAP_ENTRY_BYTES: usize = 160;
+
+// The numbers of the fields in a map entry and in the well-known types.
+const MAP_KEY: u32 = 1;
+const MAP_VALUE: u32 = 2;
+const ANY_TYPE_URL: u32 = 1;
+const ANY_VALUE: u32 = 2;
+const SECONDS: u32 = 1;
+const NANOS: u32 = 2;
+/// The only field of a wrapper, a `Struct`, a `ListValue` or a `FieldMask`.
+const ONLY_FIELD: u32 = 1;
+/// No field has this number.
+const NO_FIELD: u32 = 0;
 
 pub(super) fn to_json(message: &MessageDescriptor, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord> {
     let mut decoder = Decoder { bytes_max, ..Decoder::default() };
@@ -90,7 +103,8 @@ impl<'a> Fields<'a> {
         mut hold: impl FnMut(usize) -> Result<()>,
     ) -> Result<Self> {
         let malformed = || SchemaError("the message is truncated or malformed".to_owned());
-        let (mut fields, mut chosen) = (BTreeMap::<_, Vec<_>>::new(), BTreeMap::new());
+        let mut fields = BTreeMap::<_, Vec<_>>::new();
+        let mut chosen = BTreeMap::new();
         for part in parts {
             let (Wire::Bytes(mut input) | Wire::Group(mut input)) = *part else { return mismatch(&"a message") };
             while !input.is_empty() {
@@ -101,7 +115,8 @@ impl<'a> Fields<'a> {
                 let value = Wire::read(wire_type, number, &mut input).ok_or_else(malformed)?;
                 let field = descriptor.get_field(number);
                 if let Some(oneof) = field.as_ref().and_then(|field| field.field_descriptor_proto().oneof_index)
-                    && let Some(previous) = chosen.insert(oneof, number).filter(|&previous| previous != number)
+                    && let Some(previous) = chosen.insert(oneof, number)
+                    && previous != number
                 {
                     fields.remove(&previous);
                 }
@@ -143,7 +158,8 @@ struct Decoder {
 impl Decoder {
     /// The name of the field at `path`, as far as the schema tells.
     fn locate(&self, root: &MessageDescriptor) -> String {
-        let (mut name, mut kind) = (root.full_name().to_owned(), Kind::Message(root.clone()));
+        let mut name = root.full_name().to_owned();
+        let mut kind = Kind::Message(root.clone());
         for &number in &self.path {
             let Some(field) = kind.as_message().and_then(|message| message.get_field(number)) else { break };
             name.extend([".", field.name()]);
@@ -201,8 +217,7 @@ impl Decoder {
         for chunk in bytes.utf8_chunks() {
             let replacement = if chunk.invalid().is_empty() { "" } else { "\u{fffd}" };
             for piece in pieces(chunk.valid()).chain(pieces(replacement)) {
-                let quoted = quoted(piece);
-                self.json.push_str(quoted.get(1..quoted.len() - 1).unwrap_or_default());
+                push_escaped(&mut self.json, piece, HexCase::Lower);
                 self.check_size()?;
             }
         }
@@ -229,7 +244,8 @@ impl Decoder {
 
     fn key(&mut self, key: &str) {
         self.separate();
-        self.json.extend([&quoted(key), ":"]);
+        push_string(&mut self.json, key, HexCase::Lower);
+        self.json.push(':');
     }
 
     /// Writes the fields that are present, and those that cannot be absent, such as numbers in proto3.
@@ -278,7 +294,7 @@ impl Decoder {
                 }
                 (_, Wire::Bytes(mut packed)) if kind.wire_type() != WireType::LengthDelimited => {
                     while !packed.is_empty() {
-                        let Some(item) = Wire::read(kind.wire_type(), 0, &mut packed) else {
+                        let Some(item) = Wire::read(kind.wire_type(), NO_FIELD, &mut packed) else {
                             return mismatch(&"a packed list");
                         };
                         self.separate();
@@ -301,7 +317,7 @@ impl Decoder {
         let mut last = BTreeMap::new();
         for (position, &value) in values.iter().enumerate() {
             let start = self.json.len();
-            let written = self.entry_field(entry, 1, value);
+            let written = self.entry_field(entry, MAP_KEY, value);
             // The key is not in its final place yet, so it must not remain even after an error.
             let key = self.json.split_off(start);
             self.hold(key.len())?;
@@ -309,6 +325,7 @@ impl Decoder {
             self.hold(MAP_ENTRY_BYTES)?;
             last.insert(key, (position, value));
         }
+
         let mut entries: Vec<_> = last.into_iter().collect();
         entries.sort_by_key(|&(_, (position, _))| position);
         self.json.push('{');
@@ -316,7 +333,7 @@ impl Decoder {
             self.separate();
             let quote = if key.starts_with('"') { "" } else { "\"" };
             self.json.extend([quote, &key, quote, ":"]);
-            self.entry_field(entry, 2, value)?;
+            self.entry_field(entry, MAP_VALUE, value)?;
         }
         self.json.push('}');
         self.held_bytes = held_before;
@@ -360,7 +377,7 @@ impl Decoder {
             },
             _ => return mismatch(&format_args!("{kind:?}")),
         };
-        written.unwrap_or_default();
+        written.expect("writing to a string cannot fail");
         self.check_size()
     }
 
@@ -378,39 +395,42 @@ impl Decoder {
                 let Some(text) = string_form(name, fields) else { return Ok(false) };
                 self.string(text.as_bytes())?;
             }
-            Some(_) => self.field(descriptor, 1, fields)?,
+            Some(_) => self.field(descriptor, ONLY_FIELD, fields)?,
         }
         Ok(true)
     }
 
     /// Writes an `Any` with the fields of its content, or with base64 if the schema does not define the type.
     fn any(&mut self, any: &MessageDescriptor, fields: &Fields<'_>) -> Result<bool> {
-        let url = fields.bytes(1);
-        let name = url.rsplit(|byte| *byte == b'/').next().and_then(|name| str::from_utf8(name).ok());
-        let content = [Wire::Bytes(fields.bytes(2))];
-        self.json.push('{');
-        if !fields.0.is_empty() {
-            self.key("@type");
-            self.string(url)?;
-            // Field numbers from here on belong to another message than the path tells.
-            self.path.push(0);
-            match name.and_then(|name| any.parent_pool().get_message_by_name(name)) {
-                Some(descriptor) if special_form(&descriptor).is_some() => {
-                    self.key("value");
-                    self.message(&descriptor, &content)?;
-                }
-                Some(descriptor) => {
-                    let fields = self.enter(&descriptor, &content)?;
-                    self.members(&descriptor, &fields)?;
-                    self.depth -= 1;
-                }
-                None => {
-                    self.key("value");
-                    self.scalar(&Kind::Bytes, Wire::Bytes(fields.bytes(2)))?;
-                }
-            }
-            self.path.pop();
+        if fields.0.is_empty() {
+            self.json.push_str("{}");
+            return Ok(true);
         }
+        let url = fields.bytes(ANY_TYPE_URL);
+        let name = url.rsplit(|byte| *byte == b'/').next().and_then(|name| str::from_utf8(name).ok());
+        let content = Wire::Bytes(fields.bytes(ANY_VALUE));
+
+        self.json.push('{');
+        self.key("@type");
+        self.string(url)?;
+        // Field numbers from here on belong to another message than the path tells.
+        self.path.push(NO_FIELD);
+        match name.and_then(|name| any.parent_pool().get_message_by_name(name)) {
+            Some(descriptor) if special_form(&descriptor).is_some() => {
+                self.key("value");
+                self.message(&descriptor, &[content])?;
+            }
+            Some(descriptor) => {
+                let fields = self.enter(&descriptor, &[content])?;
+                self.members(&descriptor, &fields)?;
+                self.depth -= 1;
+            }
+            None => {
+                self.key("value");
+                self.scalar(&Kind::Bytes, content)?;
+            }
+        }
+        self.path.pop();
         self.json.push('}');
         Ok(true)
     }
@@ -425,20 +445,25 @@ pub(super) fn special_form(message: &MessageDescriptor) -> Option<&str> {
 
 fn string_form(name: &str, fields: &Fields<'_>) -> Option<String> {
     if name == "FieldMask" {
-        let paths = fields.get(1).iter().map(|path| match path {
+        let paths = fields.get(ONLY_FIELD).iter().map(|path| match path {
             Wire::Bytes(path) => str::from_utf8(path).ok().map(camel_case),
             _ => None,
         });
         return Some(paths.collect::<Option<Vec<_>>>()?.join(","));
     }
-    let seconds = fields.integer(1);
-    let nanos = i32::try_from(fields.integer(2)).ok().filter(|nanos| nanos.unsigned_abs() < NANOS_PER_SECOND)?;
-    if name == "Timestamp" {
-        (TIMESTAMP_SECONDS.contains(&seconds) && nanos >= 0).then(|| Timestamp { seconds, nanos }.to_string())
-    } else {
-        let is_valid = seconds.unsigned_abs() <= DURATION_SECONDS_MAX && seconds.signum() * i64::from(nanos) >= 0;
-        is_valid.then(|| Duration { seconds, nanos }.to_string())
+
+    let seconds = fields.integer(SECONDS);
+    let nanos = i32::try_from(fields.integer(NANOS)).ok()?;
+    if nanos.unsigned_abs() >= NANOS_PER_SECOND {
+        return None;
     }
+    if name == "Timestamp" {
+        let is_valid = TIMESTAMP_SECONDS.contains(&seconds) && nanos >= 0;
+        return is_valid.then(|| Timestamp { seconds, nanos }.to_string());
+    }
+    let signs_agree = seconds.signum() * i64::from(nanos) >= 0;
+    let is_valid = seconds.unsigned_abs() <= DURATION_SECONDS_MAX && signs_agree;
+    is_valid.then(|| Duration { seconds, nanos }.to_string())
 }
 
 fn float(debug: &str) -> &str {
@@ -448,10 +473,6 @@ fn float(debug: &str) -> &str {
         "-inf" => "\"-Infinity\"",
         number => number,
     }
-}
-
-fn quoted(text: &str) -> String {
-    serde_json::to_string(text).unwrap_or_default()
 }
 
 fn mismatch<T>(expected: &dyn Display) -> Result<T> {

@@ -23,6 +23,15 @@ const MESSAGE_FEATURES: FeaturesPath = [7, 12];
 const FIELD_FEATURES: FeaturesPath = [8, 21];
 const ENUM_FEATURES: FeaturesPath = [3, 7];
 
+// The numbers in `descriptor.proto` of the declarations in a file and in a message.
+const FILE_MESSAGES: u32 = 4;
+const FILE_ENUMS: u32 = 5;
+const FILE_EXTENSIONS: u32 = 7;
+const MESSAGE_FIELDS: u32 = 2;
+const NESTED_MESSAGES: u32 = 3;
+const NESTED_ENUMS: u32 = 4;
+const NESTED_EXTENSIONS: u32 = 6;
+
 /// The features that affect records. The defaults are those of editions 2023 and 2024.
 #[derive(Clone, Copy, Default)]
 struct Features {
@@ -50,6 +59,13 @@ struct Scope<'a> {
     fields: Vec<(&'a mut FieldDescriptorProto, &'a [u8])>,
 }
 
+/// A field with the features that apply to it, and the name of its scope.
+struct ScopedField<'a> {
+    field: &'a mut FieldDescriptorProto,
+    features: Features,
+    scope: String,
+}
+
 /// Does nothing unless `file` uses editions. It was decoded from `encoded`, and `pool` has its imports.
 pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &DescriptorPool) -> Result<()> {
     if file.syntax() != "editions" {
@@ -59,11 +75,14 @@ pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &Descr
         name: file.package().to_owned(),
         features: Features::default().with(encoded, FILE_FEATURES)?,
         is_map_entry: false,
-        messages: beside(&mut file.message_type, encoded, 4)?,
-        enums: beside(&mut file.enum_type, encoded, 5)?,
-        fields: beside(&mut file.extension, encoded, 7)?,
+        messages: beside(&mut file.message_type, encoded, FILE_MESSAGES)?,
+        enums: beside(&mut file.enum_type, encoded, FILE_ENUMS)?,
+        fields: beside(&mut file.extension, encoded, FILE_EXTENSIONS)?,
     }];
-    let (mut fields, mut entries, mut needs_proto2) = (Vec::new(), BTreeSet::new(), false);
+
+    let mut fields = Vec::new();
+    let mut entries = BTreeSet::new();
+    let mut needs_proto2 = false;
     while let Some(scope) = scopes.pop() {
         for (_, encoded) in scope.enums {
             needs_proto2 |= scope.features.with(encoded, ENUM_FEATURES)?.is_closed;
@@ -75,25 +94,27 @@ pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &Descr
             needs_proto2 |= is_proto2_only(field, pool);
             // The key and the value of a map have the same form in every syntax.
             if !scope.is_map_entry {
-                fields.push((field, scope.features.with(encoded, FIELD_FEATURES)?, scope.name.clone()));
+                let features = scope.features.with(encoded, FIELD_FEATURES)?;
+                fields.push(ScopedField { field, features, scope: scope.name.clone() });
             }
         }
         for (message, encoded) in scope.messages {
             needs_proto2 |= !message.extension_range.is_empty();
             let name = join(&scope.name, message.name());
-            let mut fields = beside(&mut message.field, encoded, 2)?;
-            fields.extend(beside(&mut message.extension, encoded, 6)?);
+            let mut fields = beside(&mut message.field, encoded, MESSAGE_FIELDS)?;
+            fields.extend(beside(&mut message.extension, encoded, NESTED_EXTENSIONS)?);
             scopes.push(Scope {
                 name,
                 features: scope.features.with(encoded, MESSAGE_FEATURES)?,
                 is_map_entry: is_map_entry(message.options.as_ref()),
-                messages: beside(&mut message.nested_type, encoded, 3)?,
-                enums: beside(&mut message.enum_type, encoded, 4)?,
+                messages: beside(&mut message.nested_type, encoded, NESTED_MESSAGES)?,
+                enums: beside(&mut message.enum_type, encoded, NESTED_ENUMS)?,
                 fields,
             });
         }
     }
-    for (field, features, scope) in &mut fields {
+
+    for ScopedField { field, features, scope } in &mut fields {
         if features.is_delimited && field.r#type() == Type::Message && !entries.contains(field.type_name()) {
             make_group(field, scope)?;
         }
@@ -102,7 +123,7 @@ pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &Descr
         }
         needs_proto2 |= field.r#type() == Type::Group || field.label() == Label::Required;
     }
-    for (field, features, _) in fields {
+    for ScopedField { field, features, .. } in fields {
         spell_out_defaults(field, features, needs_proto2);
     }
     file.syntax = Some(if needs_proto2 { "proto2" } else { "proto3" }.to_owned());
@@ -112,9 +133,9 @@ pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &Descr
 /// Whether a field has a default, extends something other than options, or has an imported closed enum.
 fn is_proto2_only(field: &FieldDescriptorProto, pool: &DescriptorPool) -> bool {
     let enumeration = pool.get_enum_by_name(field.type_name().trim_start_matches('.'));
-    field.default_value.is_some()
-        || field.extendee.as_ref().is_some_and(|extendee| !extendee.starts_with(".google.protobuf."))
-        || enumeration.is_some_and(|enumeration| enumeration.parent_file().syntax() == Syntax::Proto2)
+    let has_closed_enum = enumeration.is_some_and(|enumeration| enumeration.parent_file().syntax() == Syntax::Proto2);
+    let extends_message = field.extendee.as_ref().is_some_and(|extendee| !extendee.starts_with(".google.protobuf."));
+    field.default_value.is_some() || extends_message || has_closed_enum
 }
 
 /// Only a group has the delimited encoding in proto2. It declares its message in place, and takes its name from it.
@@ -169,13 +190,25 @@ impl Features {
 
     /// Takes a field of `google.protobuf.FeatureSet`.
     fn set(&mut self, number: u32, value: u64) {
+        // The fields, each with its values.
+        const FIELD_PRESENCE: u32 = 1;
+        const EXPLICIT: u64 = 1;
+        const IMPLICIT: u64 = 2;
+        const LEGACY_REQUIRED: u64 = 3;
+        const ENUM_TYPE: u32 = 2;
+        const CLOSED: u64 = 2;
+        const REPEATED_FIELD_ENCODING: u32 = 3;
+        const EXPANDED: u64 = 2;
+        const MESSAGE_ENCODING: u32 = 5;
+        const DELIMITED: u64 = 2;
+
         match (number, value) {
-            (1, 1) => self.presence = Presence::Explicit,
-            (1, 2) => self.presence = Presence::Implicit,
-            (1, 3) => self.presence = Presence::Required,
-            (2, _) => self.is_closed = value == 2,
-            (3, _) => self.is_expanded = value == 2,
-            (5, _) => self.is_delimited = value == 2,
+            (FIELD_PRESENCE, EXPLICIT) => self.presence = Presence::Explicit,
+            (FIELD_PRESENCE, IMPLICIT) => self.presence = Presence::Implicit,
+            (FIELD_PRESENCE, LEGACY_REQUIRED) => self.presence = Presence::Required,
+            (ENUM_TYPE, _) => self.is_closed = value == CLOSED,
+            (REPEATED_FIELD_ENCODING, _) => self.is_expanded = value == EXPANDED,
+            (MESSAGE_ENCODING, _) => self.is_delimited = value == DELIMITED,
             _ => {}
         }
     }

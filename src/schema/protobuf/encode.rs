@@ -11,9 +11,13 @@ pub(super) fn from_json(descriptor: &MessageDescriptor, json: &str) -> Result<Ve
     let message = DynamicMessage::deserialize(descriptor.clone(), &mut input);
     let message = match message.and_then(|message| input.end().map(|()| message)) {
         Ok(message) => message,
-        Err(error) if error.is_data() => irregular::read(descriptor, json).unwrap_or_else(|| {
-            fail(format!("{}{}: {error}", descriptor.full_name(), path_at(json, error.line(), error.column())))
-        })?,
+        Err(error) if error.is_data() => {
+            let Some(message) = irregular::read(descriptor, json) else {
+                let path = path_at(json, error.line(), error.column());
+                return fail(format!("{}{path}: {error}", descriptor.full_name()));
+            };
+            message?
+        }
         Err(error) => return fail(format!("invalid JSON: {error}")),
     };
     check_required(&message)?;
@@ -54,7 +58,9 @@ fn check_required(message: &DynamicMessage) -> Result<()> {
     if let Some(field) = message.descriptor().fields().find(|field| field.is_required() && !message.has_field(field)) {
         return fail(format!("{}: the required field is missing", field.full_name()));
     }
-    for value in message.fields().map(|(_, value)| value).chain(message.extensions().map(|(_, value)| value)) {
+    let fields = message.fields().map(|(_, value)| value);
+    let extensions = message.extensions().map(|(_, value)| value);
+    for value in fields.chain(extensions) {
         let items = value.as_list().into_iter().flatten();
         let values = value.as_map().into_iter().flat_map(|map| map.values());
         items.chain(values).chain([value]).filter_map(Value::as_message).try_for_each(check_required)?;

@@ -22,8 +22,9 @@ pub(super) fn read(file: &FileDescriptor, payload: &mut &[u8]) -> Result<Message
     for _ in 1..count {
         let index = next()?;
         // Clients that work from a descriptor count map entries, but those that work from the text do not.
-        let nested = (message.child_messages().nth(index).filter(|nested| !nested.is_map_entry()))
-            .or_else(|| message.child_messages().filter(|nested| !nested.is_map_entry()).nth(index));
+        let counting_entries = message.child_messages().nth(index).filter(|nested| !nested.is_map_entry());
+        let skipping_entries = || message.child_messages().filter(|nested| !nested.is_map_entry()).nth(index);
+        let nested = counting_entries.or_else(skipping_entries);
         let Some(nested) = nested else {
             return fail(format!(
                 "the record has message index {index}, but {} has no such nested message",

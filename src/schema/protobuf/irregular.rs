@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::{Any, Timestamp};
-use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, Value};
+use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, MessageDescriptor, Value};
 use serde_json::{Map, Value as Json};
 
 use super::decode::special_form;
@@ -54,29 +54,39 @@ impl Reader {
             };
             return Ok(Any { value: self.message(&content, json)?.encode_to_vec(), type_url });
         }
+
         let base64 = members.remove("value").unwrap_or_else(|| "".into());
-        let value = base64.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok()).filter(|_| members.is_empty());
-        let Some(value) = value else {
-            return fail(format!("google.protobuf.Any: the schema has no message {type_name}"));
+        let value = base64.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
+        let value = match value {
+            Some(value) if members.is_empty() => value,
+            _ => return fail(format!("google.protobuf.Any: the schema has no message {type_name}")),
         };
         self.is_irregular = true;
         Ok(Any { type_url, value })
     }
 
     fn fields(&mut self, descriptor: &MessageDescriptor, members: Map<String, Json>) -> Result<DynamicMessage> {
-        let (mut plain, mut nested) = (Map::new(), Vec::new());
+        let mut plain = Map::new();
+        let mut nested = Vec::new();
         for (name, json) in members {
             let field = descriptor.get_field_by_json_name(&name).or_else(|| descriptor.get_field_by_name(&name));
-            match field.and_then(|field| Some((message_type(&field)?, field))).filter(|_| !json.is_null()) {
-                Some((content, field)) => nested.push((self.field(&field, &content, json)?, field)),
-                None => drop(plain.insert(name, json)),
+            if !json.is_null()
+                && let Some(field) = field
+                && let Some(content) = message_type(&field)
+            {
+                nested.push((self.field(&field, &content, json)?, field));
+            } else {
+                plain.insert(name, json);
             }
         }
+
         let mut message = standard(descriptor, plain.into())?;
         for (value, field) in nested {
-            let mut alternatives =
-                field.containing_oneof().into_iter().flat_map(|oneof| oneof.fields().collect::<Vec<_>>());
-            if message.has_field(&field) || alternatives.any(|other| message.has_field(&other)) {
+            let has_value = match field.containing_oneof() {
+                Some(oneof) => oneof.fields().any(|alternative| message.has_field(&alternative)),
+                None => message.has_field(&field),
+            };
+            if has_value {
                 return fail(format!("{}: the field or its oneof has several values", field.full_name()));
             }
             message.try_set_field(&field, value).map_err(|error| SchemaError(error.to_string()))?;
@@ -89,16 +99,7 @@ impl Reader {
         let mut read = |json| self.message(content, json).map(Value::Message);
         match (json, field.kind()) {
             (Json::Object(entries), Kind::Message(entry)) if field.is_map() => {
-                let map = entries.into_iter().map(|(key, json)| {
-                    let key = if entry.map_entry_key_field().kind() == Kind::Bool {
-                        key.parse().map_or(Json::String(key), Json::Bool)
-                    } else {
-                        Json::String(key)
-                    };
-                    let key = standard(&entry, serde_json::json!({"key": key}))?;
-                    let key = key.get_field(&entry.map_entry_key_field()).into_owned().into_map_key();
-                    Ok((key.expect("the linker checks the type of a key"), read(json)?))
-                });
+                let map = entries.into_iter().map(|(key, json)| Ok((map_key(&entry, key)?, read(json)?)));
                 map.collect::<Result<_>>().map(Value::Map)
             }
             (Json::Array(items), _) if field.is_list() => {
@@ -109,6 +110,18 @@ impl Reader {
             (json, _) => read(json),
         }
     }
+}
+
+/// Reads the key of a JSON object as the key of the map entry `entry`.
+fn map_key(entry: &MessageDescriptor, text: String) -> Result<MapKey> {
+    let field = entry.map_entry_key_field();
+    let json = match text.parse() {
+        Ok(flag) if field.kind() == Kind::Bool => Json::Bool(flag),
+        _ => Json::String(text),
+    };
+    let message = standard(entry, serde_json::json!({"key": json}))?;
+    let key = message.get_field(&field).into_owned().into_map_key();
+    Ok(key.expect("the linker checks the type of a key"))
 }
 
 /// The type of a field's values, if they are messages.

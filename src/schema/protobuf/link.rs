@@ -9,7 +9,7 @@ use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, EnumOptions, FieldDescriptorProto, FieldOptions, FileDescriptorProto,
     MessageOptions, SourceCodeInfo,
 };
-use prost_reflect::{DescriptorPool, FileDescriptor};
+use prost_reflect::{DescriptorError, DescriptorPool, FileDescriptor};
 
 use super::parse::{self, Input};
 use super::symbols::Symbols;
@@ -44,8 +44,8 @@ pub(super) fn link(root: Input, dependencies: &[Dependency<'_>]) -> Result<(File
         linker.load(name).map_err(|error| located(positions, &[IMPORTS, tag(index)], &error.0))?;
     }
     let source = linker.add(ROOT, root)?;
-    let file = linker.pool.get_file_by_name(ROOT);
-    file.map_or_else(|| fail("the schema could not be linked"), |file| Ok((source, file)))
+    let Some(file) = linker.pool.get_file_by_name(ROOT) else { return fail("the schema could not be linked") };
+    Ok((source, file))
 }
 
 struct Linker<'a> {
@@ -59,23 +59,33 @@ struct Linker<'a> {
     cost: usize,
 }
 
+/// A file that waits for its imports to be loaded.
+struct PendingFile {
+    name: String,
+    input: Input,
+    loaded_imports: usize,
+}
+
 impl Linker<'_> {
     /// Adds the file `name` after all that it imports. Does not recurse, because chains of imports can be long.
     fn load(&mut self, name: &str) -> Result<()> {
-        let mut pending: Vec<(String, Input, usize)> = Vec::new();
+        let mut pending: Vec<PendingFile> = Vec::new();
         let mut next = Some(name.to_owned());
         loop {
-            if let Some(name) = next.take().filter(|name| !self.exports.contains_key(name)) {
-                if pending.iter().any(|(importer, ..)| *importer == name) {
+            if let Some(name) = next
+                && !self.exports.contains_key(&name)
+            {
+                if pending.iter().any(|importer| importer.name == name) {
                     return fail(format!("\"{name}\" imports itself, directly or indirectly"));
                 }
                 let input = self.open(&name)?;
-                pending.push((name, input, 0));
+                pending.push(PendingFile { name, input, loaded_imports: 0 });
             }
-            let Some((name, input, imported)) = pending.pop() else { return Ok(()) };
-            next = input.file.dependency.get(imported).cloned();
+
+            let Some(PendingFile { name, input, loaded_imports }) = pending.pop() else { return Ok(()) };
+            next = input.file.dependency.get(loaded_imports).cloned();
             if next.is_some() {
-                pending.push((name, input, imported + 1));
+                pending.push(PendingFile { name, input, loaded_imports: loaded_imports + 1 });
             } else {
                 self.add(&name, input).map_err(|error| in_import(&name, &error))?;
             }
@@ -89,11 +99,11 @@ impl Linker<'_> {
         if let Some(text) = self.texts.get(name) {
             return parse::input(text).map_err(|error| in_import(name, &error));
         }
-        let file = builtin::file(name).unwrap_or_else(|| {
-            self.missing.push(name.to_owned());
-            Ok(FileDescriptorProto::default())
-        });
-        Ok(Input { file: file?, encoded: None })
+        if let Some(file) = builtin::file(name) {
+            return Ok(Input { file: file?, encoded: None });
+        }
+        self.missing.push(name.to_owned());
+        Ok(Input { file: FileDescriptorProto::default(), encoded: None })
     }
 
     /// Adds a file whose imports are loaded, and returns its source.
@@ -107,10 +117,12 @@ impl Linker<'_> {
 
     fn add_source(&mut self, name: &str, mut source: FileDescriptorProto) -> Result<FileDescriptorProto> {
         let positions = source.source_code_info.take();
-        let (mut visible, mut exports) = (BTreeSet::new(), BTreeSet::from([name.to_owned()]));
+        let mut visible = BTreeSet::new();
+        let mut exports = BTreeSet::from([name.to_owned()]);
         let public: BTreeSet<_> = source.public_dependency.iter().collect();
         for (index, import) in source.dependency.iter().enumerate() {
-            if !visible.insert(import) && source.dependency.iter().take(index).any(|earlier| earlier == import) {
+            let is_visible_already = !visible.insert(import);
+            if is_visible_already && source.dependency.iter().take(index).any(|earlier| earlier == import) {
                 let message = format!("\"{import}\" is imported twice");
                 return Err(located(positions.as_ref(), &[IMPORTS, tag(index)], &message));
             }
@@ -121,6 +133,7 @@ impl Linker<'_> {
             }
         }
         self.cost += FILE_COST + visible.iter().map(|import| DECLARATION_COST + import.len()).sum::<usize>();
+
         let mut file = FileDescriptorProto {
             name: Some(name.to_owned()),
             dependency: visible.into_iter().cloned().collect(),
@@ -131,21 +144,27 @@ impl Linker<'_> {
         };
         let mut checker = Checker { cost: &mut self.cost, path: Vec::new(), is_proto3: file.syntax() == "proto3" };
         checker.file(&mut file).map_err(|error| located(positions.as_ref(), &checker.path, &error.0))?;
+
         if let Err(error) = self.pool.add_file_descriptor_proto(file.clone()) {
+            // A second attempt, with positions, locates the error.
             file.source_code_info = positions.filter(|positions| positions.location.len() <= LOCATIONS_MAX);
             let error = self.pool.add_file_descriptor_proto(file).err().unwrap_or(error);
-            let mut message = error.to_string().replace('\'', "\"");
-            if !self.missing.is_empty() && message.contains("is not defined") {
-                let imports = first_few(self.missing.iter().map(|name| format!("\"{}\"", excerpt(name))));
-                message = format!("{message}; add a reference for the import that defines it: {imports}");
-            }
-            return Err(match error.line().zip(error.column()) {
-                Some((line, column)) => parse::at(line + 1, column + 1, &message),
-                None => SchemaError(message),
-            });
+            return Err(self.explain(&error));
         }
         self.exports.insert(name.to_owned(), exports);
         Ok(source)
+    }
+
+    fn explain(&self, error: &DescriptorError) -> SchemaError {
+        let mut message = error.to_string().replace('\'', "\"");
+        if !self.missing.is_empty() && message.contains("is not defined") {
+            let imports = first_few(self.missing.iter().map(|name| format!("\"{}\"", excerpt(name))));
+            message = format!("{message}; add a reference for the import that defines it: {imports}");
+        }
+        match error.line().zip(error.column()) {
+            Some((line, column)) => parse::at(line + 1, column + 1, &message),
+            None => SchemaError(message),
+        }
     }
 }
 
@@ -156,7 +175,8 @@ fn decompile(encoded: &[u8], pool: &DescriptorPool) -> Result<FileDescriptorProt
     let text = print::file(&file)?;
     let file = parse::text(&text).map_err(|error| {
         // The position is in text that the caller has never seen.
-        SchemaError(format!("the descriptor is invalid: {}", error.0.split_once(": ").unwrap_or_default().1))
+        let (_, reason) = error.0.split_once(": ").unwrap_or_default();
+        SchemaError(format!("the descriptor is invalid: {reason}"))
     })?;
     Ok(FileDescriptorProto { source_code_info: None, ..file })
 }
@@ -178,10 +198,11 @@ fn tag(index: usize) -> i32 {
 
 fn located(positions: Option<&SourceCodeInfo>, path: &[i32], message: &str) -> SchemaError {
     let location = positions.and_then(|positions| positions.location.iter().find(|location| location.path == path));
-    let number = |index| usize::try_from(*location?.span.get(index)? + 1).ok();
-    number(0)
-        .zip(number(1))
-        .map_or_else(|| SchemaError(message.to_owned()), |(line, column)| parse::at(line, column, message))
+    let span_number = |index| usize::try_from(*location?.span.get(index)? + 1).ok();
+    match (span_number(0), span_number(1)) {
+        (Some(line), Some(column)) => parse::at(line, column, message),
+        _ => SchemaError(message.to_owned()),
+    }
 }
 
 /// Checks the declarations of a file, and removes the options that do not affect linking or the wire format.
@@ -264,7 +285,8 @@ impl Checker<'_> {
         let entries = types.iter().filter(|message| options::is_map_entry(message.options.as_ref()));
         let entries: BTreeSet<_> = entries.map(DescriptorProto::name).collect();
         for field in fields {
-            if field.extendee.is_some() || (field.type_name.is_some() && field.default_value.is_some()) {
+            let has_enum_default = field.type_name.is_some() && field.default_value.is_some();
+            if field.extendee.is_some() || has_enum_default {
                 *self.cost += SEARCH_COST;
             }
             let name = self.declare(scope, field.name())?;
@@ -278,7 +300,7 @@ impl Checker<'_> {
                 return fail(format!("the field {name} has the option {option} twice"));
             }
             let packed = options.packed.or_else(|| options::flag(&options.uninterpreted_option, "packed"));
-            field.options = packed.is_some().then(|| FieldOptions { packed, ..FieldOptions::default() });
+            field.options = packed.map(|packed| FieldOptions { packed: Some(packed), ..FieldOptions::default() });
         }
         Ok(())
     }
@@ -287,7 +309,8 @@ impl Checker<'_> {
         let name = self.declare(scope, enumeration.name())?;
         let options = enumeration.options.take().unwrap_or_default();
         let allow_alias = options.allow_alias.or_else(|| options::flag(&options.uninterpreted_option, "allow_alias"));
-        enumeration.options = allow_alias.is_some().then(|| EnumOptions { allow_alias, ..EnumOptions::default() });
+        enumeration.options =
+            allow_alias.map(|allowed| EnumOptions { allow_alias: Some(allowed), ..EnumOptions::default() });
         check_ranges(&name, enumeration.reserved_range.iter().map(|range| (range.start(), range.end())).collect())?;
         for value in &mut enumeration.value {
             self.declare(&name, value.name())?;
@@ -304,12 +327,18 @@ impl Checker<'_> {
 /// `prost-reflect` rejects fields that `protoc` accepts: `user_name` beside `username` in proto3, and equal JSON names
 /// in proto2. This appends the number to the name or JSON name of the later field.
 fn separate_similar_names(fields: &mut [FieldDescriptorProto], is_proto3: bool) {
-    let (mut names, mut similar_names) = (BTreeSet::new(), BTreeSet::new());
-    for field in fields.iter_mut().filter(|field| names.insert(field.name().to_owned())) {
+    let mut names = BTreeSet::new();
+    let mut similar_names = BTreeSet::new();
+    for field in fields {
+        let is_duplicate = !names.insert(field.name().to_owned());
+        if is_duplicate {
+            continue;
+        }
         let numbered = format!("{}#{}", field.name(), field.number());
         let json_name = field.json_name.clone().unwrap_or_else(|| camel_case(field.name()));
         if is_proto3 && !similar_names.insert(field.name().replace('_', "").to_ascii_lowercase()) {
-            (field.name, field.json_name) = (Some(numbered), Some(json_name));
+            field.name = Some(numbered);
+            field.json_name = Some(json_name);
         } else if !is_proto3 && !similar_names.insert(json_name) {
             field.json_name = Some(numbered);
         }
@@ -334,15 +363,18 @@ fn check_ranges(owner: &str, mut ranges: Vec<(i32, i32)>) -> Result<()> {
     ranges.sort_unstable();
     let mut previous_end = None;
     for (start, end) in ranges {
-        if start > end || previous_end.replace(end) >= Some(start) {
+        if start > end || previous_end >= Some(start) {
             return fail(format!("the range {start} to {end} of {owner} is empty or overlaps another"));
         }
+        previous_end = Some(end);
     }
     Ok(())
 }
 
 fn check_reserved_names<'a>(owner: &str, reserved: &[String], mut used: impl Iterator<Item = &'a str>) -> Result<()> {
     let reserved: BTreeSet<_> = reserved.iter().map(String::as_str).collect();
-    used.find(|name| reserved.contains(name))
-        .map_or(Ok(()), |name| fail(format!("{owner} uses the reserved name {name}")))
+    match used.find(|name| reserved.contains(name)) {
+        Some(name) => fail(format!("{owner} uses the reserved name {name}")),
+        None => Ok(()),
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::fmt::Write;
 use std::iter::Peekable;
+use std::str::Bytes;
 
 use prost_reflect::prost_types::UninterpretedOption;
 
@@ -13,7 +14,7 @@ pub(super) const OPTION_DEPTH_MAX: usize = 32;
 /// The inside of a string literal for `bytes`. Uses octal escapes, because `protoc` reads hex digits without limit.
 pub(super) fn escape(bytes: &[u8]) -> String {
     let mut text = String::new();
-    let octal = |text: &mut String, byte: u32| write!(text, "\\{byte:03o}").unwrap_or_default();
+    let octal = |text: &mut String, byte: u32| write!(text, "\\{byte:03o}").expect("writing to a string cannot fail");
     for chunk in bytes.utf8_chunks() {
         for c in chunk.valid().chars() {
             match c {
@@ -36,18 +37,15 @@ pub(super) fn unescape(text: &str) -> Vec<u8> {
     let mut input = text.bytes().peekable();
     let mut bytes = Vec::new();
     while let Some(byte) = input.next() {
-        let Some(kind) = input.next_if(|_| byte == b'\\') else {
+        if byte != b'\\' {
             bytes.push(byte);
             continue;
-        };
-        let mut number = |radix: u32, start: u32| {
-            let digits = std::iter::from_fn(|| input.next_if(|&digit| char::from(digit).is_digit(radix))).take(2);
-            let digits = digits.filter_map(|digit| char::from(digit).to_digit(radix));
-            u8::try_from(digits.fold(start, |value, digit| value * radix + digit)).unwrap_or(u8::MAX)
-        };
+        }
+        // A backslash at the end stands for itself.
+        let kind = input.next().unwrap_or(byte);
         bytes.push(match kind {
-            b'0'..=b'7' => number(8, u32::from(kind - b'0')),
-            b'x' | b'X' => number(16, 0),
+            b'0'..=b'7' => escaped_number(&mut input, 8, u32::from(kind - b'0')),
+            b'x' | b'X' => escaped_number(&mut input, 16, 0),
             b'a' => 7,
             b'b' => 8,
             b't' => b'\t',
@@ -59,6 +57,16 @@ pub(super) fn unescape(text: &str) -> Vec<u8> {
         });
     }
     bytes
+}
+
+/// Appends up to two digits from `input` to `value`.
+fn escaped_number(input: &mut Peekable<Bytes<'_>>, radix: u32, mut value: u32) -> u8 {
+    for _ in 0..2 {
+        let Some(digit) = input.peek().and_then(|byte| char::from(*byte).to_digit(radix)) else { break };
+        input.next();
+        value = value * radix + digit;
+    }
+    u8::try_from(value).unwrap_or(u8::MAX)
 }
 
 pub(super) fn float(value: f64) -> String {
@@ -97,10 +105,16 @@ pub(super) fn option_value(option: &UninterpretedOption) -> Result<String> {
 
 /// Splits text at the spaces that are outside string literals.
 fn words(text: &str) -> Vec<&str> {
-    let mut start = 0;
     let spaces = parse::tokens(text).filter(|&(_, token)| token == " ").map(|(offset, _)| offset);
-    let words = spaces.chain([text.len()]).filter_map(|end| text.get(std::mem::replace(&mut start, end + 1)..end));
-    words.filter(|word| !word.is_empty()).collect()
+    let mut words = Vec::new();
+    let mut start = 0;
+    for end in spaces.chain([text.len()]) {
+        if start < end {
+            words.extend(text.get(start..end));
+        }
+        start = end + 1;
+    }
+    words
 }
 
 /// Lays out a value in the text format with one field or item per line. Its methods return `None` for malformed input.
@@ -125,7 +139,8 @@ impl Formatter<'_> {
                     [first].into_iter().chain(rest).filter_map(|part| part.strip_prefix('"')?.strip_suffix('"'));
                 self.text.push_str(&quote(&parts.flat_map(unescape).collect::<Vec<_>>()));
             }
-            word => self.text.push_str(Some(word).filter(|word| is_word(word))?),
+            word if is_word(word) => self.text.push_str(word),
+            _ => return None,
         }
         Some(())
     }

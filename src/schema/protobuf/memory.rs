@@ -53,7 +53,9 @@ impl Size {
     fn of_text(text: &str) -> Self {
         let mut size = Self::default();
         // The length of the name of each open scope, and of the statement so far.
-        let (mut scopes, mut statement_bytes, mut is_package) = (vec![0], 0, false);
+        let mut scopes = vec![0];
+        let mut statement_bytes = 0;
+        let mut is_package = false;
         for (_, token) in parse::tokens(text) {
             match token {
                 "{" => scopes.push(scopes.last().unwrap_or(&0) + statement_bytes),
@@ -65,11 +67,14 @@ impl Size {
                 _ => statement_bytes += token.len(),
             }
             if matches!(token, "{" | "}" | ";") {
-                (statement_bytes, is_package) = (0, false);
+                statement_bytes = 0;
+                is_package = false;
             }
             size.name_bytes = size.name_bytes.max(scopes.last().copied().unwrap_or(0)).min(NAME_BYTES_MAX);
             // A map also declares a message with two fields, and `optional` declares a oneof.
-            size.items += usize::from(matches!(token, "{" | ";" | "," | "[" | "<" | ">" | "optional"));
+            if matches!(token, "{" | ";" | "," | "[" | "<" | ">" | "optional") {
+                size.items += 1;
+            }
         }
         size
     }
@@ -92,7 +97,9 @@ impl Size {
     /// Takes a string that may be the path of an import.
     fn add_import(&mut self, path: &str) {
         let is_built_in = ["google/protobuf/", "google/type/", "confluent/"].iter().any(|prefix| path.contains(prefix));
-        self.built_in_imports += usize::from(is_built_in);
-        self.imports_descriptor |= is_built_in && (path.contains("/descriptor.proto") || path.contains("/meta.proto"));
+        if is_built_in {
+            self.built_in_imports += 1;
+            self.imports_descriptor |= path.contains("/descriptor.proto") || path.contains("/meta.proto");
+        }
     }
 }

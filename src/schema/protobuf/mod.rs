@@ -106,7 +106,7 @@ impl Language for ProtobufSchema {
     }
 
     fn formatted(&self, format: &str) -> Option<String> {
-        format.eq_ignore_ascii_case("serialized").then(|| self.serialize().ok())?
+        if format.eq_ignore_ascii_case("serialized") { self.serialize().ok() } else { None }
     }
 
     /// The work is linear in the size of the schemas, so it is not counted.
@@ -137,7 +137,8 @@ fn join(scope: &str, name: &str) -> String {
 /// The default JSON name of a field.
 fn camel_case(name: &str) -> String {
     let mut words = name.split('_');
-    words.next().into_iter().map(str::to_owned).chain(words.map(capitalize)).collect()
+    let first = words.next().unwrap_or_default().to_owned();
+    first + &words.map(capitalize).collect::<String>()
 }
 
 /// The name of the message that `protoc` generates for the entries of a map field.
@@ -147,5 +148,6 @@ fn map_entry_name(field: &str) -> String {
 
 fn capitalize(word: &str) -> String {
     let mut letters = word.chars();
-    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+    let Some(first) = letters.next() else { return String::new() };
+    format!("{}{}", first.to_ascii_uppercase(), letters.as_str())
 }

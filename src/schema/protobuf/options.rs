@@ -33,7 +33,10 @@ pub(super) fn deserialize(encoded: &[u8], symbols: &Symbols) -> Result<FileDescr
 /// Encodes a file with its options in binary form. Options that `symbols` does not define are dropped.
 pub(super) fn serialize(file: &FileDescriptorProto, symbols: &Symbols) -> Result<Vec<u8>> {
     let mut file = file.transcode_to_dynamic();
-    visit(&mut file, "", symbols, &mut |scope, options| Ok(interpret(scope, options, symbols)?.0.encode_to_vec()))?;
+    visit(&mut file, "", symbols, &mut |scope, options| {
+        let (defined, _) = interpret(scope, options, symbols)?;
+        Ok(defined.encode_to_vec())
+    })?;
     Ok(file.encode_to_vec())
 }
 
@@ -128,11 +131,16 @@ fn interpret(
 ) -> Result<(DynamicMessage, Vec<UninterpretedOption>)> {
     let mut defined = options.clone();
     defined.clear_field_by_number(UNINTERPRETED);
-    let mut undefined = uninterpreted(options)?;
-    undefined.retain(|option| {
-        let value = interpret_one(scope, option, options.descriptor(), symbols);
-        value.is_none_or(|value| defined.merge(value.encode_to_vec().as_slice()).is_err())
-    });
+    let mut undefined = Vec::new();
+    for option in uninterpreted(options)? {
+        let is_defined = match interpret_one(scope, &option, options.descriptor(), symbols) {
+            Some(value) => defined.merge(value.encode_to_vec().as_slice()).is_ok(),
+            None => false,
+        };
+        if !is_defined {
+            undefined.push(option);
+        }
+    }
     Ok((defined, undefined))
 }
 
@@ -144,15 +152,18 @@ fn interpret_one(
     symbols: &Symbols,
 ) -> Option<DynamicMessage> {
     let depth = option.name.len().checked_sub(1).filter(|&depth| depth < OPTION_DEPTH_MAX)?;
-    let names = option.name.iter().map(|NamePart { name_part, is_extension }| {
-        Some(if *is_extension {
-            symbols.extension(scope, name_part)?.json_name().to_owned()
+    let mut names = Vec::new();
+    for NamePart { name_part, is_extension } in &option.name {
+        if *is_extension {
+            names.push(symbols.extension(scope, name_part)?.json_name().to_owned());
         } else {
-            name_part.clone()
-        })
-    });
-    let path = names.collect::<Option<Vec<_>>>()?.join(" { ");
-    let text = format!("{path}: {}{}", literal::option_value(option).ok()?, " }".repeat(depth));
+            names.push(name_part.clone());
+        }
+    }
+
+    let path = names.join(" { ");
+    let value = literal::option_value(option).ok()?;
+    let text = format!("{path}: {value}{}", " }".repeat(depth));
     DynamicMessage::parse_text_format(kind, &text).ok().filter(|value| !value.has_field_by_number(UNINTERPRETED))
 }
 
@@ -166,26 +177,37 @@ struct Printer<'a> {
 
 impl Printer<'_> {
     fn options(&mut self, scope: &str, options: &DynamicMessage) -> Result<Vec<UninterpretedOption>> {
-        let standard = options.fields().filter(|(field, _)| field.number() != UNINTERPRETED);
-        let standard = standard.map(|(field, value)| (field.name().to_owned(), false, field.kind(), value));
-        let symbols = self.symbols;
-        let custom = options.extensions();
-        let custom =
-            custom.map(|(field, value)| (symbols.full_name(scope, field.full_name()), true, field.kind(), value));
         let mut printed = uninterpreted(options)?;
-        for (name_part, is_extension, kind, value) in standard.chain(custom) {
-            for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
-                let name = vec![NamePart { name_part: self.count(name_part.clone())?, is_extension }];
-                let mut option = UninterpretedOption { name, ..UninterpretedOption::default() };
-                match item {
-                    Value::Message(message) => option.aggregate_value = Some(self.fields(message)?),
-                    // The printer copies an identifier, so it can carry any literal.
-                    _ => option.identifier_value = Some(self.value(item, &kind)?),
-                }
-                printed.push(option);
-            }
+        for (field, value) in options.fields().filter(|(field, _)| field.number() != UNINTERPRETED) {
+            let name = NamePart { name_part: field.name().to_owned(), is_extension: false };
+            self.option(&name, &field.kind(), value, &mut printed)?;
+        }
+        for (field, value) in options.extensions() {
+            let name = NamePart { name_part: self.symbols.full_name(scope, field.full_name()), is_extension: true };
+            self.option(&name, &field.kind(), value, &mut printed)?;
         }
         Ok(printed)
+    }
+
+    /// Adds an option to `printed`, once for each of its values.
+    fn option(
+        &mut self,
+        name: &NamePart,
+        kind: &Kind,
+        value: &Value,
+        printed: &mut Vec<UninterpretedOption>,
+    ) -> Result<()> {
+        for item in value.as_list().unwrap_or(std::slice::from_ref(value)) {
+            let name = NamePart { name_part: self.count(name.name_part.clone())?, is_extension: name.is_extension };
+            let mut option = UninterpretedOption { name: vec![name], ..UninterpretedOption::default() };
+            match item {
+                Value::Message(message) => option.aggregate_value = Some(self.fields(message)?),
+                // The printer copies an identifier, so it can carry any literal.
+                _ => option.identifier_value = Some(self.value(item, kind)?),
+            }
+            printed.push(option);
+        }
+        Ok(())
     }
 
     fn count(&mut self, text: String) -> Result<String> {
@@ -195,15 +217,17 @@ impl Printer<'_> {
 
     /// The fields of a message, with spaces between all tokens.
     fn fields(&mut self, message: &DynamicMessage) -> Result<String> {
-        let fields = message.fields().map(|(field, value)| match field.kind() {
-            Kind::Message(group) if field.is_group() => (group.name().to_owned(), field.kind(), value),
-            kind => (field.name().to_owned(), kind, value),
-        });
-        let extensions = message.extensions();
-        let extensions = extensions.map(|(field, value)| (format!("[ {} ]", field.full_name()), field.kind(), value));
         let mut tokens = Vec::new();
-        for (name, kind, value) in fields.chain(extensions) {
-            tokens.extend([self.count(name)?, self.value(value, &kind)?]);
+        for (field, value) in message.fields() {
+            let name = match field.kind() {
+                Kind::Message(group) if field.is_group() => group.name().to_owned(),
+                _ => field.name().to_owned(),
+            };
+            tokens.extend([self.count(name)?, self.value(value, &field.kind())?]);
+        }
+        for (field, value) in message.extensions() {
+            let name = format!("[ {} ]", field.full_name());
+            tokens.extend([self.count(name)?, self.value(value, &field.kind())?]);
         }
         Ok(tokens.join(" "))
     }
@@ -219,8 +243,10 @@ impl Printer<'_> {
             Value::F64(value) => literal::float(*value),
             Value::String(value) => literal::quote(value.as_bytes()),
             Value::Bytes(value) => literal::quote(value),
-            Value::EnumNumber(number) => (kind.as_enum().and_then(|enumeration| enumeration.get_value(*number)))
-                .map_or_else(|| number.to_string(), |value| value.name().to_owned()),
+            Value::EnumNumber(number) => match kind.as_enum().and_then(|enumeration| enumeration.get_value(*number)) {
+                Some(value) => value.name().to_owned(),
+                None => number.to_string(),
+            },
             Value::Message(message) => return Ok(format!("{{ {} }}", self.fields(message)?)),
             Value::List(items) => {
                 let items: Result<Vec<_>> = items.iter().map(|item| self.value(item, kind)).collect();
@@ -235,11 +261,9 @@ impl Printer<'_> {
         let kind = entry.as_message().map_or(Kind::Bytes, |entry| entry.map_entry_value_field().kind());
         let mut items = Vec::new();
         for (&key, value) in entries {
-            items.push(format!(
-                "{{ key {} value {} }}",
-                self.value(&key.clone().into(), &kind)?,
-                self.value(value, &kind)?
-            ));
+            let key = self.value(&key.clone().into(), &kind)?;
+            let value = self.value(value, &kind)?;
+            items.push(format!("{{ key {key} value {value} }}"));
         }
         Ok(format!("[ {} ]", items.join(" ")))
     }

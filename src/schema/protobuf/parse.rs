@@ -37,8 +37,11 @@ pub(super) fn input(schema: &str) -> Result<Input> {
 /// Decodes a schema that has only the characters of base64.
 pub(super) fn base64(schema: &str) -> Option<std::result::Result<Vec<u8>, DecodeError>> {
     let is_base64 = schema.trim().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/=\r\n".contains(&byte));
-    let digits = || schema.trim_end().trim_end_matches('=').split_whitespace().collect::<String>();
-    is_base64.then(|| BASE64_STANDARD_NO_PAD.decode(digits()))
+    if !is_base64 {
+        return None;
+    }
+    let digits: String = schema.trim_end().trim_end_matches('=').split_whitespace().collect();
+    Some(BASE64_STANDARD_NO_PAD.decode(digits))
 }
 
 /// Whether `text` consists of complete statements and blocks, the first of which starts with a keyword.
@@ -48,9 +51,9 @@ pub(in crate::schema) fn is_well_formed(text: &str) -> bool {
     let is_blank = |token: &str| token.trim().is_empty() || token.starts_with("//") || token.starts_with("/*");
     let significant = || tokens(text).map(|(_, token)| token).filter(|token| !is_blank(token));
     let count = |wanted| significant().filter(|token| *token == wanted).count();
-    significant().next().is_some_and(|first| KEYWORDS.contains(&first))
-        && matches!(significant().last(), Some(";" | "}"))
-        && count("{") == count("}")
+    let starts_with_keyword = significant().next().is_some_and(|first| KEYWORDS.contains(&first));
+    let ends_with_statement = matches!(significant().last(), Some(";" | "}"));
+    starts_with_keyword && ends_with_statement && count("{") == count("}")
 }
 
 /// Parses `.proto` text. The parser limits the nesting of messages to 31 levels, like `protoc`.
@@ -75,23 +78,17 @@ pub(super) fn at(line: usize, column: usize, message: &str) -> SchemaError {
 }
 
 fn at_offset(text: &str, offset: usize, message: &str) -> SchemaError {
-    let mut lines = text.get(..offset).unwrap_or(text).split('\n');
-    at(lines.clone().count(), lines.next_back().map_or(0, str::len) + 1, message)
+    let before = text.get(..offset).unwrap_or(text);
+    let line = before.split('\n').count();
+    let last_line = before.rsplit('\n').next().unwrap_or(before);
+    at(line, last_line.len() + 1, message)
 }
 
 /// The length of the string literal, comment, word or single character at the start of `text`.
 fn token_length(text: &str) -> usize {
     let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
     let end = match text.chars().next() {
-        Some(quote @ ('"' | '\'')) => {
-            let mut escaped = false;
-            let closing = text.char_indices().skip(1).find(|&(_, c)| {
-                let closes = c == '\n' || (c == quote && !escaped);
-                escaped = c == '\\' && !escaped;
-                closes
-            });
-            closing.map(|(index, _)| index + 1)
-        }
+        Some(quote @ ('"' | '\'')) => string_literal_length(text, quote),
         _ if text.starts_with("//") || text.starts_with('#') => text.find('\n'),
         _ if text.starts_with("/*") => text.get(2..).and_then(|rest| rest.find("*/")).map(|index| index + 4),
         Some(first) if is_word(first) => text.find(|c| !is_word(c)),
@@ -100,14 +97,27 @@ fn token_length(text: &str) -> usize {
     end.unwrap_or(text.len())
 }
 
+/// A string literal ends with its closing quote or with its line. Returns `None` if it has neither.
+fn string_literal_length(text: &str, quote: char) -> Option<usize> {
+    let mut is_escaped = false;
+    for (index, char) in text.char_indices().skip(1) {
+        if char == '\n' || (char == quote && !is_escaped) {
+            return Some(index + 1);
+        }
+        is_escaped = char == '\\' && !is_escaped;
+    }
+    None
+}
+
 /// The tokens of `text` with their offsets, including comments and whitespace.
 pub(super) fn tokens(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut offset = 0;
     std::iter::from_fn(move || {
         let rest = text.get(offset..).filter(|rest| !rest.is_empty())?;
-        let token = (offset, rest.get(..token_length(rest))?);
-        offset += token.1.len();
-        Some(token)
+        let start = offset;
+        let token = rest.get(..token_length(rest))?;
+        offset += token.len();
+        Some((start, token))
     })
 }
 
@@ -129,12 +139,15 @@ fn blank_comments(text: &str) -> Result<String> {
 /// Writes `extensions 5 [...]` as `extensions 5 to 5 [...]`, because the parser accepts options only after a range.
 fn spell_out_ranges(text: &str) -> String {
     let mut spelled = String::with_capacity(text.len());
-    let (mut is_in_extensions, mut previous) = (false, ["", ""]);
+    let mut is_in_extensions = false;
+    // The last two tokens that are not whitespace.
+    let mut before_previous = "";
+    let mut previous = "";
     for (_, token) in tokens(text) {
-        if let ("[", true, ["extensions" | ",", number]) = (token, is_in_extensions, previous)
-            && number.starts_with(|first: char| first.is_ascii_digit())
-        {
-            spelled.extend([" to ", number]);
+        let follows_single_number =
+            matches!(before_previous, "extensions" | ",") && previous.starts_with(|first: char| first.is_ascii_digit());
+        if token == "[" && is_in_extensions && follows_single_number {
+            spelled.extend([" to ", previous]);
         }
         spelled.push_str(token);
         match token {
@@ -143,7 +156,8 @@ fn spell_out_ranges(text: &str) -> String {
             _ => {}
         }
         if !token.trim().is_empty() {
-            previous = [previous[1], token];
+            before_previous = previous;
+            previous = token;
         }
     }
     spelled
@@ -151,10 +165,13 @@ fn spell_out_ranges(text: &str) -> String {
 
 /// Rejects editions, and text for which the parser would need memory quadratic in its size.
 fn check_tokens(text: &str) -> Result<()> {
-    let (mut previous, mut name_length, mut ranges) = ("", 0, None);
+    let mut previous = "";
+    let mut name_length = 0;
+    let mut ranges = None;
     for (offset, token) in tokens(text).filter(|(_, token)| !token.trim().is_empty() && !token.starts_with('#')) {
         let error = |message: &str| Err(at_offset(text, offset, message));
-        name_length = token.len() + if token == "." || previous == "." { name_length } else { 0 };
+        let continues_name = token == "." || previous == ".";
+        name_length = if continues_name { name_length + token.len() } else { token.len() };
         match token {
             "edition" if previous.is_empty() => return error(NO_EDITIONS),
             _ if token.starts_with(['"', '\'']) => {}
@@ -164,10 +181,10 @@ fn check_tokens(text: &str) -> Result<()> {
             }
             "extensions" => ranges = Some(1),
             "," => ranges = ranges.map(|count| count + 1),
-            "[" if ranges.take() > Some(RANGES_WITH_OPTIONS_MAX) => {
+            "[" if ranges > Some(RANGES_WITH_OPTIONS_MAX) => {
                 return error(&format!("more than {RANGES_WITH_OPTIONS_MAX} extension ranges share their options"));
             }
-            ";" | ":" | "=" | "{" | "}" => ranges = None,
+            "[" | ";" | ":" | "=" | "{" | "}" => ranges = None,
             _ => {}
         }
         previous = token;

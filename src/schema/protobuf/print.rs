@@ -2,12 +2,12 @@
 //!
 //! The input can come from an unchecked descriptor. Options are not checked here, so such text must be parsed again.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
 use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, ServiceDescriptorProto,
-    UninterpretedOption,
+    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, MethodDescriptorProto,
+    ServiceDescriptorProto, UninterpretedOption,
 };
 
 use super::{Result, camel_case, fail, literal, map_entry_name};
@@ -55,7 +55,8 @@ struct Messages<'a> {
 
 impl<'a> Messages<'a> {
     fn new(messages: &'a [DescriptorProto], fields: impl IntoIterator<Item = &'a FieldDescriptorProto>) -> Self {
-        let (mut groups, mut maps) = (BTreeMap::new(), BTreeMap::new());
+        let mut groups = BTreeMap::new();
+        let mut maps = BTreeMap::new();
         for field in fields {
             if field.r#type() == Type::Group {
                 groups.insert(field.type_name().rsplit('.').next().unwrap_or_default(), field.name());
@@ -66,9 +67,11 @@ impl<'a> Messages<'a> {
         let mut all = Self { implicit: BTreeMap::new(), explicit: VecDeque::new(), printed: 0 };
         for (index, message) in messages.iter().enumerate() {
             let is_entry = message.options.as_ref().is_some_and(|options| options.map_entry == Some(true));
-            match if is_entry { &mut maps } else { &mut groups }.remove(message.name()) {
-                Some(field) => drop(all.implicit.insert(field, message)),
-                None => all.explicit.push_back((index, message)),
+            let declaring_fields = if is_entry { &mut maps } else { &mut groups };
+            if let Some(field) = declaring_fields.remove(message.name()) {
+                all.implicit.insert(field, message);
+            } else {
+                all.explicit.push_back((index, message));
             }
         }
         all
@@ -140,7 +143,9 @@ impl Printer {
         enums.iter().try_for_each(|enumeration| self.enumeration(enumeration))?;
         self.new_section = true;
         // A block ends after a group, because a message can be due there.
-        for fields in extensions.chunk_by(|a, b| a.extendee == b.extendee && a.r#type() != Type::Group) {
+        for fields in
+            extensions.chunk_by(|field, next| field.extendee == next.extendee && field.r#type() != Type::Group)
+        {
             let extendee = name(fields.first().map_or("", FieldDescriptorProto::extendee))?;
             self.block(&format!("extend {extendee}"), |printer| {
                 fields.iter().try_for_each(|field| printer.field(field, messages))
@@ -178,8 +183,12 @@ impl Printer {
 
     fn reserved(&mut self, ranges: &[String], names: &[String]) -> Result<()> {
         let names: Vec<_> = names.iter().map(|name| literal::quote(name.as_bytes())).collect();
-        let mut lists = [ranges, &names].into_iter().filter(|list| !list.is_empty());
-        lists.try_for_each(|list| self.line(&format!("reserved {};", list.join(", "))))
+        for list in [ranges, &names] {
+            if !list.is_empty() {
+                self.line(&format!("reserved {};", list.join(", ")))?;
+            }
+        }
+        Ok(())
     }
 
     /// Prints the plain fields and then the oneofs.
@@ -196,10 +205,11 @@ impl Printer {
             }
             self.field(field, messages)?;
         }
+
         self.new_section = true;
-        let mut seen = BTreeSet::new();
-        for index in message.field.iter().filter_map(oneof_index).filter(|&index| seen.insert(index)) {
-            let fields = oneofs.remove(&index).unwrap_or_default();
+        for index in message.field.iter().filter_map(oneof_index) {
+            // A oneof is printed in the position of its first field.
+            let Some(fields) = oneofs.remove(&index) else { continue };
             let Some(oneof) = usize::try_from(index).ok().and_then(|index| message.oneof_decl.get(index)) else {
                 return fail(format!("the descriptor is invalid: message {} has no oneof {index}", message.name()));
             };
@@ -224,18 +234,24 @@ impl Printer {
             }
             Label::Optional => "",
         };
-        let (field_name, number, options) = (name(field.name())?, field.number(), field_options(field)?);
+        let field_name = name(field.name())?;
+        let number = field.number();
+        let options = field_options(field)?;
+
         let declared = messages.implicit.remove(field_name);
-        messages.printed += usize::from(declared.is_some());
-        let field_type = match (declared, declared.map(|message| message.field.as_slice())) {
-            (Some(group), _) if field.r#type() == Type::Group => {
-                let header = format!("{label}group {} = {number}{options}", name(group.name())?);
-                return self.block(&header, |printer| printer.message_body(group));
-            }
-            (None, _) if field.r#type() == Type::Group => {
+        if declared.is_some() {
+            messages.printed += 1;
+        }
+        if field.r#type() == Type::Group {
+            let Some(group) = declared else {
                 return fail(format!("the descriptor is invalid: the group {field_name} has no message beside it"));
-            }
-            (_, Some([key, value])) => format!("map<{}, {}>", type_name(key)?, type_name(value)?),
+            };
+            let header = format!("{label}group {} = {number}{options}", name(group.name())?);
+            return self.block(&header, |printer| printer.message_body(group));
+        }
+
+        let field_type = match declared.map(|entry| entry.field.as_slice()) {
+            Some([key, value]) => format!("map<{}, {}>", type_name(key)?, type_name(value)?),
             _ => format!("{label}{}", type_name(field)?),
         };
         self.line(&format!("{field_type} {field_name} = {number}{options};"))
@@ -257,26 +273,28 @@ impl Printer {
     }
 
     fn service(&mut self, service: &ServiceDescriptorProto) -> Result<()> {
-        let stream = |is_stream| if is_stream { "stream " } else { "" };
         self.block(&format!("service {}", name(service.name())?), |printer| {
             printer.options(options!(service))?;
             printer.new_section = true;
-            service.method.iter().try_for_each(|method| {
-                let input = [stream(method.client_streaming()), name(method.input_type())?].concat();
-                let output = [stream(method.server_streaming()), name(method.output_type())?].concat();
-                let header = format!("rpc {} ({input}) returns ({output})", name(method.name())?);
-                match options!(method) {
-                    [] => printer.line(&format!("{header};")),
-                    options => printer.block(&header, |printer| printer.options(options)),
-                }
-            })
+            service.method.iter().try_for_each(|method| printer.method(method))
         })
+    }
+
+    fn method(&mut self, method: &MethodDescriptorProto) -> Result<()> {
+        let stream = |is_stream| if is_stream { "stream " } else { "" };
+        let input = [stream(method.client_streaming()), name(method.input_type())?].concat();
+        let output = [stream(method.server_streaming()), name(method.output_type())?].concat();
+        let header = format!("rpc {} ({input}) returns ({output})", name(method.name())?);
+        match options!(method) {
+            [] => self.line(&format!("{header};")),
+            options => self.block(&header, |printer| printer.options(options)),
+        }
     }
 }
 
 /// The oneof of a field, unless `optional` generated it.
 fn oneof_index(field: &FieldDescriptorProto) -> Option<i32> {
-    field.oneof_index.filter(|_| !field.proto3_optional())
+    if field.proto3_optional() { None } else { field.oneof_index }
 }
 
 /// Checks that `text` is a name or a number.
@@ -286,8 +304,10 @@ fn name(text: &str) -> Result<&str> {
 }
 
 fn type_name(field: &FieldDescriptorProto) -> Result<String> {
+    if !field.type_name().is_empty() {
+        return name(field.type_name()).map(str::to_owned);
+    }
     match field.r#type.map(Type::try_from) {
-        _ if !field.type_name().is_empty() => name(field.type_name()).map(str::to_owned),
         Some(Ok(Type::Message | Type::Enum | Type::Group) | Err(_)) | None => {
             fail(format!("the descriptor is invalid: field {} has no type", field.name()))
         }
@@ -296,11 +316,13 @@ fn type_name(field: &FieldDescriptorProto) -> Result<String> {
 }
 
 fn range(start: i32, end: i32, max: i32) -> String {
-    match end {
-        _ if end == start => start.to_string(),
+    if end == start {
+        start.to_string()
+    } else if end >= max {
         // The `max` of a message set is larger than that of other messages.
-        _ if end >= max => format!("{start} to max"),
-        _ => format!("{start} to {end}"),
+        format!("{start} to max")
+    } else {
+        format!("{start} to {end}")
     }
 }
 
@@ -323,7 +345,9 @@ fn field_options(field: &FieldDescriptorProto) -> Result<String> {
         };
         options.push(format!("default = {value}"));
     }
-    if let Some(json_name) = field.json_name.as_ref().filter(|&json_name| *json_name != camel_case(field.name())) {
+    if let Some(json_name) = &field.json_name
+        && *json_name != camel_case(field.name())
+    {
         options.push(format!("json_name = {}", literal::quote(json_name.as_bytes())));
     }
     Ok(bracketed(&options))

@@ -38,12 +38,16 @@ impl Symbols {
     /// The name that people usually write for a type in `scope` of `file`: the shortest one for a type of the same
     /// package, and otherwise the full name.
     pub(super) fn type_name(&self, file: &FileDescriptor, scope: &str, target: &str) -> String {
-        let home = (self.pool.get_message_by_name(target).map(|message| message.parent_file()))
-            .or_else(|| self.pool.get_enum_by_name(target).map(|enumeration| enumeration.parent_file()));
+        let home = match self.pool.get_message_by_name(target) {
+            Some(message) => Some(message.parent_file()),
+            None => self.pool.get_enum_by_name(target).map(|enumeration| enumeration.parent_file()),
+        };
         let is_local = home.is_some_and(|home| home.package_name() == file.package_name());
         let mut suffixes = target.rmatch_indices('.').filter_map(|(dot, _)| target.get(dot + 1..));
-        let short = suffixes.find(|name| is_local && self.refers_to(scope, name, target));
-        short.map_or_else(|| self.full_name(scope, target), str::to_owned)
+        if is_local && let Some(short) = suffixes.find(|name| self.refers_to(scope, name, target)) {
+            return short.to_owned();
+        }
+        self.full_name(scope, target)
     }
 
     /// The full name of `target`, with a leading dot only if `scope` needs one.
@@ -53,10 +57,11 @@ impl Symbols {
 
     fn refers_to(&self, scope: &str, name: &str, target: &str) -> bool {
         let first = name.split('.').next().unwrap_or(name);
-        !KEYWORDS.split(' ').any(|keyword| keyword == first)
-            && scopes(scope)
-                .find(|scope| self.exists(&join(scope, first)))
-                .is_some_and(|found| join(found, name) == target)
+        if KEYWORDS.split(' ').any(|keyword| keyword == first) {
+            return false;
+        }
+        let Some(found) = scopes(scope).find(|scope| self.exists(&join(scope, first))) else { return false };
+        join(found, name) == target
     }
 
     fn exists(&self, name: &str) -> bool {
@@ -70,5 +75,6 @@ impl Symbols {
 
 /// `scope` and the scopes around it, from the inside out.
 fn scopes(scope: &str) -> impl Iterator<Item = &str> {
-    [scope].into_iter().chain(scope.rmatch_indices('.').filter_map(|(dot, _)| scope.get(..dot))).chain([""])
+    let outer = scope.rmatch_indices('.').filter_map(|(dot, _)| scope.get(..dot));
+    [scope].into_iter().chain(outer).chain([""])
 }

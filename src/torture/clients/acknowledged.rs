@@ -93,7 +93,8 @@ impl<T> Acknowledged<T> {
 impl<K: Ord, V: PartialEq> Acknowledged<BTreeMap<K, V>> {
     /// The keys whose values match neither the acknowledged nor the in-doubt state.
     pub(super) fn mismatched_keys<'a>(&'a self, actual: &'a BTreeMap<K, V>) -> Vec<&'a K> {
-        let (acked, if_applied) = (&self.acked, self.if_applied());
+        let acked = &self.acked;
+        let if_applied = self.if_applied();
         let mut keys: Vec<&K> = actual.keys().chain(acked.keys()).chain(if_applied.keys()).collect();
         keys.sort_unstable();
         keys.dedup();

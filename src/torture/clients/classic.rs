@@ -2,11 +2,12 @@
 //! group is stable, a broker restart must not change its membership or assignments.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
 
 use super::offsets::{Committer, Offsets};
 use super::{Worker, WorkerError, check_error, single};
@@ -36,17 +37,17 @@ struct Generations(Mutex<BTreeMap<usize, i32>>);
 
 impl Generations {
     fn is_stable(&self, group_size: usize) -> bool {
-        let generations = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let generations = self.0.lock();
         let first = generations.values().next();
         generations.len() == group_size && generations.values().all(|generation| Some(generation) == first)
     }
 
     fn insert(&self, member: usize, generation: i32) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(member, generation);
+        self.0.lock().insert(member, generation);
     }
 
     fn remove(&self, member: usize) {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).remove(&member);
+        self.0.lock().remove(&member);
     }
 }
 
@@ -74,7 +75,8 @@ pub(super) fn members(
     offsets: impl ExactSizeIterator<Item = Offsets>,
     rng: &mut WorkloadRng,
 ) -> Vec<ClassicMember> {
-    let (generations, group_size) = (Arc::new(Generations::default()), offsets.len());
+    let generations = Arc::new(Generations::default());
+    let group_size = offsets.len();
     let member = |(index, offsets)| ClassicMember {
         group: group.to_owned(),
         index,
@@ -104,7 +106,8 @@ impl ClassicMember {
     /// violation.
     fn has_to_rejoin(&mut self, error_code: i16) -> Result<bool, WorkerError> {
         let Some(code) = ErrorCode::from_code(error_code).filter(|code| REJOIN_ERRORS.contains(code)) else {
-            return check_error(&self.location(), error_code).map(|()| false);
+            check_error(&self.location(), error_code)?;
+            return Ok(false);
         };
         if self.generations.is_stable(self.group_size) {
             let detail = format!(
@@ -221,7 +224,8 @@ impl ClassicMember {
         if result.error_code != ErrorCode::UnknownMemberId.code() {
             check_error(&self.location(), result.error_code)?;
         }
-        (self.generation, self.is_leaving) = (None, false);
+        self.generation = None;
+        self.is_leaving = false;
         self.member_id.clear();
         Ok(())
     }
@@ -245,9 +249,11 @@ impl ClassicMember {
         if self.is_leaving {
             return self.leave(broker).await;
         }
-        let Some(generation) = self.generation.filter(|_| self.generations.is_stable(self.group_size)) else {
+        let Some(generation) = self.generation else { return Ok(()) };
+        if !self.generations.is_stable(self.group_size) {
             return Ok(());
-        };
+        }
+
         self.heartbeat(broker, generation).await?;
         let sync_response = self.sync(broker, generation, &JoinGroupResponse::default()).await?;
         // Under load, the other member may have left in the meantime.

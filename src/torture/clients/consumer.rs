@@ -1,6 +1,7 @@
 //! The consumer group protocol (KIP-848) for the test's group members.
 
 use super::members::{GroupProtocol, HeartbeatResult, Member, REBALANCE_TIMEOUT_MS};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::consumer_group_describe_response::DescribedGroup;
 use crate::protocol::messages::consumer_group_heartbeat_request::TopicPartitions;
 use crate::protocol::messages::{
@@ -38,13 +39,16 @@ impl GroupProtocol for Consumers {
             rebalance_timeout_ms: -1,
         });
         if !member.is_leaving() {
-            let topic_id = self.topic_id.filter(|_| !member.partitions.is_empty());
-            let owned = topic_id.map(|topic_id| {
-                message!(TopicPartitions { topic_id: wire_uuid(topic_id), partitions: member.partitions.clone() })
-            });
-            request.topic_partitions = Some(owned.into_iter().collect());
+            let mut owned = Vec::new();
+            if !member.partitions.is_empty()
+                && let Some(topic_id) = self.topic_id
+            {
+                let partitions = member.partitions.clone();
+                owned.push(message!(TopicPartitions { topic_id: wire_uuid(topic_id), partitions: partitions }));
+            }
+            request.topic_partitions = Some(owned);
         }
-        if member.epoch == 0 {
+        if member.epoch == JOIN_EPOCH {
             request.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
             request.subscribed_topic_names = Some(vec![self.topic.into()]);
         }

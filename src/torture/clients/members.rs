@@ -11,7 +11,7 @@ use super::offsets::{Committer, Offsets};
 use super::{Worker, WorkerError, check_error, single};
 use crate::client::Client;
 use crate::protocol::Exchange;
-use crate::protocol::member_epoch::{LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::torture::{Fault, FaultKind, WorkloadRng};
 use crate::types::ErrorCode;
 
@@ -111,23 +111,31 @@ impl<D: GroupProtocol> Group<D> {
     }
 
     async fn run_step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        if self.members.len() < MEMBERS_MIN || self.members.len() < MEMBERS_MAX && self.rng.one_in(60) {
+        let count = self.members.len();
+        let adds_member = count < MEMBERS_MIN || (count < MEMBERS_MAX && self.rng.one_in(60));
+        if adds_member {
             let instance_id = self.has_static_members.then(|| format!("instance-{}", self.all_members.len() + 1));
             self.add_member(Member { instance_id, ..Member::default() });
-        } else if self.members.len() > MEMBERS_MIN && self.rng.one_in(60) {
+        } else if count > MEMBERS_MIN && self.rng.one_in(60) {
             return self.leave(broker, LEAVE_EPOCH).await;
         } else if self.has_static_members && self.rng.one_in(60) {
             return self.leave(broker, LEAVE_STATIC_EPOCH).await;
         }
+
         let Some((id, member)) = self.members.iter().nth(self.next_member % self.members.len()) else { return Ok(()) };
-        let (id, epoch) = (id.clone(), member.epoch);
+        let id = id.clone();
+        let epoch = member.epoch;
         if epoch > 0 && self.rng.one_in(2) {
             return self.offsets.commit(broker, Committer::Member(&id, epoch)).await;
         }
         self.next_member += 1;
         self.heartbeat(broker, &id).await?;
         if self.stable_description.is_none() && self.unchanged_heartbeats > self.members.len() {
-            self.stable_description = Some(self.describe(broker).await?).filter(|group| D::state(group).1 == "Stable");
+            let description = self.describe(broker).await?;
+            let (_, state) = D::state(&description);
+            if state == "Stable" {
+                self.stable_description = Some(description);
+            }
         }
         Ok(())
     }
@@ -150,7 +158,7 @@ impl<D: GroupProtocol> Group<D> {
 
     async fn heartbeat(&mut self, broker: &mut Client, id: &str) -> Result<(), WorkerError> {
         let previous = self.members.get(id).cloned().unwrap_or_default();
-        if previous.is_in_doubt && previous.epoch == 0 && previous.instance_id.is_some() {
+        if previous.is_in_doubt && previous.epoch == JOIN_EPOCH && previous.instance_id.is_some() {
             // The member may already own its instance id, and Kafka would then reject the join.
             self.ensure_left(broker, id).await?;
         }
@@ -159,12 +167,14 @@ impl<D: GroupProtocol> Group<D> {
         if previous.is_in_doubt && result.error_code == ErrorCode::FencedMemberEpoch.code() {
             // The lost response revoked partitions that the member still reports as owned. The member is fenced and
             // must rejoin, as it would with Kafka.
-            self.members.insert(id.to_owned(), Member { is_in_doubt: true, ..previous.with_epoch(0) });
+            self.members.insert(id.to_owned(), Member { is_in_doubt: true, ..previous.with_epoch(JOIN_EPOCH) });
             self.mark_unstable();
             return Ok(());
         }
         check_error(&self.location(id), result.error_code)?;
-        let (epoch, partitions) = (result.epoch, result.partitions.unwrap_or_else(|| previous.partitions.clone()));
+
+        let epoch = result.epoch;
+        let partitions = result.partitions.unwrap_or_else(|| previous.partitions.clone());
         if epoch == previous.epoch && partitions == previous.partitions {
             self.unchanged_heartbeats += 1;
         } else {
@@ -187,7 +197,7 @@ impl<D: GroupProtocol> Group<D> {
         };
         self.mark_unstable();
         if epoch == LEAVE_STATIC_EPOCH {
-            self.add_member(member.with_epoch(0));
+            self.add_member(member.with_epoch(JOIN_EPOCH));
         }
         self.leaving = Some(id.clone());
         let result = self.send_heartbeat(broker, &id, &member.with_epoch(epoch)).await?;
@@ -220,7 +230,8 @@ impl<D: GroupProtocol> Group<D> {
         let response = broker.call(&self.protocol.describe(&self.id), 1).await?;
         let location = format!("{} {}", D::GROUP_TYPE, self.id);
         let group = single(&location, D::described(response))?;
-        check_error(&location, D::state(&group).0)?;
+        let (error_code, _) = D::state(&group);
+        check_error(&location, error_code)?;
         Ok(group)
     }
 

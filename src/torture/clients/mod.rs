@@ -296,6 +296,8 @@ const fn is_retriable(code: ErrorCode) -> bool {
 /// Returns the only element of a list in a response. Any other length is a violation.
 fn single<T>(location: &str, mut list: Vec<T>) -> Result<T, WorkerError> {
     let count = list.len();
-    let unexpected = || Fault::new(FaultKind::Answer, location, format!("expected one result, got {count}")).into();
-    list.pop().filter(|_| count == 1).ok_or_else(unexpected)
+    match list.pop() {
+        Some(only) if count == 1 => Ok(only),
+        _ => Err(Fault::new(FaultKind::Answer, location, format!("expected one result, got {count}")).into()),
+    }
 }

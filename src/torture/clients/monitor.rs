@@ -45,8 +45,8 @@ impl Monitor {
         for record in records {
             self.position = record.offset + 1;
             let Some(mut partition) = record.key.strip_prefix(key_prefix.as_slice()) else { continue };
-            let (Ok(partition), Some(commit)) = (partition.try_get_i32(), record.value.as_deref().and_then(parse))
-            else {
+            let commit = record.value.as_deref().and_then(parse);
+            let (Ok(partition), Some(commit)) = (partition.try_get_i32(), commit) else {
                 let detail = format!("the record at offset {} is not a commit", record.offset);
                 return Err(Fault::new(FaultKind::Strange, OFFSETS_TOPIC, detail).into());
             };

@@ -40,7 +40,8 @@ pub(super) enum Committer<'a> {
 impl Offsets {
     /// Starts with no committed offsets. No other client may commit offsets for these partitions.
     pub(super) fn new(group: &str, topic: &str, partitions: Range<i32>, rng: WorkloadRng) -> Self {
-        let (group, topic) = (group.to_owned(), topic.to_owned());
+        let group = group.to_owned();
+        let topic = topic.to_owned();
         Self { group, topic, partitions, rng, commit_count: 0, committed: Acknowledged::default() }
     }
 
@@ -50,17 +51,18 @@ impl Offsets {
         let metadata = "x".repeat(self.rng.len_below(40));
         let mut after = self.committed.acked().clone();
         let first = self.partitions.start;
-        let partitions = self.rng.some_of(self.partitions.end - first).into_iter().map(|index| {
+        let mut partitions = Vec::new();
+        for index in self.rng.some_of(self.partitions.end - first) {
             let partition = first + index;
             after.insert(partition, (self.commit_count, metadata.clone()));
-            message!(OffsetCommitRequestPartition {
+            partitions.push(message!(OffsetCommitRequestPartition {
                 partition_index: partition,
                 committed_offset: self.commit_count,
                 committed_metadata: Some(metadata.as_str().into()),
-            })
-        });
-        let topic =
-            message!(OffsetCommitRequestTopic { name: self.topic.as_str().into(), partitions: partitions.collect() });
+            }));
+        }
+
+        let topic = message!(OffsetCommitRequestTopic { name: self.topic.as_str().into(), partitions: partitions });
         let mut request = message!(OffsetCommitRequest {
             group_id: self.group.as_str().into(),
             generation_id_or_member_epoch: -1,
@@ -70,6 +72,7 @@ impl Offsets {
             request.member_id = member.into();
             request.generation_id_or_member_epoch = epoch;
         }
+
         self.committed.begin_write(after);
         let response = broker.call(&request, 9).await?;
         let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
@@ -149,8 +152,11 @@ impl Worker for Offsets {
     }
 
     fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async { Ok(self.committed.verify_since_mark(&self.location(), &self.fetch(broker).await?, PartialEq::eq)?) }
-            .boxed()
+        async {
+            let fetched = self.fetch(broker).await?;
+            Ok(self.committed.verify_since_mark(&self.location(), &fetched, PartialEq::eq)?)
+        }
+        .boxed()
     }
 
     fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {

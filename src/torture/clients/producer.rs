@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use bytes::Bytes;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 
@@ -51,6 +52,17 @@ impl Partition {
         self.start_offset = self.start_offset.min(end);
         self.acknowledged.truncate(usize::try_from(end - self.start_offset).expect("the start is not after the end"));
         self.in_doubt.clear();
+    }
+
+    /// Encodes the values that are in doubt.
+    fn in_doubt_batch(&self, id: ProducerId, epoch: ProducerEpoch, base_timestamp: TimestampMs) -> Bytes {
+        let sequence = i32::try_from(self.end() - self.sequence_start).unwrap_or(i32::MAX);
+        let timestamp = base_timestamp.plus_ms(self.end());
+        let mut batch = BatchBuilder::new().producer(id, epoch, sequence);
+        for value in &self.in_doubt {
+            batch.push(&NewRecord { timestamp, value: Some(value), ..NewRecord::default() }).expect("a small record");
+        }
+        batch.build().expect("a small batch").freeze()
     }
 
     fn acknowledge(&mut self) {
@@ -124,6 +136,7 @@ impl Producer {
             Some(id) if !is_restarting => id,
             _ => self.init_producer_id(broker).await?,
         };
+
         let count = i32::try_from(self.partitions.len()).unwrap_or(i32::MAX);
         let chosen = self.rng.some_of(count);
         let mut data = Vec::new();
@@ -132,20 +145,13 @@ impl Producer {
                 let len_max = if self.has_large_batches && self.rng.one_in(20) { 200_000 } else { 2_000 };
                 partition.in_doubt = new_records(&mut self.rng, *index, partition.end(), len_max);
             }
-            let sequence = i32::try_from(partition.end() - partition.sequence_start).unwrap_or(i32::MAX);
-            let mut batch = BatchBuilder::new().producer(id, epoch, sequence);
-            for value in &partition.in_doubt {
-                let timestamp = self.base_timestamp.plus_ms(partition.end());
-                batch
-                    .push(&NewRecord { timestamp, value: Some(value), ..NewRecord::default() })
-                    .expect("a small record");
-            }
-            let records = batch.build().expect("a small batch").freeze();
+            let records = partition.in_doubt_batch(id, epoch, self.base_timestamp);
             data.push(message!(PartitionProduceData { index: *index, records: Some(records) }));
         }
         let topic = message!(TopicProduceData { name: self.topic.as_str().into(), partition_data: data });
         let request = message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] });
         let response = broker.call(&request, 12).await?;
+
         let mut result = Ok(());
         for partition_response in single(&self.topic, response.responses)?.partition_responses {
             let location = format!("{}-{}", self.topic, partition_response.index);
@@ -187,8 +193,10 @@ impl Producer {
                 }
                 None => Some(partition.loss_violation(&location, end_offset(broker, &self.topic, *index).await?)),
             };
-            changes += violation.as_ref().map_or(0, |detected| detected.changes);
-            first_violation = first_violation.or(violation);
+            if let Some(violation) = violation {
+                changes += violation.changes;
+                first_violation.get_or_insert(violation);
+            }
         }
         match first_violation {
             Some(violation) => Err(Fault { changes, ..violation }.into()),
@@ -211,7 +219,8 @@ impl Producer {
     /// Checks the end of each partition, and that its last records are the ones that were written at their offsets.
     async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
         for (index, partition) in &self.partitions {
-            let (location, end) = (format!("{}-{index}", self.topic), end_offset(broker, &self.topic, *index).await?);
+            let location = format!("{}-{index}", self.topic);
+            let end = end_offset(broker, &self.topic, *index).await?;
             if end < partition.marked_end {
                 let detail = format!(
                     "offsets up to {} were acknowledged, but the partition ends at {end}",
@@ -222,10 +231,8 @@ impl Producer {
             let from = (end - i64::try_from(READ_BACK_RECORDS).unwrap_or(0)).max(0);
             let records = read(broker, &self.topic, *index, from, Isolation::Uncommitted).await?.unwrap_or_default();
             let is_intact = |record: &&FetchedRecord| {
-                record
-                    .value
-                    .as_ref()
-                    .is_some_and(|value| value.starts_with(format!("{index} {} ", record.offset).as_bytes()))
+                let prefix = format!("{index} {} ", record.offset);
+                record.value.as_ref().is_some_and(|value| value.starts_with(prefix.as_bytes()))
             };
             let intact = records.iter().filter(is_intact).count();
             if i64::try_from(intact) != Ok(end - from) {
@@ -257,9 +264,11 @@ impl Partition {
             );
             return Some(Fault::new(FaultKind::Strange, location, detail).of(mismatch_count));
         }
-        let is_atomic = new.is_empty() || new == self.in_doubt;
-        let detail = || format!("found {} records of a batch of {}", new.len(), self.in_doubt.len());
-        (!is_atomic).then(|| Fault::new(FaultKind::HalfThere, location, detail()))
+        if new.is_empty() || new == self.in_doubt {
+            return None;
+        }
+        let detail = format!("found {} records of a batch of {}", new.len(), self.in_doubt.len());
+        Some(Fault::new(FaultKind::HalfThere, location, detail))
     }
 }
 

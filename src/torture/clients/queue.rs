@@ -72,16 +72,15 @@ fn violation(kind: FaultKind, detail: String) -> Result<(), WorkerError> {
 
 impl Queue {
     pub(super) fn new(base_timestamp: TimestampMs, rng: WorkloadRng) -> Self {
-        let (acquired, done, in_doubt) = Default::default();
         Self {
             is_prepared: false,
             member_epoch: 0,
             topic_id: None,
             session_epoch: 0,
             produced_end: 0,
-            acquired,
-            done,
-            in_doubt,
+            acquired: BTreeMap::new(),
+            done: BTreeMap::new(),
+            in_doubt: BTreeMap::new(),
             marked_end: 0,
             done_since_mark: BTreeSet::new(),
             base_timestamp,
@@ -90,10 +89,13 @@ impl Queue {
     }
 
     async fn run_step(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        match self.topic_id.filter(|_| !self.rng.one_in(20)) {
-            None => self.heartbeat(broker).await,
-            Some(_) if self.rng.one_in(3) => self.produce(broker).await,
-            Some(topic_id) => self.fetch(broker, topic_id).await,
+        let Some(topic_id) = self.topic_id else { return self.heartbeat(broker).await };
+        if self.rng.one_in(20) {
+            self.heartbeat(broker).await
+        } else if self.rng.one_in(3) {
+            self.produce(broker).await
+        } else {
+            self.fetch(broker, topic_id).await
         }
     }
 
@@ -123,15 +125,18 @@ impl Queue {
         });
         let response = broker.call(&request, 1).await?;
         check_error(LOCATION, response.error_code)?;
-        let assigned =
-            response.assignment.and_then(|assignment| Some(topic_id(assignment.topic_partitions.first()?.topic_id)));
-        if self.topic_id.is_some() && (assigned, response.member_epoch) != (self.topic_id, self.member_epoch) {
+
+        let first_topic = response.assignment.as_ref().and_then(|assignment| assignment.topic_partitions.first());
+        let assigned = first_topic.map(|topic| topic_id(topic.topic_id));
+        let has_changed = assigned != self.topic_id || response.member_epoch != self.member_epoch;
+        if self.topic_id.is_some() && has_changed {
             return violation(
                 FaultKind::Lost,
                 format!("the member changed to epoch {} and assignment {assigned:?}", response.member_epoch),
             );
         }
-        (self.topic_id, self.member_epoch) = (assigned, response.member_epoch);
+        self.topic_id = assigned;
+        self.member_epoch = response.member_epoch;
         Ok(())
     }
 
@@ -146,10 +151,10 @@ impl Queue {
         }
         let data = message!(PartitionProduceData { records: Some(batch.build().expect("a small batch").freeze()) });
         let topic = message!(TopicProduceData { name: TOPIC.into(), partition_data: vec![data] });
-        let response = broker
-            .call(&message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] }), 12)
-            .await?;
-        check_error(TOPIC, single(TOPIC, single(TOPIC, response.responses)?.partition_responses)?.error_code)?;
+        let request = message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] });
+
+        let topic_response = single(TOPIC, broker.call(&request, 12).await?.responses)?;
+        check_error(TOPIC, single(TOPIC, topic_response.partition_responses)?.error_code)?;
         self.produced_end = first + i64::from(batch.record_count());
         Ok(())
     }
@@ -157,17 +162,17 @@ impl Queue {
     /// Randomly accepts, releases or rejects some of the acquired jobs. Returns the acknowledge type of each.
     fn choose_acks(&mut self) -> BTreeMap<i64, i8> {
         let mut acks = BTreeMap::new();
-        self.acquired.retain(|offset, delivery_count| {
+        for (&offset, &delivery_count) in &self.acquired {
             let ack_type = match self.rng.below(10) {
-                _ if *delivery_count >= DELIVERIES_MAX => ACCEPT,
-                0..=3 => return true,
+                _ if delivery_count >= DELIVERIES_MAX => ACCEPT,
+                0..=3 => continue,
                 4 => RELEASE,
                 5 => REJECT,
                 _ => ACCEPT,
             };
-            acks.insert(*offset, ack_type);
-            false
-        });
+            acks.insert(offset, ack_type);
+        }
+        self.acquired.retain(|offset, _| !acks.contains_key(offset));
         acks
     }
 
@@ -184,6 +189,7 @@ impl Queue {
             self.acquired.clear();
             broker.call(&request, 1).await?;
         }
+
         let mut acks = self.choose_acks();
         let batches = acks.iter().map(|(offset, ack_type)| {
             message!(AcknowledgementBatch {
@@ -197,21 +203,28 @@ impl Queue {
         request.share_session_epoch = epoch;
         acks.retain(|_, ack_type| *ack_type != RELEASE);
         self.in_doubt.extend(&acks);
+
         let response = broker.call(&request, 1).await?;
         if response.error_code == ErrorCode::ShareSessionNotFound.code() {
             return Ok(());
         }
         check_error(LOCATION, response.error_code)?;
         let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
-        check_error(LOCATION, data.acknowledge_error_code).and(check_error(LOCATION, data.error_code))?;
+        check_error(LOCATION, data.acknowledge_error_code)?;
+        check_error(LOCATION, data.error_code)?;
+
         self.session_epoch = epoch + 1;
         self.in_doubt.retain(|offset, _| !acks.contains_key(offset));
         self.record_done(acks);
         for acquired in &data.acquired_records {
-            (acquired.first_offset..=acquired.last_offset)
-                .try_for_each(|offset| self.on_acquired(offset, acquired.delivery_count))?;
+            for offset in acquired.first_offset..=acquired.last_offset {
+                self.on_acquired(offset, acquired.delivery_count)?;
+            }
         }
-        data.acquired_records.last().map_or(Ok(()), |last| self.check_skipped(last.last_offset))
+        if let Some(last) = data.acquired_records.last() {
+            self.check_skipped(last.last_offset)?;
+        }
+        Ok(())
     }
 
     fn record_done(&mut self, acks: BTreeMap<i64, i8>) {
@@ -237,8 +250,8 @@ impl Queue {
     fn check_skipped(&mut self, last_delivered: i64) -> Result<(), WorkerError> {
         let resolved = self.in_doubt.extract_if(..last_delivered, |_, _| true).collect();
         self.record_done(resolved);
-        match (0..last_delivered).find(|offset| !self.done.contains_key(offset) && !self.acquired.contains_key(offset))
-        {
+        let is_skipped = |offset: &i64| !self.done.contains_key(offset) && !self.acquired.contains_key(offset);
+        match (0..last_delivered).find(is_skipped) {
             Some(offset) => {
                 violation(FaultKind::Lost, format!("offset {offset} was skipped although it was never acknowledged"))
             }
@@ -266,7 +279,9 @@ impl Queue {
     async fn adopt_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.check_backup(broker).await?;
         self.produced_end = end_offset(broker, TOPIC, 0).await?;
-        self.in_doubt.extend(self.done.extract_if(.., |offset, _| self.done_since_mark.remove(offset)));
+        for offset in std::mem::take(&mut self.done_since_mark) {
+            self.in_doubt.extend(self.done.remove_entry(&offset));
+        }
         self.in_doubt.retain(|offset, _| *offset < self.produced_end);
         self.member_epoch = 0;
         self.topic_id = None;
@@ -288,15 +303,20 @@ impl Queue {
                 format!("jobs up to offset {produced_end} were produced, but the partition ends at {end}"),
             )?;
         }
+
         let group = message!(DescribeShareGroupOffsetsRequestGroup { group_id: GROUP.into(), topics: None });
         let response = broker.call(&message!(DescribeShareGroupOffsetsRequest { groups: vec![group] }), 1).await?;
         let group = single(LOCATION, response.groups)?;
         check_error(LOCATION, group.error_code)?;
         let described = group.topics.iter().flat_map(|topic| &topic.partitions).next();
         check_error(LOCATION, described.map_or(0, |partition| partition.error_code))?;
-        let (start_offset, lag) =
-            described.filter(|partition| partition.lag >= 0).map_or((0, end), |entry| (entry.start_offset, entry.lag));
-        let (done_min, done_max) = (done_min(start_offset), self.done.len() + self.in_doubt.len());
+
+        let (start_offset, lag) = match described {
+            Some(partition) if partition.lag >= 0 => (partition.start_offset, partition.lag),
+            _ => (0, end),
+        };
+        let done_min = done_min(start_offset);
+        let done_max = self.done.len() + self.in_doubt.len();
         if !usize::try_from(end - lag).is_ok_and(|done| (done_min..=done_max).contains(&done)) {
             violation(FaultKind::Lost, format!("{} jobs are done, expected {done_min} to {done_max}", end - lag))?;
         }

@@ -1,10 +1,9 @@
 //! Reads a partition as a consumer does.
 
-use std::collections::BTreeSet;
-
 use super::{WorkerError, check_error, single};
 use crate::client::Client;
-use crate::protocol::batch::{BatchError, BatchHeader, RecordIter, records};
+use crate::client::records::BatchFilter;
+use crate::protocol::batch::{BatchError, RecordIter, records, split};
 use crate::protocol::message;
 use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use crate::protocol::messages::fetch_response::PartitionData;
@@ -70,8 +69,10 @@ pub(super) async fn read(
             |error: BatchError| Fault::new(FaultKind::Strange, &location, format!("offset {next}: {error}"));
         let end = collect_records(&data, next, &mut fetched).map_err(to_violation)?;
         if end == next {
-            if next != data.high_watermark || isolation == Isolation::Committed && next != data.last_stable_offset {
-                let (high_watermark, stable) = (data.high_watermark, data.last_stable_offset);
+            let has_open_transaction = isolation == Isolation::Committed && next != data.last_stable_offset;
+            if next != data.high_watermark || has_open_transaction {
+                let high_watermark = data.high_watermark;
+                let stable = data.last_stable_offset;
                 let detail = format!(
                     "records end before offset {next}, but the high watermark is {high_watermark} and the last \
                      stable offset is {stable}"
@@ -87,23 +88,13 @@ pub(super) async fn read(
 /// Appends the records at or after offset `from` to `fetched`, except those of aborted transactions. Returns the next
 /// offset to fetch.
 fn collect_records(data: &PartitionData, from: i64, fetched: &mut Vec<FetchedRecord>) -> Result<i64, BatchError> {
-    let mut aborted: Vec<_> = data.aborted_transactions.iter().flatten().collect();
-    aborted.sort_by_key(|transaction| transaction.first_offset);
-    let mut aborted = aborted.into_iter().peekable();
-    let mut aborted_producers = BTreeSet::new();
+    let mut filter = BatchFilter::new(data);
     let mut next = from;
     let bytes = data.records.clone().unwrap_or_default();
-    let mut rest = &bytes[..];
-    while let Ok(header) = BatchHeader::parse(rest) {
-        // The last batch of a fetch response may be truncated.
-        let Some((batch, after)) = rest.split_at_checked(header.total_len()) else { break };
+    // The last batch of a fetch response may be truncated. After an invalid header, the caller finds records missing.
+    for (header, batch) in split(&bytes).map_while(Result::ok) {
         header.check_crc(batch)?;
-        while let Some(started) = aborted.next_if(|transaction| transaction.first_offset <= header.last_offset().0) {
-            aborted_producers.insert(started.producer_id);
-        }
-        if header.attributes.is_control() {
-            aborted_producers.remove(&header.producer_id.0);
-        } else if !(header.attributes.is_transactional() && aborted_producers.contains(&header.producer_id.0)) {
+        if filter.accepts(&header) {
             let bytes = records(&header, batch, BATCH_BYTES_MAX)?;
             for record in RecordIter::new(&header, &bytes) {
                 let record = record?;
@@ -115,7 +106,6 @@ fn collect_records(data: &PartitionData, from: i64, fetched: &mut Vec<FetchedRec
             }
         }
         next = header.last_offset().0 + 1;
-        rest = after;
     }
     Ok(next)
 }

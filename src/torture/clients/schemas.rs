@@ -32,6 +32,20 @@ struct Version {
     is_soft_deleted: bool,
 }
 
+impl Version {
+    /// Whether `actual` is this version. An unknown number or id matches any.
+    fn matches(&self, actual: &Self) -> bool {
+        *actual == Self { number: self.number.or(actual.number), id: self.id.or(actual.id), ..*self }
+    }
+}
+
+/// A request that changes the registry, and whose response is of no interest.
+struct ChangeRequest {
+    method: Method,
+    path: String,
+    body: Option<Value>,
+}
+
 #[derive(Clone, Debug, Default)]
 struct State {
     /// The versions of each of the `SUBJECTS`, in ascending order. A reused number would replace or reorder entries.
@@ -127,15 +141,12 @@ fn serial_of(path: &str, response: &SchemaResponse, has_contract: bool) -> Resul
 
 /// Whether `actual` matches `expected`, in which an unknown number or id matches any.
 fn is_same(expected: &State, actual: &State) -> bool {
-    let is_same_version = |(expected, actual): (&Version, &Version)| {
-        *actual == Version { number: expected.number.or(actual.number), id: expected.id.or(actual.id), ..*expected }
-    };
     let is_same_subject = |(expected, actual): (&Vec<Version>, &Vec<Version>)| {
-        expected.len() == actual.len() && expected.iter().zip(actual).all(is_same_version)
+        expected.len() == actual.len() && expected.iter().zip(actual).all(|(expected, actual)| expected.matches(actual))
     };
-    expected.subjects.iter().zip(&actual.subjects).all(is_same_subject)
-        && expected.subject_level == actual.subject_level
-        && (expected.global_level.is_none() || expected.global_level == actual.global_level)
+    let has_same_subjects = expected.subjects.iter().zip(&actual.subjects).all(is_same_subject);
+    let has_same_global_level = expected.global_level.is_none() || expected.global_level == actual.global_level;
+    has_same_subjects && has_same_global_level && expected.subject_level == actual.subject_level
 }
 
 /// Reads the registry's state, and checks that the id of each version resolves to that version's schema.
@@ -149,9 +160,11 @@ async fn read_state(registry: &mut Registry, has_contracts: bool) -> Result<Stat
         for number in all {
             let path = format!("{list}/{number}?deleted=true");
             let response: SchemaResponse = registry.send(&Method::GET, &path, None).await?;
-            let (id, serial) = (response.id, serial_of(&path, &response, has_contracts)?);
+            let id = response.id;
+            let serial = serial_of(&path, &response, has_contracts)?;
             let by_id = format!("/schemas/ids/{}", id.unwrap_or(-1));
-            if serial_of(&by_id, &registry.send(&Method::GET, &by_id, None).await?, has_contracts)? != serial {
+            let response_by_id = registry.send(&Method::GET, &by_id, None).await?;
+            if serial_of(&by_id, &response_by_id, has_contracts)? != serial {
                 return Err(Fault::new(FaultKind::Strange, by_id, format!("the schema differs from {path}")).into());
             }
             versions.push(Version { number: Some(number), id, serial, is_soft_deleted: !live.contains(&number) });
@@ -165,7 +178,8 @@ async fn read_state(registry: &mut Registry, has_contracts: bool) -> Result<Stat
 
 impl Schemas {
     pub(super) fn new(has_contracts: bool, rng: WorkloadRng) -> Self {
-        let (expected, ids) = (Acknowledged::default(), Ids::default());
+        let expected = Acknowledged::default();
+        let ids = Ids::default();
         Self { address: String::new(), registry: Registry::new(""), expected, ids, last_serial: 0, has_contracts, rng }
     }
 
@@ -174,12 +188,12 @@ impl Schemas {
         let index = self.rng.len_below(SUBJECTS.len());
         let Some((subject, versions)) = SUBJECTS.into_iter().zip(&mut after.subjects).nth(index) else { return Ok(()) };
         let kept = usize::from(subject == CONFIGURED);
-        let (method, path, body) = if !versions.is_empty() && self.rng.one_in(5) {
+        let ChangeRequest { method, path, body } = if !versions.is_empty() && self.rng.one_in(5) {
             self.change_level(&mut after, subject)
-        } else if versions.len() <= kept || versions.len() < VERSIONS_MAX && self.rng.percent(60) {
+        } else if versions.len() <= kept || (versions.len() < VERSIONS_MAX && self.rng.percent(60)) {
             return self.register(subject, index).await;
         } else {
-            (Method::DELETE, self.delete(subject, versions, kept), None)
+            ChangeRequest { method: Method::DELETE, path: self.delete(subject, versions, kept), body: None }
         };
         self.expected.begin_write(after);
         self.registry.send::<IgnoredAny>(&method, &path, body.as_ref()).await?;
@@ -188,24 +202,30 @@ impl Schemas {
     }
 
     /// Changes a level in `state`, and returns the request that does the same.
-    fn change_level(&mut self, state: &mut State, subject: &str) -> (Method, String, Option<Value>) {
+    fn change_level(&mut self, state: &mut State, subject: &str) -> ChangeRequest {
         let (path, level) = if subject == CONFIGURED {
             (format!("/config/{subject}"), &mut state.subject_level)
         } else {
             ("/config".to_owned(), &mut state.global_level)
         };
-        if subject == CONFIGURED && self.rng.one_in(3) && level.take().is_some() {
-            return (Method::DELETE, path, None);
+        if subject == CONFIGURED && self.rng.one_in(3) && level.is_some() {
+            *level = None;
+            return ChangeRequest { method: Method::DELETE, path, body: None };
         }
-        *level = LEVELS.get(self.rng.len_below(LEVELS.len())).map(|level| (*level).to_owned());
-        (Method::PUT, path, Some(json!({ "compatibility": level })))
+        *level = Some(self.rng.pick(LEVELS).to_owned());
+        ChangeRequest { method: Method::PUT, path, body: Some(json!({ "compatibility": level })) }
     }
 
     /// Deletes one or all of the versions after the first `kept`, and returns the path of the request that does the
     /// same. What is already soft-deleted is deleted permanently.
     fn delete(&mut self, subject: &str, versions: &mut Vec<Version>, kept: usize) -> String {
         let index = kept + self.rng.len_below(versions.len() - kept);
-        let chosen = versions.get(index).and_then(|version| version.number).filter(|_| kept > 0 || !self.rng.one_in(3));
+        let mut chosen = versions.get(index).and_then(|version| version.number);
+        if chosen.is_some() && kept == 0 && self.rng.one_in(3) {
+            // Delete the whole subject.
+            chosen = None;
+        }
+
         let is_chosen = |version: &Version| chosen.is_none() || version.number == chosen;
         let path = match chosen {
             Some(number) => format!("/subjects/{subject}/versions/{number}"),
@@ -215,7 +235,9 @@ impl Schemas {
             versions.retain(|version| !is_chosen(version));
             return format!("{path}?permanent=true");
         }
-        versions.iter_mut().filter(|version| is_chosen(version)).for_each(|version| version.is_soft_deleted = true);
+        for version in versions {
+            version.is_soft_deleted |= is_chosen(version);
+        }
         path
     }
 
@@ -227,6 +249,7 @@ impl Schemas {
             before.subjects.get(index).is_some_and(|all| all.iter().all(|version| version.serial != recent));
         self.last_serial += 1;
         let serial = if is_absent && self.rng.one_in(3) { recent } else { self.last_serial };
+
         let with_version = |number, id| {
             let mut after = before.clone();
             if let Some(versions) = after.subjects.get_mut(index) {
@@ -234,13 +257,16 @@ impl Schemas {
             }
             after
         };
-        let (request, path) = (schema_request(serial, self.has_contracts), format!("/subjects/{subject}"));
+        let request = schema_request(serial, self.has_contracts);
+        let path = format!("/subjects/{subject}");
         self.expected.begin_write(with_version(None, None));
         let SchemaResponse { id, version, .. } =
             self.registry.send(&Method::POST, &format!("{path}/versions"), Some(&request)).await?;
         self.expected.begin_write(with_version(version, id));
         self.expected.acknowledge();
-        id.map_or(Ok(()), |id| self.ids.observe(id, serial))?;
+        if let Some(id) = id {
+            self.ids.observe(id, serial)?;
+        }
         if version.is_none() {
             // Older registries respond with only the id.
             let found: SchemaResponse = self.registry.send(&Method::POST, &path, Some(&request)).await?;
@@ -253,7 +279,9 @@ impl Schemas {
     async fn check_state(&mut self) -> Result<(), WorkerError> {
         let actual = read_state(&mut self.registry, self.has_contracts).await?;
         for version in actual.subjects.iter().flatten() {
-            version.id.map_or(Ok(()), |id| self.ids.observe(id, version.serial))?;
+            if let Some(id) = version.id {
+                self.ids.observe(id, version.serial)?;
+            }
         }
         self.expected.verify(actual, is_same).map_err(|actual| {
             let acked = self.expected.acked();
@@ -299,7 +327,8 @@ impl Worker for Schemas {
     }
 
     fn set_registry(&mut self, address: &str) {
-        (self.address, self.registry) = (address.to_owned(), Registry::new(address));
+        self.address = address.to_owned();
+        self.registry = Registry::new(address);
     }
 }
 

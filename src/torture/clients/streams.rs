@@ -1,6 +1,7 @@
 //! The streams group protocol (KIP-1071) for the test's group members.
 
 use super::members::{GroupProtocol, HeartbeatResult, Member, REBALANCE_TIMEOUT_MS};
+use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::message;
 use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TaskIds, TopicInfo, Topology};
 use crate::protocol::messages::{
@@ -47,7 +48,7 @@ impl GroupProtocol for Streams {
             request.standby_tasks = Some(Vec::new());
             request.warmup_tasks = Some(Vec::new());
         }
-        if member.epoch == 0 {
+        if member.epoch == JOIN_EPOCH {
             request.endpoint_information_epoch = -1;
             request.rebalance_timeout_ms = REBALANCE_TIMEOUT_MS;
             request.process_id = Some(format!("process of {id}").into());

@@ -55,8 +55,8 @@ impl Table {
         base_timestamp: TimestampMs,
         rng: WorkloadRng,
     ) -> Self {
-        let indexes = 0..if topic == KEEPING_TOPIC { 1 } else { variation.table_partitions };
-        let partitions = indexes.map(|index| Partition { topic, index, ..Partition::default() });
+        let partition_count = if topic == KEEPING_TOPIC { 1 } else { variation.table_partitions };
+        let partitions = (0..partition_count).map(|index| Partition { topic, index, ..Partition::default() });
         let transactional = variation.is_table_transactional.then(|| TransactionalProducer::new(topic));
         Self { topic, partitions: partitions.collect(), transactional, base_timestamp, rng }
     }
@@ -69,6 +69,7 @@ impl Table {
             empty_batch = empty_batch.producer(id, epoch, 0).transactional();
             is_commit = !self.rng.one_in(5);
         }
+
         let draws = 0..=self.rng.below(PARTITIONS_MAX);
         let chosen: BTreeSet<usize> = draws.map(|_| self.rng.len_below(self.partitions.len())).collect();
         let mut written = Vec::new();
@@ -83,8 +84,9 @@ impl Table {
                 written.push(partition);
             }
         }
+
         let request = message!(ProduceRequest {
-            transactional_id: self.transactional.is_some().then(|| self.topic.into()),
+            transactional_id: if self.transactional.is_some() { Some(self.topic.into()) } else { None },
             acks: -1,
             timeout_ms: 30_000,
             topic_data: vec![message!(TopicProduceData { name: self.topic.into(), partition_data: data })],

@@ -77,7 +77,9 @@ async fn list_own(broker: &mut Client) -> Result<TopicMap, WorkerError> {
 
 /// Looks up a group coordinator and a transaction coordinator. Some brokers create them only on the first lookup.
 pub(super) async fn find_coordinators(broker: &mut Client) -> Result<(), WorkerError> {
-    for key_type in [0, 1] {
+    const GROUP: i8 = 0;
+    const TRANSACTION: i8 = 1;
+    for key_type in [GROUP, TRANSACTION] {
         let request = message!(FindCoordinatorRequest { key_type: key_type, coordinator_keys: vec!["any".into()] });
         let coordinator = single("coordinators", broker.call(&request, 4).await?.coordinators)?;
         check_error("coordinators", coordinator.error_code)?;
@@ -117,7 +119,8 @@ impl Topics {
 
     async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.expected.verify(list_own(broker).await?, is_same).map_err(|actual| {
-            let (acked, if_applied) = (self.expected.acked(), self.expected.if_applied());
+            let acked = self.expected.acked();
+            let if_applied = self.expected.if_applied();
             let lost = acked.keys().filter(|name| !actual.contains_key(*name)).count();
             let kind = if lost > 0 { FaultKind::Lost } else { FaultKind::Strange };
             let detail =
@@ -129,12 +132,13 @@ impl Topics {
 
 /// Whether `actual` matches `expected`. An unknown expected id matches any id.
 fn is_same(expected: &TopicMap, actual: &TopicMap) -> bool {
-    expected.len() == actual.len()
-        && expected.iter().zip(actual).all(|((name, topic), (actual_name, actual_topic))| {
-            name == actual_name
-                && topic.partition_count == actual_topic.partition_count
-                && (topic.id.is_none() || topic.id == actual_topic.id)
-        })
+    if !expected.keys().eq(actual.keys()) {
+        return false;
+    }
+    expected.values().zip(actual.values()).all(|(expected, actual)| {
+        let has_same_id = expected.id.is_none() || expected.id == actual.id;
+        has_same_id && expected.partition_count == actual.partition_count
+    })
 }
 
 impl Worker for Topics {

@@ -81,8 +81,11 @@ impl Transactions {
         let producer = self.producer.identity(broker).await?;
         self.last_number += 1;
         let number = self.last_number;
-        let chosen = self.rng.some_of(i32::try_from(self.partitions.len()).unwrap_or(i32::MAX)).into_iter();
-        let records: BTreeMap<_, _> = chosen.map(|index| (index, if self.rng.one_in(3) { 3 } else { 1 })).collect();
+        let partition_count = i32::try_from(self.partitions.len()).unwrap_or(i32::MAX);
+        let mut records = BTreeMap::new();
+        for index in self.rng.some_of(partition_count) {
+            records.insert(index, if self.rng.one_in(3) { 3 } else { 1 });
+        }
         self.open = Some(OpenTransaction { number, records: records.clone(), commit_sent: false });
         self.write(broker, producer, number, &records).await?;
         self.send_offsets(broker, producer, number, &records).await?;
@@ -92,7 +95,8 @@ impl Transactions {
             open.commit_sent = is_commit;
         }
         self.producer.end(broker, is_commit).await?;
-        if let Some(ended) = self.open.take().filter(|_| is_commit) {
+        let ended = self.open.take();
+        if is_commit && let Some(ended) = ended {
             self.record_commit(&ended);
         }
         Ok(())
@@ -124,10 +128,10 @@ impl Transactions {
             topic_data: vec![topic],
         });
         let topic_response = single(&self.location(), broker.call(&request, 12).await?.responses)?;
-        topic_response
-            .partition_responses
-            .iter()
-            .try_for_each(|result| check_error(&self.location(), result.error_code))
+        for result in topic_response.partition_responses {
+            check_error(&self.location(), result.error_code)?;
+        }
+        Ok(())
     }
 
     async fn send_offsets(
@@ -178,6 +182,7 @@ impl Transactions {
                 self.record_commit(&open);
             }
         }
+
         let expected: BTreeMap<i32, i64> =
             self.partitions.iter().map(|(index, partition)| (*index, partition.committed_offset)).collect();
         if offsets != expected {
@@ -198,14 +203,18 @@ impl Transactions {
         let offsets = self.committed_offsets(broker).await?;
         let last = offsets.values().copied().fold(self.marked_number, i64::max);
         for (index, partition) in &self.partitions {
-            let in_doubt = self.open.iter().filter(|open| open.commit_sent);
-            let in_doubt =
-                in_doubt.filter_map(|open| Some(std::iter::repeat_n(open.number, *open.records.get(index)?)));
-            let committed =
-                partition.committed.iter().copied().chain(in_doubt.flatten()).filter(|number| *number <= last);
-            let mut expected = Partition { committed: committed.collect(), ..*partition };
-            let (location, offset) =
-                (format!("{}-{index}", self.name), expected.committed.last().copied().unwrap_or(0));
+            let mut committed = partition.committed.clone();
+            if let Some(open) = &self.open
+                && open.commit_sent
+                && let Some(count) = open.records.get(index)
+            {
+                committed.extend(std::iter::repeat_n(open.number, *count));
+            }
+            committed.retain(|number| *number <= last);
+
+            let mut expected = Partition { committed, ..*partition };
+            let location = format!("{}-{index}", self.name);
+            let offset = expected.committed.last().copied().unwrap_or(0);
             if offsets.get(index) != Some(&offset) {
                 let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
                 return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
@@ -240,12 +249,13 @@ impl Transactions {
         let request = message!(OffsetFetchRequest { require_stable: true, groups: vec![group] });
         let group = single(&self.location(), broker.call(&request, 9).await?.groups)?;
         check_error(&self.location(), group.error_code)?;
-        let partitions = single(&self.location(), group.topics)?.partitions;
-        let offset = |partition: &crate::protocol::messages::offset_fetch_response::OffsetFetchResponsePartitions| {
+
+        let mut offsets = BTreeMap::new();
+        for partition in single(&self.location(), group.topics)?.partitions {
             check_error(&self.location(), partition.error_code)?;
-            Ok((partition.partition_index, partition.committed_offset.max(0)))
-        };
-        partitions.iter().map(offset).collect()
+            offsets.insert(partition.partition_index, partition.committed_offset.max(0));
+        }
+        Ok(offsets)
     }
 }
 
@@ -257,14 +267,17 @@ impl Partition {
             |record: &FetchedRecord| record.value.as_deref()?.first_chunk().map(|bytes| i64::from_be_bytes(*bytes));
         let numbers: Vec<i64> = records.iter().map(|record| number(record).unwrap_or(-1)).collect();
         if numbers != self.committed {
-            let (read_from, committed) = (self.read_from, &self.committed);
+            let read_from = self.read_from;
+            let committed = &self.committed;
             let missing = committed.len().saturating_sub(numbers.len());
             let kind = if missing > 0 { FaultKind::Lost } else { FaultKind::Strange };
             let detail = format!("found transactions {numbers:?} from offset {read_from}, expected {committed:?}");
             return Err(Fault::new(kind, location, detail).of(missing.max(1)));
         }
         let excess = records.len().saturating_sub(READ_BACK_RECORDS);
-        if let Some(first) = records.get(excess).filter(|_| excess > READ_BACK_RECORDS) {
+        if excess > READ_BACK_RECORDS
+            && let Some(first) = records.get(excess)
+        {
             self.read_from = first.offset;
             self.committed.drain(..excess);
         }

@@ -38,7 +38,7 @@ fn group(described: &DescribedGroup, node: &Node) -> Result<GroupDetails, AdminE
 
 /// The assignment is decoded only for consumers. Other protocol types have their own formats.
 fn member(described: &DescribedGroupMember, is_consumer: bool) -> MemberDetails {
-    let assignment = is_consumer.then(|| assigned_partitions(&described.member_assignment)).flatten();
+    let assignment = if is_consumer { assigned_partitions(&described.member_assignment) } else { None };
     MemberDetails {
         member_id: described.member_id.to_string(),
         instance_id: described.group_instance_id.as_ref().map(ToString::to_string),

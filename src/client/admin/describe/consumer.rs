@@ -7,6 +7,9 @@ use super::{merge_results, partitions, strings};
 use crate::protocol::messages::ConsumerGroupDescribeResponse;
 use crate::protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member};
 
+/// The `member_type` of a classic member. It is -1 if unknown, as in version 0, and 1 for the consumer protocol.
+const CLASSIC_MEMBER: i8 = 0;
+
 pub(super) fn read(response: &ConsumerGroupDescribeResponse, node: &Node, _: &[String]) -> ByGroup<GroupDetails> {
     merge_results(response.groups.iter().map(|described| (described.group_id.to_string(), group(described, node))))
 }
@@ -33,8 +36,7 @@ fn member(described: &Member) -> MemberDetails {
         client_id: described.client_id.to_string(),
         host: described.client_host.to_string(),
         member_epoch: Some(described.member_epoch),
-        // -1 is unknown, 0 is classic and 1 is consumer. Version 0 lacks the field.
-        is_classic: (described.member_type >= 0).then_some(described.member_type == 0),
+        is_classic: if described.member_type < 0 { None } else { Some(described.member_type == CLASSIC_MEMBER) },
         subscribed_topics: strings(&described.subscribed_topic_names),
         // Kafka returns "" if the member has no regex.
         subscribed_regex: pattern.map(ToString::to_string),

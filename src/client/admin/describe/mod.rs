@@ -101,7 +101,9 @@ impl Admin {
             match described {
                 Ok(group) => by_type.entry(group.group_type).or_default().push(group_id),
                 Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => forbidden.push(group_id),
-                Err(error) => drop(details.insert(group_id, Err(error))),
+                Err(error) => {
+                    details.insert(group_id, Err(error));
+                }
             }
         }
         for (group_type, group_ids) in by_type {
@@ -194,9 +196,11 @@ fn generic_description(
     group: &describe_groups_generic::DescribedGroup,
     node: &Node,
 ) -> Result<GroupDescription, AdminError> {
-    let group_type = GroupType::parse(&group.group_type);
-    let group_type =
-        if group.group_type.is_empty() { GroupType::Classic } else { group_type.unwrap_or(GroupType::Unknown) };
+    let group_type = if group.group_type.is_empty() {
+        GroupType::Classic
+    } else {
+        GroupType::parse(&group.group_type).unwrap_or(GroupType::Unknown)
+    };
     description!(group, group_type, node)
 }
 

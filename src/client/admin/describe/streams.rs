@@ -95,10 +95,13 @@ fn topology(topology: &wire::Topology) -> TopologyDetails {
 }
 
 fn topology_description_status(described: &DescribedStreamsGroup) -> TopologyDescriptionStatus {
+    const NOT_REQUESTED: i8 = 0;
+    const NOT_STORED: i8 = 1;
+    const AVAILABLE: i8 = 3;
     match (described.topology_description_status, &described.topology_description) {
-        (0, _) => TopologyDescriptionStatus::NotRequested,
-        (1, _) => TopologyDescriptionStatus::NotStored,
-        (3, Some(description)) => TopologyDescriptionStatus::Available(topology_description(description)),
+        (NOT_REQUESTED, _) => TopologyDescriptionStatus::NotRequested,
+        (NOT_STORED, _) => TopologyDescriptionStatus::NotStored,
+        (AVAILABLE, Some(description)) => TopologyDescriptionStatus::Available(topology_description(description)),
         _ => TopologyDescriptionStatus::Failed,
     }
 }

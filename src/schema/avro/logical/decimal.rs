@@ -10,6 +10,14 @@ pub(super) const BYTES_MAX: usize = 64;
 const DIGITS_MAX: u16 = 150;
 const SCALE_MAX: u16 = 1000;
 
+/// The type that holds the bytes of a value.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::schema::avro) enum Storage {
+    /// `bytes`, in which a decimal is as short as possible.
+    Bytes,
+    Fixed,
+}
+
 #[derive(Clone, Copy, Debug)]
 pub(in crate::schema::avro) struct Decimal {
     precision: u16,
@@ -31,8 +39,9 @@ impl Decimal {
     }
 
     /// Appends the number, unless `to_bytes` would not return `bytes` for it.
-    pub(in crate::schema::avro) fn push(self, out: &mut String, bytes: &[u8], is_fixed: bool) -> Option<()> {
-        if bytes.len() > BYTES_MAX || (!is_fixed && has_redundant_sign(bytes)) {
+    pub(in crate::schema::avro) fn push(self, out: &mut String, bytes: &[u8], storage: Storage) -> Option<()> {
+        let is_too_long = storage == Storage::Bytes && has_redundant_sign(bytes);
+        if bytes.len() > BYTES_MAX || is_too_long {
             return None;
         }
         let is_negative = *bytes.first()? >= 0x80;
@@ -44,11 +53,16 @@ impl Decimal {
         if digits.len() > self.precision.into() {
             return None;
         }
+
         let scale = usize::from(self.scale);
         digits.resize(digits.len().max(scale + 1), 0);
-        out.extend(is_negative.then_some('-'));
+        if is_negative {
+            out.push('-');
+        }
         for (position, digit) in digits.into_iter().enumerate().rev() {
-            out.extend((position + 1 == scale).then_some('.'));
+            if position + 1 == scale {
+                out.push('.');
+            }
             out.push(char::from(b'0' + digit));
         }
         Some(())
@@ -63,11 +77,15 @@ impl Decimal {
         if number.starts_with('-') {
             negate(&mut bytes);
         }
+
         let mut rest = bytes.as_slice();
         while rest.len() > size.unwrap_or(1) && has_redundant_sign(rest) {
             rest = rest.get(1..)?;
         }
-        size.is_none_or(|size| rest.len() == size).then(|| rest.to_vec())
+        if size.is_some_and(|size| rest.len() != size) {
+            return None;
+        }
+        Some(rest.to_vec())
     }
 
     /// The digits of a JSON number times ten to the power of the scale, if that is an integer within the precision.
@@ -80,10 +98,13 @@ impl Decimal {
         if significant.is_empty() {
             return Some(Vec::new());
         }
+
         let zeros = all_digits.len() - without_trailing_zeros.len() + usize::from(self.scale);
         let zeros = zeros.checked_add_signed(exponent.parse().ok()?)?.checked_sub(fraction.len())?;
-        (zeros.checked_add(significant.len())? <= self.precision.into())
-            .then(|| significant.bytes().map(|digit| digit - b'0').chain(repeat_n(0, zeros)).collect())
+        if zeros.checked_add(significant.len())? > self.precision.into() {
+            return None;
+        }
+        Some(significant.bytes().map(|digit| digit - b'0').chain(repeat_n(0, zeros)).collect())
     }
 
     /// Describes the numbers that fit, for error messages.
@@ -94,10 +115,11 @@ impl Decimal {
 
 /// The value of a JSON number that is an integer, also if it is written like `1.0` or `1e3`.
 pub(in crate::schema::avro) fn integer(number: &str) -> Option<i64> {
-    number.parse().ok().or_else(|| {
-        let bytes = Decimal { precision: 19, scale: 0 }.to_bytes(number, Some(8))?;
-        Some(i64::from_be_bytes(bytes.try_into().ok()?))
-    })
+    if let Ok(integer) = number.parse() {
+        return Some(integer);
+    }
+    let bytes = Decimal { precision: 19, scale: 0 }.to_bytes(number, Some(8))?;
+    Some(i64::from_be_bytes(bytes.try_into().ok()?))
 }
 
 fn has_redundant_sign(bytes: &[u8]) -> bool {
@@ -113,7 +135,7 @@ fn negate(bytes: &mut [u8]) {
 
 /// Takes the most significant digit first, and returns the least significant digit first, without leading zeros.
 fn convert_base(digits: &[u8], from: u32, to: u32) -> Vec<u8> {
-    let lowest_digit = |number: u32| u8::try_from(number % to).unwrap_or_default();
+    let lowest_digit = |number: u32| u8::try_from(number % to).expect("the base is at most 256");
     let mut converted = Vec::with_capacity(3 * digits.len());
     for &digit in digits {
         let mut carry = u32::from(digit);

@@ -6,9 +6,9 @@
 mod decimal;
 mod temporal;
 
-use super::model::Primitive;
+use super::primitive::Primitive;
 use crate::schema::Value;
-pub(super) use decimal::{Decimal, integer};
+pub(super) use decimal::{Decimal, Storage, integer};
 pub(super) use temporal::Temporal;
 
 #[derive(Clone, Copy, Debug)]

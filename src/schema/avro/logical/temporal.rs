@@ -26,7 +26,10 @@ impl Temporal {
                 push_date(out, date);
             }
             Self::Time { digits } => {
-                (0..units_per_day(digits)).contains(&value).then(|| out.push('"'))?;
+                if !(0..units_per_day(digits)).contains(&value) {
+                    return None;
+                }
+                out.push('"');
                 push_time(out, value, digits);
             }
             Self::Timestamp { digits, is_utc } => {
@@ -35,7 +38,9 @@ impl Temporal {
                 push_date(out, date);
                 out.push('T');
                 push_time(out, value.rem_euclid(units_per_day(digits)), digits);
-                out.extend(is_utc.then_some('Z'));
+                if is_utc {
+                    out.push('Z');
+                }
             }
         }
         out.push('"');
@@ -90,14 +95,21 @@ fn push_date(out: &mut String, date: Date) {
 }
 
 fn push_time(out: &mut String, units: i64, digits: u8) {
-    let (seconds, fraction) = (units / units_per_second(digits), units % units_per_second(digits));
-    let (hour, minute, second, width) = (seconds / 3600, seconds / 60 % 60, seconds % 60, usize::from(digits));
+    let seconds = units / units_per_second(digits);
+    let fraction = units % units_per_second(digits);
+    let hour = seconds / 3600;
+    let minute = seconds / 60 % 60;
+    let second = seconds % 60;
+    let width = usize::from(digits);
     let _ = write!(out, "{hour:02}:{minute:02}:{second:02}.{fraction:0width$}");
 }
 
 /// Parses exactly `width` digits.
 fn number<T: std::str::FromStr>(text: &str, width: usize) -> Option<T> {
-    (text.len() == width && text.bytes().all(|byte| byte.is_ascii_digit())).then(|| text.parse().ok())?
+    if text.len() != width || !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    text.parse().ok()
 }
 
 fn parse_date(text: &str) -> Option<i64> {
@@ -126,6 +138,9 @@ fn split_offset(text: &str) -> Option<(&str, i64)> {
         return Some((time, 0));
     }
     let (time, offset) = text.split_once(['+', '-'])?;
-    let seconds = parse_time(offset, 3).filter(|_| offset.len() == "HH:MM".len())? / 1000;
+    if offset.len() != "HH:MM".len() {
+        return None;
+    }
+    let seconds = parse_time(offset, 3)? / 1000;
     Some((time, if text.contains('-') { -seconds } else { seconds }))
 }

@@ -3,7 +3,8 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::schema::avro::model::{Body, Primitive, Type};
+use crate::schema::avro::model::{Body, Type};
+use crate::schema::avro::primitive::Primitive;
 
 /// Unnamed types. The first word is the type's name in a union.
 const LEAVES: &[(&str, &str)] = &[
@@ -57,7 +58,8 @@ impl Generator {
             6 => return ("array".to_owned(), format!("{{'type':'array','items':{}}}", self.any_type(depth - 1))),
             7 => return ("map".to_owned(), format!("{{'type':'map','values':{}}}", self.any_type(depth - 1))),
             _ => {
-                let (first, count) = (self.below(5), self.below(4));
+                let first = self.below(5);
+                let count = self.below(4);
                 let field = |name| format!("{{'name':'{name}','type':{}}}", self.any_type(depth - 1));
                 format!(
                     "'record','fields':[{}]",
@@ -80,7 +82,8 @@ impl Generator {
             _ => {
                 let mut branches: Vec<(String, String)> = Vec::new();
                 for _ in 0..=self.below(4) {
-                    let (known, branch) = (self.names.len(), self.branch(depth));
+                    let known = self.names.len();
+                    let branch = self.branch(depth);
                     if branches.iter().any(|(name, _)| *name == branch.0) {
                         self.names.truncate(known);
                     } else {
@@ -120,7 +123,8 @@ impl Generator {
     }
 
     fn primitive(&mut self, primitive: Primitive) {
-        let (bits, special) = (self.bits(), FLOAT_BITS.get(self.below(2 * FLOAT_BITS.len())));
+        let bits = self.bits();
+        let special = FLOAT_BITS.get(self.below(2 * FLOAT_BITS.len()));
         let shift = self.below(32);
         match primitive {
             Primitive::Null => {}
@@ -141,14 +145,17 @@ impl Generator {
         match of {
             Type::Primitive(primitive, ..) => self.primitive(*primitive),
             Type::Array(items, _) | Type::Map(items, _) => {
-                let (first, count) = (self.below(6), self.count_below(3));
+                let first = self.below(6);
+                let count = self.count_below(3);
                 for index in first..first + count {
                     if matches!(of, Type::Map(..)) {
                         self.word(index);
                     }
                     self.value(schema, items);
                 }
-                self.payload.extend((count > 0).then_some(0));
+                if count > 0 {
+                    self.payload.push(0);
+                }
             }
             Type::Union(branches) => {
                 let index = self.count_below(branches.len());

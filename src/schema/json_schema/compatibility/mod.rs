@@ -50,6 +50,13 @@ struct Pair {
     swapped: bool,
 }
 
+/// How much an incompatible pair differs. The fields are in the order of their weight.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Distance {
+    is_other_kind: bool,
+    differences: usize,
+}
+
 /// A reason why a pair is incompatible.
 struct Finding {
     /// Relative to the pair.
@@ -100,7 +107,10 @@ struct Checker<'a> {
 
 /// The node that the rules apply to. They ignore `unevaluatedProperties` and `unevaluatedItems` beside other subschemas.
 fn compared(graph: &Graph, id: NodeId) -> NodeId {
-    graph.target(if let Node::Unevaluated { inner, .. } = graph.node(id) { *inner } else { id })
+    match graph.node(id) {
+        Node::Unevaluated { inner, .. } => graph.target(*inner),
+        _ => graph.target(id),
+    }
 }
 
 impl<'a> Checker<'a> {
@@ -156,6 +166,7 @@ impl<'a> Checker<'a> {
             self.budget.spend(STEPS_PER_ENTRY + (finding.path.len() + detail) / 32);
         }
         self.budget.spend(STEPS_PER_ENTRY);
+
         if findings.is_empty() {
             self.verdicts.insert(pair, Verdict::Compatible);
             self.accepted.push(pair);
@@ -163,7 +174,8 @@ impl<'a> Checker<'a> {
         }
         findings.truncate(INCOMPATIBILITIES_MAX);
         findings.shrink_to_fit();
-        if let Some(Verdict::Pending { assumed: true }) = self.verdicts.insert(pair, Verdict::Incompatible(findings)) {
+        let previous = self.verdicts.insert(pair, Verdict::Incompatible(findings));
+        if let Some(Verdict::Pending { assumed: true }) = previous {
             for pair in self.accepted.split_off(accepted) {
                 self.verdicts.remove(&pair);
             }
@@ -231,6 +243,7 @@ impl<'a> Checker<'a> {
         let alternatives = after.iter().chain(before).map(|alternative| (*alternative, pair.writer));
         let candidates = alternatives.chain(parts.iter().map(|part| (pair.reader, *part)));
         let nested_union = matches!(writer, Node::AnyOf(_) | Node::OneOf(_)).then_some((pair.reader, pair.writer));
+
         let mut closest = None;
         for (tried, (reader, writer)) in candidates.chain(nested_union).enumerate() {
             let candidate = self.pair(reader, writer);
@@ -243,16 +256,23 @@ impl<'a> Checker<'a> {
                 closest = Some((distance, candidate));
             }
         }
-        out.push(closest.map_or_else(|| self.no_candidate(reader, writer), |(_, pair)| Finding::nested(pair)));
+        match closest {
+            Some((_, pair)) => out.push(Finding::nested(pair)),
+            None => out.push(self.no_candidate(reader, writer)),
+        }
     }
 
     /// How much an incompatible pair differs, or `None` if its findings would not explain a failed search. A change of
     /// position counts as two differences.
-    fn distance(&self, pair: Pair, moved: bool) -> Option<(bool, usize)> {
+    fn distance(&self, pair: Pair, moved: bool) -> Option<Distance> {
         let Some(Verdict::Incompatible(findings)) = self.verdicts.get(&pair) else { return None };
         let own = findings.iter().filter(|finding| matches!(finding.cause, Cause::Rule { .. })).count();
-        let same_kind = self.same_kind(pair);
-        (same_kind || own < findings.len()).then_some((!same_kind, own + 2 * usize::from(moved)))
+        let has_nested_findings = own < findings.len();
+        let is_other_kind = !self.same_kind(pair);
+        if is_other_kind && !has_nested_findings {
+            return None;
+        }
+        Some(Distance { is_other_kind, differences: if moved { own + 2 } else { own } })
     }
 
     fn no_candidate(&self, reader: &Node, writer: &Node) -> Finding {
@@ -262,7 +282,8 @@ impl<'a> Checker<'a> {
             }
             _ => node.description().to_owned(),
         };
-        let (read, written) = (describe(self.reader, reader), describe(self.writer, writer));
+        let read = describe(self.reader, reader);
+        let written = describe(self.writer, writer);
         if let Node::AnyOf(_) | Node::OneOf(_) = reader {
             let detail = format!("the writer allows {written}, but none of the reader's alternatives ({read}) does");
             Finding::new("", "SUM_TYPE_NARROWED", detail)
@@ -289,7 +310,9 @@ impl<'a> Checker<'a> {
 
     /// Lists the findings depth first. A definition that is used in several places is reported at the first.
     fn messages(&self, findings: &[Finding]) -> Vec<String> {
-        let (mut messages, mut path, mut reported) = (Vec::new(), String::from("#"), HashSet::new());
+        let mut messages = Vec::new();
+        let mut path = String::from("#");
+        let mut reported = HashSet::new();
         let mut stack: Vec<_> = findings.iter().map(|finding| (path.len(), finding)).collect();
         while messages.len() < INCOMPATIBILITIES_MAX
             && let Some((parent, finding)) = stack.pop()
@@ -298,9 +321,10 @@ impl<'a> Checker<'a> {
             path.push_str(&finding.path);
             match &finding.cause {
                 Cause::Rule { kind, detail } => {
-                    let (start, end) =
-                        path.split_at(path.ceil_char_boundary(path.len().saturating_sub(PATH_BYTES_MAX)));
-                    let message = format!("{kind} at {}{end}: {detail}", if start.is_empty() { "" } else { "..." });
+                    let excess = path.len().saturating_sub(PATH_BYTES_MAX);
+                    let (cut, kept) = path.split_at(path.ceil_char_boundary(excess));
+                    let ellipsis = if cut.is_empty() { "" } else { "..." };
+                    let message = format!("{kind} at {ellipsis}{kept}: {detail}");
                     if !messages.contains(&message) {
                         messages.push(message);
                     }

@@ -5,6 +5,7 @@
 
 use std::cmp::Ordering;
 
+use super::super::decimal::Decimal;
 use super::super::node::{ANY, ArrayRules, Bound, NEVER, Names, Node, NodeId, NumberRules, ObjectRules, Size};
 use super::super::{excerpt, list, member_path};
 use super::{Checker, Finding, compared};
@@ -58,7 +59,8 @@ impl Checker<'_> {
                 }
             }
             _ => {
-                let (read, written) = (reader.description(), writer.description());
+                let read = reader.description();
+                let written = writer.description();
                 let detail = format!("the reader expects {read}, but the writer allows {written}");
                 out.push(Finding::new("", "TYPE_CHANGED", detail));
             }
@@ -67,9 +69,10 @@ impl Checker<'_> {
 
     /// Lists those of `names` that `other` lacks, if there are any.
     fn missing(&mut self, names: &Names, other: &Names) -> Option<String> {
-        let names = names.iter().take_while(|name| self.budget.spend_on(name));
-        let mut missing = names.filter(|name| !other.contains(*name)).peekable();
-        missing.peek().is_some().then(|| list(missing))
+        let paid_for = names.iter().take_while(|name| self.budget.spend_on(name));
+        let mut missing = paid_for.filter(|name| !other.contains(*name)).peekable();
+        missing.peek()?;
+        Some(list(missing))
     }
 
     fn numbers(&mut self, reader: &NumberRules, writer: &NumberRules, out: &mut Vec<Finding>) {
@@ -81,7 +84,9 @@ impl Checker<'_> {
             ));
         }
         for bound in [&reader.min, &reader.max, &writer.min, &writer.max] {
-            bound.inclusive.iter().chain(&bound.exclusive).for_each(|limit| _ = self.budget.spend_on(limit.digits()));
+            for limit in [&bound.inclusive, &bound.exclusive].into_iter().flatten() {
+                self.budget.spend_on(limit.digits());
+            }
         }
         bounds(&reader.min, &writer.min, Ordering::Greater, out);
         bounds(&reader.max, &writer.max, Ordering::Less, out);
@@ -101,7 +106,8 @@ impl Checker<'_> {
         if reader.unique && !writer.unique {
             out.push(restricted("uniqueItems", "ADDED", "true", None));
         }
-        let (read_rest, written_rest) = (reader.rest.unwrap_or(ANY), writer.rest.unwrap_or(ANY));
+        let read_rest = reader.rest.unwrap_or(ANY);
+        let written_rest = writer.rest.unwrap_or(ANY);
         for position in 0..reader.tuple.len().max(writer.tuple.len()) {
             let path = || format!("/items/{position}");
             match (reader.tuple.get(position), writer.tuple.get(position)) {
@@ -310,11 +316,16 @@ impl Content {
 fn restricted<T: ToString + ?Sized>(keyword: &str, change: &str, read: &T, written: Option<&T>) -> Finding {
     let mut kind = String::new();
     for char in keyword.chars() {
-        kind.extend(char.is_ascii_uppercase().then_some('_'));
+        if char.is_ascii_uppercase() {
+            kind.push('_');
+        }
         kind.push(char.to_ascii_uppercase());
     }
-    let [read, written] =
-        [Some(read), written].map(|value| value.map_or("none".to_owned(), |v| excerpt(&v.to_string())));
+    let read = excerpt(&read.to_string());
+    let written = match written {
+        Some(written) => excerpt(&written.to_string()),
+        None => "none".to_owned(),
+    };
     let detail = format!("the reader's {keyword} is {read}, but the writer has {written}");
     Finding::new(format!("/{keyword}"), format!("{kind}_{change}"), detail)
 }
@@ -330,25 +341,38 @@ fn tightening(had_limit: bool, stricter: Ordering) -> &'static str {
 
 /// `keyword` is the part of the keywords' names after `min` and `max`.
 fn sizes(reader: Size, writer: Size, keyword: &str, out: &mut Vec<Finding>) {
-    let limits = [("min", reader.min, writer.min, Ordering::Greater), ("max", reader.max, writer.max, Ordering::Less)];
-    for (prefix, read, written, stricter) in limits {
-        if let Some(read) = read.filter(|read| written.is_none_or(|written| read.cmp(&written) == stricter)) {
-            let change = tightening(written.is_some(), stricter);
-            out.push(restricted(&format!("{prefix}{keyword}"), change, &read, written.as_ref()));
-        }
+    size_limit(reader.min, writer.min, Ordering::Greater, keyword, out);
+    size_limit(reader.max, writer.max, Ordering::Less, keyword, out);
+}
+
+fn size_limit(read: Option<usize>, written: Option<usize>, stricter: Ordering, keyword: &str, out: &mut Vec<Finding>) {
+    let Some(read) = read else { return };
+    if written.is_none_or(|written| read.cmp(&written) == stricter) {
+        let prefix = if stricter.is_gt() { "min" } else { "max" };
+        let change = tightening(written.is_some(), stricter);
+        out.push(restricted(&format!("{prefix}{keyword}"), change, &read, written.as_ref()));
     }
 }
 
 fn bounds(reader: &Bound, writer: &Bound, stricter: Ordering, out: &mut Vec<Finding>) {
-    let keywords = if stricter.is_gt() { ["minimum", "exclusiveMinimum"] } else { ["maximum", "exclusiveMaximum"] };
-    let limits = [(&reader.inclusive, &writer.inclusive, false), (&reader.exclusive, &writer.exclusive, true)];
-    for (keyword, (read, written, exclusive)) in keywords.into_iter().zip(limits) {
-        let Some(read) = read else { continue };
-        let within = |limit| read.cmp(limit) != stricter;
-        let implied = writer.exclusive.as_ref().is_some_and(within)
-            || writer.inclusive.as_ref().is_some_and(|limit| within(limit) && !(exclusive && limit == read));
-        if !implied {
-            out.push(restricted(keyword, tightening(written.is_some(), stricter), read, written.as_ref()));
+    let [inclusive_keyword, exclusive_keyword] =
+        if stricter.is_gt() { ["minimum", "exclusiveMinimum"] } else { ["maximum", "exclusiveMaximum"] };
+    let mut report = |keyword, read: &Decimal, written: Option<&Decimal>| {
+        out.push(restricted(keyword, tightening(written.is_some(), stricter), read, written));
+    };
+
+    if let Some(read) = &reader.inclusive {
+        let mut limits = writer.exclusive.iter().chain(&writer.inclusive);
+        if limits.all(|limit| read.cmp(limit) == stricter) {
+            report(inclusive_keyword, read, writer.inclusive.as_ref());
+        }
+    }
+    if let Some(read) = &reader.exclusive {
+        let is_implied_by_exclusive = writer.exclusive.as_ref().is_some_and(|limit| read.cmp(limit) != stricter);
+        // An equal inclusive limit allows a value that the reader rejects.
+        let is_implied_by_inclusive = writer.inclusive.as_ref().is_some_and(|limit| limit.cmp(read) == stricter);
+        if !is_implied_by_exclusive && !is_implied_by_inclusive {
+            report(exclusive_keyword, read, writer.exclusive.as_ref());
         }
     }
 }

@@ -64,7 +64,8 @@ proptest! {
 
     #[test]
     fn a_compatible_reader_accepts_the_writers_records(texts in similar_schemas(), records in vec(records(), 30)) {
-        let (reader, writer) = (schema(&texts.0), schema(&texts.1));
+        let reader = schema(&texts.0);
+        let writer = schema(&texts.1);
         prop_assert_eq!(writer.incompatibilities(&schema(&writer.normalized_text())), [""; 0]);
         if reader.incompatibilities(&writer).is_empty() {
             for record in records.iter().filter(|record| rejection(&writer, record).is_empty()) {
@@ -75,7 +76,8 @@ proptest! {
 
     #[test]
     fn a_record_survives_encoding_and_decoding(record in records()) {
-        let (schema, record) = (schema("true"), json(&record));
+        let schema = schema("true");
+        let record = json(&record);
         let spaced = record.replace(',', " ,\n");
         prop_assert_eq!(schema.decode(spaced.as_bytes()).unwrap(), &*record);
         prop_assert_eq!(schema.decode(&schema.encode(&spaced, None).unwrap()).unwrap(), record);

@@ -33,7 +33,9 @@ const DELIMITED: (u32, u64) = (5, 2);
 
 fn field(name: &str, number: u64, [label, field_type]: [u64; 2], feature: Option<(u32, u64)>) -> Vec<u8> {
     let mut parts = vec![text(1, name), varint(3, number), varint(4, label), varint(5, field_type)];
-    parts.extend((field_type == MESSAGE).then(|| text(6, ".M.Part")));
+    if field_type == MESSAGE {
+        parts.push(text(6, ".M.Part"));
+    }
     parts.extend(feature.map(|(number, value)| nested(8, &[nested(21, &[varint(number, value)])])));
     nested(2, &parts)
 }

@@ -46,7 +46,8 @@ fn json_survives_a_round_trip() {
     for (message, json) in cases {
         assert_eq!(schema.decode(&schema.encode(json, Some(message)).unwrap()).unwrap(), json);
     }
-    let (schema, json) = (parse(PROTO2), r#"{"ID":"1","counts":[-1],"guest":{"mail":"m"},"[shop.notes]":["n"]}"#);
+    let schema = parse(PROTO2);
+    let json = r#"{"ID":"1","counts":[-1],"guest":{"mail":"m"},"[shop.notes]":["n"]}"#;
     assert_eq!(schema.decode(&schema.encode(json, None).unwrap()).unwrap(), json);
 }
 
@@ -150,7 +151,8 @@ proptest! {
         list in any::<Vec<i32>>(),
         edits in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 1..4),
     ) {
-        let (schema, unsigned) = (schema(), large.cast_unsigned().to_string());
+        let schema = schema();
+        let unsigned = large.cast_unsigned().to_string();
         let record = json!({
             "a": small, "b": small, "c": small.cast_unsigned(), "d": small.cast_unsigned(), "e": small,
             "f": large.to_string(), "g": large.to_string(), "h": unsigned, "i": unsigned, "j": large.to_string(),
