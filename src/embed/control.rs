@@ -1,21 +1,13 @@
 //! Test control for a running server. The same operations are available over HTTP ([`crate::http::control`]).
 
-use std::net::SocketAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
-
-use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
 
 use super::host::{Host, Shutdown};
 use super::{Server, StartError};
-use crate::http::control::{Command, CommandRequest};
 use crate::http::{ControlError, GroupGoal, GroupWait, WaitCondition, WaitError, end_transaction, fence};
 use crate::server::Faults;
 use crate::server::chaos::ChaosControl;
-
-/// The capacity of the command queue. Commands run one at a time, and senders wait while the queue is full.
-const QUEUED_COMMANDS_MAX: usize = 16;
 
 impl Server {
     /// Advances the server's clock and waits until everything that became due has happened.
@@ -157,65 +149,4 @@ impl Server {
         let result = tokio::spawn(operation(Arc::clone(&self.host))).await;
         result.map_err(|error| StartError::Internal(error.to_string()))?
     }
-}
-
-/// The channel from the HTTP listener to the host, or `None` if test control is disabled.
-pub(super) type ControlChannel = Option<(mpsc::Sender<CommandRequest>, mpsc::Receiver<CommandRequest>)>;
-
-/// Creates the control channel. Fails if other hosts could use it without authentication.
-pub(super) fn channel(
-    is_enabled: bool,
-    http: Option<SocketAddr>,
-    requires_auth: bool,
-) -> Result<ControlChannel, StartError> {
-    if !is_enabled {
-        return Ok(None);
-    }
-    match http {
-        Some(address) if requires_auth || address.ip().to_canonical().is_loopback() => {
-            Ok(Some(mpsc::channel(QUEUED_COMMANDS_MAX)))
-        }
-        Some(address) => Err(StartError::TestControl(format!(
-            "test control would let anyone who can reach {address} delete all data without authentication; \
-             serve HTTP on 127.0.0.1, or set http.token"
-        ))),
-        None => Err(StartError::TestControl("test control needs an HTTP address; set one on 127.0.0.1".to_owned())),
-    }
-}
-
-/// Executes commands from the HTTP listener one at a time, until the server is dropped.
-pub(super) async fn run(host: Weak<Host>, mut commands: mpsc::Receiver<CommandRequest>) {
-    while let Some(CommandRequest { command, done }) = commands.recv().await {
-        let Some(host) = host.upgrade() else { return };
-        let outcome = execute(&host, command).await;
-        drop(host);
-        // The caller may have stopped waiting.
-        let _ = done.send(outcome);
-    }
-}
-
-/// Executes the crashes that chaos mode schedules, until the server stops.
-pub(super) async fn run_crashes(host: Weak<Host>, faults: Arc<Faults>, stop: CancellationToken) {
-    while let Some(downtime) = stop.run_until_cancelled(faults.chaos.next_crash()).await {
-        let Some(host) = host.upgrade() else { break };
-        // `Server::failed` reports a failed restart.
-        let _ = host.restart(Shutdown::Crash, downtime).await;
-        faults.chaos.end_crash();
-    }
-    faults.chaos.set_paused(true);
-    faults.chaos.end_crash();
-}
-
-async fn execute(host: &Host, command: Command) -> Result<(), ControlError> {
-    match command {
-        Command::Advance(by) => host.advance(by).await?,
-        Command::Reset => host.reset().await?,
-        Command::Restart { is_crash, down } => {
-            host.restart(if is_crash { Shutdown::Crash } else { Shutdown::Graceful }, down).await?;
-        }
-        Command::Snapshot(name) => host.take_snapshot(&name).await?,
-        Command::Restore(name) => host.restore_snapshot(&name).await?,
-        Command::DeleteSnapshot(name) => host.delete_snapshot(&name)?,
-    }
-    Ok(())
 }

@@ -6,6 +6,7 @@
 //!
 //! The `streamkeeper` binary and the integration tests are built on this API.
 
+mod commands;
 mod control;
 mod coordinator;
 mod ephemeral;

@@ -7,14 +7,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{RwLock, watch};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::host::{Host, HostOptions};
 use super::location::DataLocation;
 use super::users::Users;
-use super::{ServerFailed, StartError, control};
+use super::{ServerFailed, StartError, commands};
 use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::http::control::Control;
@@ -74,6 +74,28 @@ impl HttpListener {
         let socket = listen(address).await?;
         let auth = HttpAuth::new(config).map_err(|source| StartError::Security { of: name.to_owned(), source })?;
         Ok(Some(Self { address: local_address(&socket), socket, auth }))
+    }
+
+    /// Serves the schema registry on this listener until `stop` is cancelled.
+    fn serve_registry(
+        self,
+        state: &watch::Receiver<ServerState>,
+        replacement: &Arc<RwLock<()>>,
+        stop: &CancellationToken,
+        schemas: &Arc<ParsedSchemas>,
+    ) -> JoinHandle<()> {
+        let api =
+            RegistryApi::new(state.clone(), Arc::clone(replacement), self.auth, stop.clone(), Arc::clone(schemas));
+        tokio::spawn(http::serve(self.socket, Arc::new(api)))
+    }
+
+    /// Serves the routes of `context` on this listener, and runs its sampler, until the server stops.
+    fn serve_routes(self, context: http::HttpContext) -> JoinHandle<()> {
+        let context = Arc::new(context.with_auth(self.auth));
+        let socket = self.socket;
+        tokio::spawn(async move {
+            tokio::join!(http::serve(socket, Arc::clone(&context)), context.run_sampler());
+        })
     }
 }
 
@@ -144,7 +166,8 @@ impl ServerBuilder {
             advertised: listener.advertised.map(|address| address.to_string()),
         });
         if let Some(first) = listeners.next() {
-            (self.listen, self.extra_listeners) = (first, listeners.collect());
+            self.listen = first;
+            self.extra_listeners = listeners.collect();
         }
         self
     }
@@ -160,7 +183,7 @@ impl ServerBuilder {
 
     /// Enables the HTTP listener on a `HOST:PORT` address. It is disabled by default.
     ///
-    /// It serves the web UI, `/metrics`, `/healthz`, `/readyz` and `/groups/GROUP/explain`.
+    /// It serves the web UI, `/metrics`, `/healthz`, `/readyz` and the other routes that `/openapi.json` describes.
     #[must_use]
     pub fn http(mut self, address: impl Into<String>) -> Self {
         self.http = Some(address.into());
@@ -264,43 +287,44 @@ impl ServerBuilder {
         let mut http = HttpListener::bind(builder.http.as_deref(), &builder.config, "HTTP listener").await?;
         let schema_registry = builder.bind_schema_registry().await?;
         let http_address = http.as_ref().map(|http| http.address);
-        let schema_registry_url = schema_registry.as_ref().map(|it| (it.address, it.auth.url(it.address)));
-        let bootstrap = addresses.first().cloned().unwrap_or_default();
-        let commands = control::channel(
-            builder.has_test_control || builder.config.test_control_enable,
-            http_address,
-            http.as_ref().is_some_and(|http| http.auth.requires_auth()),
-        )?;
-        let backup_access = http.as_mut().and_then(|HttpListener { address, auth, .. }| {
+        let schema_registry_url =
+            schema_registry.as_ref().map(|listener| (listener.address, listener.auth.url(listener.address)));
+        let requires_auth = http.as_ref().is_some_and(|http| http.auth.requires_auth());
+
+        let faults = Arc::<Faults>::default();
+        let registry = Arc::<ConnectionRegistry>::default();
+        let replacement = Arc::default();
+        let mut control = None;
+        let mut command_receiver = None;
+        if builder.has_test_control || builder.config.test_control_enable {
+            let (sender, receiver) = commands::channel(http_address, requires_auth)?;
+            command_receiver = Some(receiver);
+            control = Some(Control {
+                bootstrap: addresses.first().cloned().unwrap_or_default(),
+                commands: sender,
+                faults: Arc::clone(&faults),
+                connections: Arc::clone(&registry),
+                replacement: Arc::clone(&replacement),
+            });
+        }
+        let mut backup_access = None;
+        if let Some(HttpListener { address, auth, .. }) = &mut http {
             auth.warn_if_open(*address, "metrics and groups");
-            auth.grant_local_access(*address)
-        });
+            backup_access = auth.grant_local_access(*address);
+        }
 
         let (state_tx, state_rx) = watch::channel(ServerState::Loading);
         let stop = CancellationToken::new();
-        let (control, receiver) = commands.unzip();
-        let (faults, registry) = (Arc::<Faults>::default(), Arc::<ConnectionRegistry>::default());
-        let replacement = Arc::default();
-        let control = control.map(|sender| {
-            let (faults, connections) = (Arc::clone(&faults), Arc::clone(&registry));
-            Control { bootstrap, commands: sender, faults, connections, replacement: Arc::clone(&replacement) }
-        });
         let schemas = Arc::<ParsedSchemas>::default();
-        let schema_registry = schema_registry.map(|HttpListener { socket, auth, .. }| {
-            let (state, replacement) = (state_rx.clone(), Arc::clone(&replacement));
-            let api = RegistryApi::new(state, replacement, auth, stop.clone(), Arc::clone(&schemas));
-            tokio::spawn(http::serve(socket, Arc::new(api)))
-        });
-        let http = http.map(|HttpListener { socket, address, auth }| {
+        let registry_task =
+            schema_registry.map(|listener| listener.serve_registry(&state_rx, &replacement, &stop, &schemas));
+        let http_task = http.map(|listener| {
             let own_addresses = addresses.iter().chain(&builder.http);
-            let access = UiAccess::new(&builder.config, address, auth.requires_auth(), &listeners, own_addresses);
+            let access = UiAccess::new(&builder.config, listener.address, requires_auth, &listeners, own_addresses);
             let web_ui = WebUi::new(access, Arc::clone(&registry));
-            let http_context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
-            let http_context = Arc::new(http_context.with_auth(auth).with_schemas(schemas));
-            tokio::spawn(async move {
-                tokio::join!(http::serve(socket, Arc::clone(&http_context)), http_context.run_sampler());
-            })
+            listener.serve_routes(http::HttpContext::new(state_rx, control, stop.clone(), web_ui).with_schemas(schemas))
         });
+
         let options = HostOptions {
             config: builder.config,
             topics: builder.topics,
@@ -315,11 +339,11 @@ impl ServerBuilder {
             backup_access,
         };
         let host = Arc::new(Box::pin(Host::start(options, dir, listeners.into(), state_tx, stop.clone())).await?);
-        tokio::spawn(control::run_crashes(Arc::downgrade(&host), faults, stop));
-        if let Some(commands) = receiver {
-            tokio::spawn(control::run(Arc::downgrade(&host), commands));
+        tokio::spawn(commands::run_crashes(Arc::downgrade(&host), faults, stop));
+        if let Some(receiver) = command_receiver {
+            tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
-        let http_tasks = http.into_iter().chain(schema_registry).collect();
+        let http_tasks = http_task.into_iter().chain(registry_task).collect();
         Ok(Server { host, addresses, http_address, schema_registry: schema_registry_url, http_tasks })
     }
 
@@ -332,19 +356,26 @@ impl ServerBuilder {
         }
         let address = self.config.schema_registry_listen.as_deref();
         let listener = HttpListener::bind(address, &self.config, "schema registry").await?;
-        Ok(listener.inspect(|it| it.auth.warn_if_open(it.address, "the schema registry, for reading and writing")))
+        if let Some(HttpListener { address, auth, .. }) = &listener {
+            auth.warn_if_open(*address, "the schema registry, for reading and writing");
+        }
+        Ok(listener)
     }
 
     /// Binds the Kafka listeners and returns them with their advertised addresses. Also writes the bound ports back to
     /// the builder.
     async fn bind_listeners(&mut self) -> Result<(Vec<KafkaListener>, Vec<String>), StartError> {
-        let (mut listeners, mut addresses) = (Vec::<KafkaListener>::new(), Vec::new());
-        for ListenerSpec { name, address, advertised: configured } in
-            std::iter::once(&mut self.listen).chain(&mut self.extra_listeners)
-        {
+        let mut listeners = Vec::<KafkaListener>::new();
+        let mut addresses = Vec::new();
+        let specs = std::iter::once(&mut self.listen).chain(&mut self.extra_listeners);
+        for ListenerSpec { name, address, advertised: configured } in specs {
             let label = format!("listener {}://{address}", name.as_deref().unwrap_or("PLAINTEXT"));
-            let security = match name.as_ref().map(|name| ListenerSecurity::new(&self.config, name)).transpose() {
-                Ok(loaded) => loaded.unwrap_or_default(),
+            let loaded = match name {
+                Some(name) => ListenerSecurity::new(&self.config, name),
+                None => Ok(ListenerSecurity::default()),
+            };
+            let security = match loaded {
+                Ok(security) => security,
                 // For compatibility, a Kafka properties file whose first listener is PLAINTEXT still starts if another
                 // listener is misconfigured.
                 Err(error) if listeners.first().is_some_and(|first| first.security.is_plaintext()) => {
@@ -356,7 +387,9 @@ impl ServerBuilder {
             let socket = listen_for_clients(address).await?;
             let bound = local_address(&socket);
             let advertised_address = advertised(configured.as_deref(), address, bound)?;
-            if let Some(warning) = security.warning().filter(|_| !is_loopback(bound)) {
+            if !is_loopback(bound)
+                && let Some(warning) = security.warning()
+            {
                 tracing::warn!("{label} is reachable from other hosts and {warning} (docs/security.md)");
             }
             addresses.push(advertised_address.to_string());

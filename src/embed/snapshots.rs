@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::StartError;
 use super::ephemeral::EphemeralDir;
@@ -49,7 +51,7 @@ impl Snapshots {
             );
             return Err(ControlError::Invalid(message));
         }
-        let snapshots = self.lock();
+        let snapshots = self.0.lock();
         if snapshots.len() >= SNAPSHOTS_MAX && !snapshots.contains_key(name) {
             return Err(ControlError::Invalid(format!(
                 "the limit of {SNAPSHOTS_MAX} snapshots has been reached; delete some"
@@ -60,25 +62,21 @@ impl Snapshots {
 
     /// Stores a snapshot, replacing any snapshot with the same name.
     pub(super) fn insert(&self, name: &str, snapshot: Snapshot) {
-        let older = self.lock().insert(name.to_owned(), Arc::new(snapshot));
+        let older = self.0.lock().insert(name.to_owned(), Arc::new(snapshot));
         drop(older);
     }
 
     pub(super) fn find(&self, name: &str) -> Result<Arc<Snapshot>, ControlError> {
-        let snapshots = self.lock();
+        let snapshots = self.0.lock();
         snapshots.get(name).cloned().ok_or_else(|| not_found(name, &snapshots))
     }
 
     pub(super) fn remove(&self, name: &str) -> Result<(), ControlError> {
-        let mut snapshots = self.lock();
+        let mut snapshots = self.0.lock();
         let removed = snapshots.remove(name).ok_or_else(|| not_found(name, &snapshots))?;
         drop(snapshots);
         drop(removed);
         Ok(())
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Arc<Snapshot>>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

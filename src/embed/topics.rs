@@ -35,7 +35,9 @@ pub(super) async fn create_missing(handle: &Handle, topics: &BTreeMap<String, Ne
 /// would remap keys.
 fn warn_if_different(configured: &NewTopic, existing: &TopicImage) {
     let mut differences = Vec::new();
-    if let Some(count) = configured.partition_count.filter(|count| *count != existing.partition_count) {
+    if let Some(count) = configured.partition_count
+        && count != existing.partition_count
+    {
         differences.push(format!("it has {} partitions, not {count}", existing.partition_count));
     }
     for (key, value) in &configured.configs {

@@ -9,11 +9,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
+use hyper::StatusCode;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
-use hyper::{Request, StatusCode};
 use tokio::net::TcpStream;
 
-use super::backup::is_backup_path;
 use super::responses::{HttpResponse, text};
 use crate::backup::LocalAccess;
 use crate::config::{Config, ConfigError};
@@ -24,7 +23,6 @@ use crate::server::offload::Offload;
 
 /// Minimum length of a token. Failed attempts are not rate-limited, so a token must be too long to guess.
 const TOKEN_CHARS_MIN: usize = 16;
-pub(super) const PROBE_PATHS: [&str; 2] = ["/healthz", "/readyz"];
 const TOKEN_SETTING: &str = "http.token";
 const TOKEN_FILE_SETTING: &str = "http.token.file";
 const BACKUP_SETTING: &str = "http.backup.enable";
@@ -53,27 +51,8 @@ impl HttpAuth {
                 );
             }
         };
-        let key_stores = ["ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.filename"];
-        let has_tls = settings.is_on("http.ssl.enable")?;
-        if !has_tls && (needs_certificate || key_stores.iter().any(|key| settings.is_prefixed(key))) {
-            return Err(
-                settings.error("http.ssl.enable", "it must be true for the other http.ssl.* settings to take effect")
-            );
-        }
-        let is_set_for_http = |key: &&str| settings.is_prefixed(key) && settings.text(key).is_some();
-        if needs_certificate && !["ssl.truststore.location", "ssl.truststore.certificates"].iter().any(is_set_for_http)
-        {
-            let message = "it must be set: with the listeners' trust store, every Kafka client could see everything over \
-             HTTP, regardless of its ACLs";
-            return Err(settings.error("http.ssl.truststore.location", message));
-        }
-        // Health probes have no certificate, so the handshake requests a certificate without requiring it. `rejection`
-        // enforces the requirement for each request.
-        let client_auth = if needs_certificate { ClientAuth::Requested } else { ClientAuth::None };
-        let tls = move |settings: &Settings| ServerTls::new(settings, client_auth);
-        let tls = has_tls
-            .then(|| Reloadable::new("the HTTP server's TLS configuration".to_owned(), settings.clone(), tls))
-            .transpose()?;
+        let tls = load_tls(&settings, needs_certificate)?;
+
         // An empty token, such as from an unset variable, is an error and does not disable authentication.
         let has_token = settings.is_set(TOKEN_SETTING) || settings.is_set(TOKEN_FILE_SETTING);
         let allows_remote_backups = settings.is_on(BACKUP_SETTING)?;
@@ -82,7 +61,7 @@ impl HttpAuth {
             return Err(settings.error(BACKUP_SETTING, message));
         }
         let token =
-            has_token.then(|| Reloadable::new("the HTTP token".to_owned(), settings, load_token)).transpose()?;
+            if has_token { Some(Reloadable::new("the HTTP token".to_owned(), settings, load_token)?) } else { None };
         Ok(Self { tls, token, needs_certificate, allows_remote_backups, local_secret: None })
     }
 
@@ -118,8 +97,12 @@ impl HttpAuth {
             tokio::time::sleep(REFRESH_INTERVAL).await;
             let auth = Arc::clone(&self);
             let refresh = move || {
-                auth.tls.iter().for_each(|tls| tls.refresh(&BTreeMap::new()));
-                auth.token.iter().for_each(|token| token.refresh(&BTreeMap::new()));
+                if let Some(tls) = &auth.tls {
+                    tls.refresh(&BTreeMap::new());
+                }
+                if let Some(token) = &auth.token {
+                    token.refresh(&BTreeMap::new());
+                }
             };
             let _ = tokio::task::spawn_blocking(refresh).await;
         }
@@ -134,27 +117,29 @@ impl HttpAuth {
     ) -> std::io::Result<(Box<dyn Stream>, bool)> {
         let Some(tls) = &self.tls else { return Ok((Box::new(stream), false)) };
         let stream = offload.run(tls_handshake(Arc::clone(&tls.get().config), stream)).await?;
-        let has_certificate = stream.get_ref().1.peer_certificates().is_some_and(|chain| !chain.is_empty());
+        let (_, session) = stream.get_ref();
+        let has_certificate = session.peer_certificates().is_some_and(|chain| !chain.is_empty());
         Ok((Box::new(stream), has_certificate))
     }
 
     /// Returns the error response for a request that fails authentication, or `None` if the request may proceed.
-    pub(super) fn rejection<B>(&self, request: &Request<B>, has_certificate: bool) -> Option<HttpResponse> {
-        if PROBE_PATHS.contains(&request.uri().path()) {
+    pub(super) fn rejection(&self, headers: &HeaderMap, has_certificate: bool) -> Option<HttpResponse> {
+        let Err(denial) = self.authenticate(headers, has_certificate) else { return None };
+        let response = text(denial.status(), &format!("{}\n", denial.message()));
+        Some(denial.with_challenges(response))
+    }
+
+    /// Like [`Self::rejection`], for a request that reads a backup.
+    pub(super) fn backup_rejection(&self, headers: &HeaderMap, has_certificate: bool) -> Option<HttpResponse> {
+        if self.local_secret.as_deref().is_some_and(|secret| is_presented(headers, secret)) {
             return None;
         }
-        if is_backup_path(request.uri().path()) {
-            if self.local_secret.as_deref().is_some_and(|secret| is_presented(request.headers(), secret)) {
-                return None;
-            }
-            if !self.allows_remote_backups {
-                let message = "backups over the network are disabled; run the backup on the broker's host with \
+        if !self.allows_remote_backups {
+            let message = "backups over the network are disabled; run the backup on the broker's host with \
                  --data-dir, or set http.backup.enable=true and http.token on the broker\n";
-                return Some(text(StatusCode::FORBIDDEN, message));
-            }
+            return Some(text(StatusCode::FORBIDDEN, message));
         }
-        let denial = self.authenticate(request.headers(), has_certificate).err()?;
-        Some(denial.with_challenges(text(denial.status(), &format!("{}\n", denial.message()))))
+        self.rejection(headers, has_certificate)
     }
 
     /// Checks that a request presents everything that is configured.
@@ -219,6 +204,33 @@ fn is_presented(headers: &HeaderMap, secret: &str) -> bool {
     presented.is_some_and(|presented| is_same_secret(presented.as_bytes(), secret.as_bytes()))
 }
 
+/// Returns `None` if TLS is disabled.
+fn load_tls(settings: &Settings, needs_certificate: bool) -> Result<Option<Reloadable<ServerTls>>, ConfigError> {
+    if !settings.is_on("http.ssl.enable")? {
+        let key_stores = ["ssl.keystore.location", "ssl.keystore.key", "ssl.keystore.filename"];
+        let has_key_store = key_stores.iter().any(|key| settings.is_prefixed(key));
+        if needs_certificate || has_key_store {
+            let message = "it must be true for the other http.ssl.* settings to take effect";
+            return Err(settings.error("http.ssl.enable", message));
+        }
+        return Ok(None);
+    }
+
+    let trust_stores = ["ssl.truststore.location", "ssl.truststore.certificates"];
+    let is_set_for_http = |key: &&str| settings.is_prefixed(key) && settings.text(key).is_some();
+    if needs_certificate && !trust_stores.iter().any(is_set_for_http) {
+        let message = "it must be set: with the listeners' trust store, every Kafka client could see everything over \
+             HTTP, regardless of its ACLs";
+        return Err(settings.error("http.ssl.truststore.location", message));
+    }
+
+    // Health probes have no certificate, so the handshake requests a certificate without requiring it. `rejection`
+    // enforces the requirement for each request.
+    let client_auth = if needs_certificate { ClientAuth::Requested } else { ClientAuth::None };
+    let load = move |settings: &Settings| ServerTls::new(settings, client_auth);
+    Reloadable::new("the HTTP server's TLS configuration".to_owned(), settings.clone(), load).map(Some)
+}
+
 fn load_token(settings: &Settings) -> Result<String, ConfigError> {
     let (key, token) = match (settings.text(TOKEN_SETTING), settings.text(TOKEN_FILE_SETTING)) {
         (Some(_), Some(_)) => {
@@ -245,8 +257,10 @@ fn token_from_header(header: &HeaderValue) -> Option<String> {
     match scheme.to_ascii_lowercase().as_str() {
         "bearer" => Some(value.trim().to_owned()),
         "basic" => {
-            let pair = BASE64_STANDARD.decode(value.trim()).ok()?;
-            Some(String::from_utf8_lossy(&pair).split_once(':')?.1.to_owned())
+            let decoded = BASE64_STANDARD.decode(value.trim()).ok()?;
+            let credentials = String::from_utf8_lossy(&decoded);
+            let (_user, password) = credentials.split_once(':')?;
+            Some(password.to_owned())
         }
         _ => None,
     }

@@ -1,22 +1,22 @@
 //! The routes under `/backup/v1`, through which `streamkeeper backup` copies a view of the broker's data.
-//! `migrations/backups.md` specifies them.
+//! `migrations/backups.md` specifies the files.
 //!
 //! A *session* keeps a view open. The client reads it in small ranges, so the client sets the pace and the broker
 //! buffers one range per session.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
-use hyper::{Method, StatusCode};
-use serde_json::json;
+use hyper::StatusCode;
+use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::HttpContext;
-use super::query::{parse_number, parse_query};
-use super::responses::{self, HttpError, HttpResponse, with_content_type};
-use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX, ROUTE};
+use super::call::Call;
+use super::parameters::{Parameter, ParameterValue};
+use super::responses::{HttpError, HttpResult, done, ok, with_content_type};
+use crate::backup::{CHECKSUM_BYTES_MAX, Listing, READ_BYTES_MAX};
 use crate::runtime::{BackupView, ViewError, random_seed};
 
 /// A session without requests ends after this time, so that a killed client does not pause compaction for long.
@@ -24,14 +24,32 @@ const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 /// Maximum number of sessions. One more replaces the session that has been idle the longest.
 const SESSIONS_MAX: usize = 4;
 
-pub(super) fn is_backup_path(path: &str) -> bool {
-    path.starts_with("/backup/")
+pub(super) const SESSION: Parameter<SessionId> = Parameter::new("session").description("The session's id.");
+pub(super) const FILE: Parameter<usize> =
+    Parameter::new("file").description("The file's number. File 0 is the KV store, and the segments follow.");
+pub(super) const START: Parameter<u64> = Parameter::new("start")
+    .description("The position of the first byte.")
+    .if_missing("invalid start \"\": expected a non-negative integer");
+pub(super) const END: Parameter<u64> = Parameter::new("end")
+    .description("The position after the last byte.")
+    .if_missing("invalid end \"\": expected a non-negative integer");
+pub(super) const CORRUPT_FILES: Parameter<u32> =
+    Parameter::new("corruptFiles").description("The number of corrupt files that the backup found.").default("0");
+
+/// A random number. Clients treat it as a string, because many cannot represent all 64-bit integers.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SessionId(u64);
+
+impl ParameterValue for SessionId {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        u64::parse(name, text).map(Self)
+    }
 }
 
 /// The backups in progress.
 #[derive(Default)]
 pub(super) struct Sessions {
-    open: Mutex<BTreeMap<u64, Session>>,
+    open: Mutex<BTreeMap<SessionId, Session>>,
     /// Locked while a view is created, because each one exports the KV store.
     beginning: tokio::sync::Mutex<()>,
 }
@@ -44,83 +62,80 @@ struct Session {
 
 impl From<ViewError> for HttpError {
     fn from(error: ViewError) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, error.to_string())
+        Self::unavailable(error.to_string())
     }
 }
 
-/// Handles an authenticated request.
-pub(super) async fn handle(
-    method: &Method,
-    path: &str,
-    query: &str,
-    context: &HttpContext,
-) -> Result<HttpResponse, HttpError> {
-    let sessions = &context.backups;
-    let segments: Vec<&str> = path.strip_prefix(ROUTE).unwrap_or(path).split('/').collect();
-    let id = |text| parse_number::<u64>("session", text);
-    let done = || responses::json(StatusCode::OK, &json!({}));
-    match (method.as_str(), &*segments) {
-        ("POST", [""]) => begin(context).await,
-        ("POST", ["", session, "renew"]) => sessions.renew(id(session)?).map(|_| done()),
-        ("POST", ["", session, "complete"]) => {
-            let [corrupt_files] = parse_query(query, ["corruptFiles"])?;
-            let corrupt_files = corrupt_files.map_or(Ok(0), |count| parse_number("corruptFiles", &count))?;
-            let mut view = sessions.renew(id(session)?)?.lock_owned().await;
-            sessions.lock().remove(&id(session)?);
-            tracing::info!(lsn = %view.state.lsn, "backup completed");
-            blocking(move || view.record_success(corrupt_files)).await.map(|()| done())
-        }
-        ("DELETE", ["", session]) => {
-            sessions.lock().remove(&id(session)?);
-            Ok(done())
-        }
-        ("GET", ["", session, kind @ ("files" | "checksums"), file]) => {
-            let (file, is_checksum) = (parse_number("file", file)?, *kind == "checksums");
-            let range = parse_range(query, if is_checksum { CHECKSUM_BYTES_MAX } else { READ_BYTES_MAX })?;
-            let view = sessions.renew(id(session)?)?.lock_owned().await;
-            blocking(move || {
-                if is_checksum {
-                    Ok(responses::json(StatusCode::OK, &checksum(&view, file, range)?))
-                } else {
-                    Ok(with_content_type("application/octet-stream", read(&view, file, range)?.into()))
-                }
-            })
-            .await?
-        }
-        _ => Err(HttpError::new(StatusCode::NOT_FOUND, "no such backup route; use `streamkeeper backup`")),
-    }
-}
-
-async fn begin(context: &HttpContext) -> Result<HttpResponse, HttpError> {
-    let handle = context.state.borrow().running().map(|running| running.handle.clone());
-    let not_ready = || HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "the server is not ready; try again");
-    let _beginning = context.backups.beginning.lock().await;
-    let view = handle.ok_or_else(not_ready)?.begin_backup().await?;
+pub(super) async fn begin(call: &Call<'_>) -> HttpResult {
+    let sessions = &call.context.backups;
+    let running = call.running();
+    let _beginning = sessions.beginning.lock().await;
+    let handle = running.map_err(|_| HttpError::unavailable("the server is not ready; try again"))?.handle;
+    let view = handle.begin_backup().await?;
     tracing::info!(lsn = %view.state.lsn, segments = view.segments.len(), "backup started");
-    let id = random_seed();
-    let (response, view) = blocking(move || (responses::json(StatusCode::OK, &Listing::of(id, &view)), view)).await?;
-    context.backups.insert(id, view);
-    tokio::spawn(context.stop.clone().run_until_cancelled_owned(Arc::clone(&context.backups).expire(id)));
+
+    let id = SessionId(random_seed());
+    let (response, view) = blocking(move || (ok(&Listing::of(id.0, &view)), view)).await?;
+    sessions.insert(id, view);
+    let expiry = Arc::clone(sessions).expire(id);
+    tokio::spawn(call.context.stop.clone().run_until_cancelled_owned(expiry));
     Ok(response)
 }
 
-impl Sessions {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Session>> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+pub(super) async fn file(call: &Call<'_>) -> HttpResult {
+    let file = call.get(&FILE)?;
+    let range = requested_range(call, READ_BYTES_MAX)?;
+    let view = call.context.backups.renew(call.get(&SESSION)?)?.lock_owned().await;
+    let bytes = blocking(move || read(&view, file, range)).await??;
+    Ok(with_content_type("application/octet-stream", bytes.into()))
+}
 
-    fn insert(&self, id: u64, view: BackupView) {
-        let mut open = self.lock();
-        let idlest = open.iter().min_by_key(|(_, session)| session.expires).map(|(id, _)| *id);
-        if let Some(idlest) = idlest.filter(|_| open.len() >= SESSIONS_MAX) {
+pub(super) async fn checksum(call: &Call<'_>) -> HttpResult {
+    let file = call.get(&FILE)?;
+    let range = requested_range(call, CHECKSUM_BYTES_MAX)?;
+    let view = call.context.backups.renew(call.get(&SESSION)?)?.lock_owned().await;
+    let crc = blocking(move || crc_of(&view, file, range)).await??;
+    Ok(ok(&crc))
+}
+
+pub(super) fn renew(call: &Call<'_>) -> HttpResult {
+    call.context.backups.renew(call.get(&SESSION)?)?;
+    Ok(done())
+}
+
+pub(super) async fn complete(call: &Call<'_>) -> HttpResult {
+    let corrupt_files = call.get(&CORRUPT_FILES)?;
+    let id = call.get(&SESSION)?;
+    let mut view = call.context.backups.renew(id)?.lock_owned().await;
+    call.context.backups.remove(id);
+    tracing::info!(lsn = %view.state.lsn, "backup completed");
+    blocking(move || view.record_success(corrupt_files)).await?;
+    Ok(done())
+}
+
+pub(super) fn cancel(call: &Call<'_>) -> HttpResult {
+    call.context.backups.remove(call.get(&SESSION)?);
+    Ok(done())
+}
+
+impl Sessions {
+    fn insert(&self, id: SessionId, view: BackupView) {
+        let mut open = self.open.lock();
+        if open.len() >= SESSIONS_MAX
+            && let Some((&idlest, _)) = open.iter().min_by_key(|(_, session)| session.expires)
+        {
             open.remove(&idlest);
         }
         open.insert(id, Session { view: Arc::new(view.into()), expires: Instant::now() + IDLE_TIMEOUT });
     }
 
+    fn remove(&self, id: SessionId) {
+        self.open.lock().remove(&id);
+    }
+
     /// Extends a session and returns its view.
-    fn renew(&self, id: u64) -> Result<Arc<tokio::sync::Mutex<BackupView>>, HttpError> {
-        let mut open = self.lock();
+    fn renew(&self, id: SessionId) -> Result<Arc<tokio::sync::Mutex<BackupView>>, HttpError> {
+        let mut open = self.open.lock();
         let session = open.get_mut(&id).ok_or_else(|| {
             let message = format!(
                 "the backup was cancelled by a restart, by {} s without requests, or because more than {SESSIONS_MAX} \
@@ -134,11 +149,11 @@ impl Sessions {
     }
 
     /// Runs until the session has ended, and ends it if it times out.
-    async fn expire(self: Arc<Self>, id: u64) {
+    async fn expire(self: Arc<Self>, id: SessionId) {
         loop {
-            let Some(expires) = self.lock().get(&id).map(|session| session.expires) else { return };
+            let Some(expires) = self.open.lock().get(&id).map(|session| session.expires) else { return };
             if expires <= Instant::now() {
-                self.lock().remove(&id);
+                self.remove(id);
                 return tracing::warn!("backup cancelled, because its client has stopped sending requests");
             }
             tokio::time::sleep_until(expires).await;
@@ -146,9 +161,8 @@ impl Sessions {
     }
 }
 
-fn parse_range(query: &str, bytes_max: u64) -> Result<Range<u64>, HttpError> {
-    let [start, end] = parse_query(query, ["start", "end"])?.map(Option::unwrap_or_default);
-    let range = parse_number("start", &start)?..parse_number::<u64>("end", &end)?;
+fn requested_range(call: &Call<'_>, bytes_max: u64) -> Result<Range<u64>, HttpError> {
+    let range = call.get(&START)?..call.get(&END)?;
     match range.end.checked_sub(range.start) {
         Some(bytes) if bytes <= bytes_max => Ok(range),
         _ => Err(HttpError::bad_request(format!("invalid range {range:?}: it must have at most {bytes_max} bytes"))),
@@ -157,18 +171,30 @@ fn parse_range(query: &str, bytes_max: u64) -> Result<Range<u64>, HttpError> {
 
 /// Reads from file number `file`. File 0 is the exported KV store, and the segments follow.
 fn read(view: &BackupView, file: usize, range: Range<u64>) -> Result<Vec<u8>, HttpError> {
-    let mut buffer = vec![0; usize::try_from(range.end - range.start).unwrap_or(0)];
-    match file.checked_sub(1).map(|index| view.segments.get(index)) {
-        None if range.end <= view.state.bytes => view.read_state(&mut buffer, range.start)?,
-        Some(Some(&(segment, bytes))) if range.end <= bytes => view.read_segment(segment, &mut buffer, range.start)?,
-        _ => return Err(HttpError::bad_request(format!("the backup has no range {range:?} in file {file}"))),
+    let no_such_range = || HttpError::bad_request(format!("the backup has no range {range:?} in file {file}"));
+    let len = usize::try_from(range.end - range.start).expect("a read has at most READ_BYTES_MAX bytes");
+    let mut buffer = vec![0; len];
+    if file == 0 {
+        if range.end > view.state.bytes {
+            return Err(no_such_range());
+        }
+        view.read_state(&mut buffer, range.start)?;
+    } else {
+        let &(segment, segment_bytes) = view.segments.get(file - 1).ok_or_else(no_such_range)?;
+        if range.end > segment_bytes {
+            return Err(no_such_range());
+        }
+        view.read_segment(segment, &mut buffer, range.start)?;
     }
     Ok(buffer)
 }
 
-fn checksum(view: &BackupView, file: usize, range: Range<u64>) -> Result<u32, HttpError> {
-    let mut pieces = crate::backup::pieces(range, READ_BYTES_MAX);
-    pieces.try_fold(0, |crc, piece| Ok(crc32c::crc32c_append(crc, &read(view, file, piece)?)))
+fn crc_of(view: &BackupView, file: usize, range: Range<u64>) -> Result<u32, HttpError> {
+    let mut crc = 0;
+    for piece in crate::backup::pieces(range, READ_BYTES_MAX) {
+        crc = crc32c::crc32c_append(crc, &read(view, file, piece)?);
+    }
+    Ok(crc)
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, HttpError> {

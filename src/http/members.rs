@@ -42,18 +42,24 @@ pub(super) fn members_of(explained: &GroupExplanation, image: &MetadataImage) ->
     let mut members = Vec::new();
     match explained {
         GroupExplanation::Unknown | GroupExplanation::OffsetsOnly { .. } => {}
-        GroupExplanation::Consumer(group) => members.extend(group.members.iter().map(|member| {
-            let partitions = member.partitions.iter().map(|(topic, partition, _)| (topic.to_string(), partition));
-            GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions)
-        })),
-        GroupExplanation::Classic(group) => members.extend(group.members.iter().map(|member| {
-            let partitions = member.partitions.iter().flat_map(|(topic, partitions)| keys(topic, partitions));
-            GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions)
-        })),
-        GroupExplanation::Share(group) => members.extend(group.members.iter().map(|member| {
-            let partitions = member.partitions.iter().flat_map(|(topic, partitions)| keys(topic, partitions));
-            GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions)
-        })),
+        GroupExplanation::Consumer(group) => {
+            for member in &group.members {
+                let partitions = member.partitions.iter().map(|(topic, partition, _)| (topic.to_string(), partition));
+                members.push(GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions));
+            }
+        }
+        GroupExplanation::Classic(group) => {
+            for member in &group.members {
+                let partitions = member.partitions.iter().flat_map(|(topic, partitions)| keys(topic, partitions));
+                members.push(GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions));
+            }
+        }
+        GroupExplanation::Share(group) => {
+            for member in &group.members {
+                let partitions = member.partitions.iter().flat_map(|(topic, partitions)| keys(topic, partitions));
+                members.push(GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions));
+            }
+        }
         GroupExplanation::Streams(group) => {
             members.extend(group.members.iter().map(|member| streams_member(group, member, image)));
         }
@@ -66,10 +72,14 @@ fn keys(topic: &str, partitions: &[i32]) -> impl Iterator<Item = PartitionKey> {
 }
 
 fn streams_member(group: &ExplainedGroup, member: &ExplainedMember, image: &MetadataImage) -> GroupMember {
-    let sources = member.tasks.active.iter().flat_map(|(subtopology, partition, _)| {
-        group.sources.get(subtopology).into_iter().flatten().map(move |topic| (topic.to_string(), partition))
-    });
-    let existing =
-        sources.filter(|(topic, partition)| image.topic(topic).is_some_and(|topic| *partition < topic.partition_count));
-    GroupMember::new(&member.member_id, &member.client_id, &member.client_host, existing)
+    let mut partitions = Vec::new();
+    for (subtopology, partition, _) in member.tasks.active.iter() {
+        for topic in group.sources.get(subtopology).into_iter().flatten() {
+            let exists = image.topic(topic).is_some_and(|topic| partition < topic.partition_count);
+            if exists {
+                partitions.push((topic.to_string(), partition));
+            }
+        }
+    }
+    GroupMember::new(&member.member_id, &member.client_id, &member.client_host, partitions.into_iter())
 }

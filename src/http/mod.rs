@@ -1,16 +1,19 @@
 //! The HTTP server: metrics, health checks, the web UI, group explanations, waits, backups and test control.
 //!
-//! [`routes`] lists the endpoints, and [`registry`] serves the schema registry on a second listener. The number of
+//! [`routes`] has the table of routes, and [`registry`] serves the schema registry on a second listener. The number of
 //! connections and their lifetime are limited. Only the health checks run on a tokio worker.
 
 mod auth;
 mod backup;
 mod body;
+mod call;
 pub(crate) mod control;
+mod control_error;
 pub(crate) mod explain;
 mod hosts;
 mod members;
 mod offsets_topic;
+mod parameters;
 mod query;
 mod record_reads;
 pub(crate) mod registry;
@@ -18,6 +21,7 @@ pub(crate) mod requests;
 mod responses;
 mod routes;
 mod sampler;
+mod status;
 pub(crate) mod ui;
 mod waits;
 
@@ -40,9 +44,10 @@ use crate::security::Stream;
 use crate::server::ServerState;
 use crate::server::offload::{Offload, off_worker};
 pub(crate) use auth::{HttpAuth, base_url};
+pub(crate) use body::RECORDS_BYTES_MAX;
 use control::Control;
-pub use control::expire::ControlError;
 pub(crate) use control::expire::{end_transaction, fence};
+pub use control_error::ControlError;
 pub use members::GroupMember;
 use record_reads::{HoldsMemory, RecordReads};
 use registry::ParsedSchemas;
@@ -157,10 +162,7 @@ impl Service for HttpContext {
     }
 
     async fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> HttpResponse {
-        match self.auth.rejection(&request, has_certificate) {
-            Some(rejection) => rejection,
-            None => routes::dispatch(request, self).await,
-        }
+        routes::respond(request, has_certificate, self).await
     }
 }
 
@@ -183,9 +185,8 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
         let requests = requests.clone();
         connections.spawn(async move {
             let handshake = tokio::time::timeout(HEADER_TIMEOUT, context.auth().handshake(stream, &handshakes));
-            let Some(Ok(Ok((stream, has_certificate)))) = context.stop().run_until_cancelled(handshake).await else {
-                return;
-            };
+            let Some(Ok(in_time)) = context.stop().run_until_cancelled(handshake).await else { return };
+            let Ok((stream, has_certificate)) = in_time else { return };
             let permits = Arc::clone(permit.semaphore());
             requests.run(serve_connection(stream, has_certificate, context, permits)).await;
             drop(permit);
@@ -209,7 +210,7 @@ async fn serve_connection<S: Service>(
         // Near the limit, idle keep-alive connections would make new clients wait.
         let is_crowded = permits.available_permits() < crowded_below;
         // Nearly every route does work that grows with the broker's state or with the request's body.
-        let is_probe = auth::PROBE_PATHS.contains(&request.uri().path());
+        let is_probe = routes::is_probe(request.uri().path());
         let responding = Box::pin(context.respond(request, has_certificate));
         async move {
             let mut response = if is_probe { responding.await } else { off_worker(responding).await };

@@ -10,8 +10,7 @@ use bytes::Bytes;
 use hyper::body::Body;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::responses::{HttpError, HttpResponse};
-use super::ui::closing;
+use super::responses::{HttpError, HttpResponse, closing};
 use crate::memory::{Budget, Purpose, Reservation};
 use crate::runtime::Unavailable;
 
@@ -57,7 +56,9 @@ impl RecordReads {
     ) -> Result<Bytes, HttpError> {
         let turn = Arc::clone(&self.turn).acquire_owned().await.map_err(|_| Unavailable::Stopping)?;
         let pool = budget.pool(Purpose::Fetch);
-        let mut memory = pool.reserve((pool.capacity() / 2).clamp(ALLOWANCE_BYTES_MIN, ALLOWANCE_BYTES_MAX)).await;
+        let allowance = (pool.capacity() / 2).clamp(ALLOWANCE_BYTES_MIN, ALLOWANCE_BYTES_MAX);
+        let mut memory = pool.reserve(allowance).await;
+
         let task = tokio::task::spawn_blocking(move || {
             let json = read(memory.bytes())?;
             if json.len() <= UNRESERVED_RESPONSE_BYTES {

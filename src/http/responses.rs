@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http_body_util::Full;
-use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::header::{CONNECTION, CONTENT_TYPE, HeaderValue};
 use hyper::{Response, StatusCode};
 use percent_encoding::percent_decode_str;
 use serde::Serialize;
 
-use super::ControlError;
+use super::control_error::ControlError;
+use crate::runtime::Unavailable;
 
 /// Security headers sent with every response. They allow only same-origin scripts and requests, and forbid HTML
 /// injection into the DOM, embedding by other sites, and caching.
@@ -27,6 +28,19 @@ const SECURITY_HEADERS: [(&str, &str); 5] = [
 
 /// A response with a fully buffered body.
 pub(crate) type HttpResponse = Response<Full<Bytes>>;
+
+/// What a handler returns.
+pub(super) type HttpResult = Result<HttpResponse, HttpError>;
+
+/// Builds a JSON response with status 200.
+pub(super) fn ok(body: &impl Serialize) -> HttpResponse {
+    json(StatusCode::OK, body)
+}
+
+/// Builds the response of an operation that has no result.
+pub(super) fn done() -> HttpResponse {
+    ok(&serde_json::Map::new())
+}
 
 /// Builds a JSON response.
 pub(super) fn json(status: StatusCode, body: &impl Serialize) -> HttpResponse {
@@ -56,8 +70,15 @@ fn with_status(status: StatusCode, mut response: HttpResponse) -> HttpResponse {
     response
 }
 
+/// Closes the connection after the response. Keep-alive connections from open browser tabs could use up the connection
+/// limit and lock out scrapes and health checks.
+pub(super) fn closing(mut response: HttpResponse) -> HttpResponse {
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    response
+}
+
 /// An error that is returned as JSON: `{"error": "..."}`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct HttpError {
     status: StatusCode,
     message: String,
@@ -73,12 +94,33 @@ impl HttpError {
         Self::new(StatusCode::BAD_REQUEST, message)
     }
 
+    /// Creates a 403 error.
+    pub(super) fn forbidden(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::FORBIDDEN, message)
+    }
+
+    /// Creates a 404 error.
+    pub(super) fn not_found(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::NOT_FOUND, message)
+    }
+
+    /// Creates a 503 error.
+    pub(super) fn unavailable(message: impl Into<String>) -> Self {
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, message)
+    }
+
     pub(super) fn into_response(self) -> HttpResponse {
         #[derive(Serialize)]
         struct Body {
             error: String,
         }
         json(self.status, &Body { error: self.message })
+    }
+}
+
+impl From<Unavailable> for HttpError {
+    fn from(error: Unavailable) -> Self {
+        Self::unavailable(error.to_string())
     }
 }
 
@@ -96,8 +138,10 @@ impl From<ControlError> for HttpError {
 /// Converts the parameter `name` from milliseconds to a duration. Fails if it exceeds `max`.
 pub(super) fn bounded_duration(name: &str, ms: u64, max: Duration) -> Result<Duration, HttpError> {
     let duration = Duration::from_millis(ms);
-    let too_long = || HttpError::bad_request(format!("invalid {name} {ms}: must be at most {}", max.as_millis()));
-    if duration <= max { Ok(duration) } else { Err(too_long()) }
+    if duration > max {
+        return Err(HttpError::bad_request(format!("invalid {name} {ms}: must be at most {}", max.as_millis())));
+    }
+    Ok(duration)
 }
 
 /// Percent-decodes a path segment, in which `+` stands for itself.

@@ -2,18 +2,24 @@
 
 use std::time::Duration;
 
-use hyper::{Method, StatusCode};
-use serde::Deserialize;
-use tokio::sync::{mpsc, oneshot};
+use serde::{Deserialize, Serialize};
+use tokio::sync::oneshot;
 
-use super::super::responses::{HttpError, bounded_duration, percent_decode};
-use super::body::{Body, NoFields};
+use super::enabled;
 use crate::http::ControlError;
+use crate::http::body::NoFields;
+use crate::http::call::Call;
+use crate::http::parameters::Parameter;
+use crate::http::responses::{HttpError, HttpResult, bounded_duration, done, ok};
+use crate::types::TimestampMs;
 
 /// Maximum downtime of a restart.
 const DOWNTIME_MAX: Duration = Duration::from_mins(10);
 /// Maximum amount of a single clock advance.
 const ADVANCE_MAX: Duration = Duration::from_hours(100 * 365 * 24);
+
+pub(in crate::http) const SNAPSHOT: Parameter<String> = Parameter::new("name")
+    .description("The snapshot's name: 1 to 100 ASCII letters, digits, dots, dashes and underscores.");
 
 /// An operation on the runtime.
 #[derive(Debug)]
@@ -51,37 +57,54 @@ struct RestartBody {
     down_ms: u64,
 }
 
-impl Command {
-    /// Parses a request into a command. Returns `None` if the route is not a command.
-    pub(super) fn from_request(method: &Method, route: &[&str], body: &Body) -> Result<Option<Self>, HttpError> {
-        Ok(Some(match (method, route) {
-            (&Method::POST, ["clock"]) => {
-                let ClockBody { advance_ms } = body.parse()?;
-                Self::Advance(bounded_duration("advance_ms", advance_ms, ADVANCE_MAX)?)
-            }
-            (&Method::POST, ["restart"]) => {
-                let RestartBody { crash, down_ms } = body.parse()?;
-                Self::Restart { is_crash: crash, down: bounded_duration("down_ms", down_ms, DOWNTIME_MAX)? }
-            }
-            (&Method::POST, ["reset"]) => body.parse().map(|NoFields {}| Self::Reset)?,
-            (&Method::POST, ["snapshots", name]) => {
-                let NoFields {} = body.parse()?;
-                Self::Snapshot(percent_decode(name)?)
-            }
-            (&Method::POST, ["snapshots", name, "restore"]) => {
-                let NoFields {} = body.parse()?;
-                Self::Restore(percent_decode(name)?)
-            }
-            (&Method::DELETE, ["snapshots", name]) => Self::DeleteSnapshot(percent_decode(name)?),
-            _ => return Ok(None),
-        }))
-    }
+#[derive(Serialize)]
+struct ClockResponse {
+    time_ms: TimestampMs,
+}
 
-    /// Sends the command and waits for it to complete.
-    pub(super) async fn execute(self, commands: &mpsc::Sender<CommandRequest>) -> Result<(), HttpError> {
-        let (done, outcome) = oneshot::channel();
-        let stopping = || HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "the server is stopping");
-        commands.send(CommandRequest { command: self, done }).await.map_err(|_| stopping())?;
-        Ok(outcome.await.map_err(|_| stopping())??)
-    }
+pub(in crate::http) async fn advance_clock(call: &Call<'_>) -> HttpResult {
+    let ClockBody { advance_ms } = call.body.parse()?;
+    let by = bounded_duration("advance_ms", advance_ms, ADVANCE_MAX)?;
+    execute(call, Command::Advance(by)).await?;
+    Ok(ok(&ClockResponse { time_ms: call.running()?.handle.wall() }))
+}
+
+pub(in crate::http) async fn restart(call: &Call<'_>) -> HttpResult {
+    let RestartBody { crash, down_ms } = call.body.parse()?;
+    let down = bounded_duration("down_ms", down_ms, DOWNTIME_MAX)?;
+    execute(call, Command::Restart { is_crash: crash, down }).await?;
+    Ok(done())
+}
+
+pub(in crate::http) async fn reset(call: &Call<'_>) -> HttpResult {
+    let NoFields {} = call.body.parse()?;
+    execute(call, Command::Reset).await?;
+    Ok(done())
+}
+
+pub(in crate::http) async fn save_snapshot(call: &Call<'_>) -> HttpResult {
+    let NoFields {} = call.body.parse()?;
+    execute(call, Command::Snapshot(call.get(&SNAPSHOT)?)).await?;
+    Ok(done())
+}
+
+pub(in crate::http) async fn restore_snapshot(call: &Call<'_>) -> HttpResult {
+    let NoFields {} = call.body.parse()?;
+    execute(call, Command::Restore(call.get(&SNAPSHOT)?)).await?;
+    Ok(done())
+}
+
+pub(in crate::http) async fn delete_snapshot(call: &Call<'_>) -> HttpResult {
+    execute(call, Command::DeleteSnapshot(call.get(&SNAPSHOT)?)).await?;
+    Ok(done())
+}
+
+/// Sends a command and waits for it to complete.
+async fn execute(call: &Call<'_>, command: Command) -> Result<(), HttpError> {
+    let stopping = || HttpError::unavailable("the server is stopping");
+    let (sender, receiver) = oneshot::channel();
+    let request = CommandRequest { command, done: sender };
+    enabled(call.context)?.commands.send(request).await.map_err(|_| stopping())?;
+    let outcome = receiver.await.map_err(|_| stopping())?;
+    Ok(outcome?)
 }

@@ -1,7 +1,14 @@
 //! Lets a test expire a member's session or end an open transaction early.
 
+use serde::Deserialize;
+
+use crate::http::ControlError;
+use crate::http::body::NoFields;
+use crate::http::call::Call;
 use crate::http::explain::{query_group, to_explanation};
+use crate::http::parameters::{GROUP, Parameter};
 use crate::http::requests::submit;
+use crate::http::responses::{HttpResult, done};
 use crate::protocol::messages::{DescribeTransactionsRequest, EndTxnRequest};
 use crate::protocol::{Response, message};
 use crate::runtime::{Expiry, Handle, Input, Unavailable};
@@ -11,26 +18,30 @@ use crate::types::{ErrorCode, GroupId, MemberId, TransactionalId};
 
 /// The first `EndTxn` version that bumps the producer epoch (KIP-890). Clients use it since Kafka 4.0.
 const END_TXN_VERSION: i16 = 5;
+/// Maximum number of members listed in the error for an unknown member.
+const LISTED_MEMBERS_MAX: usize = 5;
 
-/// An error from a test control operation.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[non_exhaustive]
-pub enum ControlError {
-    /// The target of the operation, such as a group, member or snapshot, does not exist.
-    #[error("{0}")]
-    NotFound(String),
-    /// The request is invalid.
-    #[error("{0}")]
-    Invalid(String),
-    /// The broker failed to execute the operation.
-    #[error("{0}")]
-    Failed(String),
+pub(in crate::http) const MEMBER: Parameter<String> = Parameter::new("member").description("The member id.");
+pub(in crate::http) const TRANSACTIONAL_ID: Parameter<String> =
+    Parameter::new("id").description("The transactional id.");
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct EndTxnBody {
+    #[serde(default)]
+    commit: bool,
 }
 
-impl From<Unavailable> for ControlError {
-    fn from(error: Unavailable) -> Self {
-        Self::Failed(error.to_string())
-    }
+pub(in crate::http) async fn member(call: &Call<'_>) -> HttpResult {
+    let NoFields {} = call.body.parse()?;
+    fence(&call.running()?, &call.get(&GROUP)?, &call.get(&MEMBER)?).await?;
+    Ok(done())
+}
+
+pub(in crate::http) async fn transaction(call: &Call<'_>) -> HttpResult {
+    let EndTxnBody { commit } = call.body.parse()?;
+    end_transaction(&call.running()?, &call.get(&TRANSACTIONAL_ID)?, commit).await?;
+    Ok(done())
 }
 
 /// Fences a member as if its session had timed out.
@@ -43,7 +54,7 @@ pub(crate) async fn fence(running: &Running, group: &str, member: &str) -> Resul
     let Some(explanation) = to_explanation(handle, group, &query_group(handle, group).await?) else {
         return Err(ControlError::NotFound(format!("group {group} does not exist")));
     };
-    let members: Vec<&str> = explanation.members.iter().take(5).map(|member| &*member.id).collect();
+    let members: Vec<&str> = explanation.members.iter().take(LISTED_MEMBERS_MAX).map(|member| &*member.id).collect();
     let member_list = if members.is_empty() { "none".to_owned() } else { members.join(", ") };
     Err(ControlError::NotFound(format!("group {group} has no member {member} (members: {member_list})")))
 }
@@ -57,8 +68,10 @@ pub(crate) async fn end_transaction(running: &Running, id: &str, is_commit: bool
     } else {
         handle.expire_now(Expiry::Transaction(TransactionalId::from(id))).await?
     };
-    let not_open = || ControlError::NotFound(format!("transactional id {id} has no open transaction"));
-    if is_ended { Ok(()) } else { Err(not_open()) }
+    if !is_ended {
+        return Err(ControlError::NotFound(format!("transactional id {id} has no open transaction")));
+    }
+    Ok(())
 }
 
 /// Commits the open transaction of `id`. Returns whether a transaction was committed.

@@ -5,23 +5,30 @@ use std::time::Duration;
 use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
-use super::super::HttpContext;
-use super::super::query::{parse_number, parse_query};
-use super::super::responses::{HttpError, HttpResponse, bounded_duration, json};
-use super::super::waits::routes::{acquire_permit, not_reached, parse_timeout};
+use super::enabled;
 use crate::config::nearest;
 use crate::http::WaitError;
+use crate::http::call::Call;
+use crate::http::parameters::Parameter;
+use crate::http::responses::{HttpError, HttpResult, bounded_duration, done, ok};
+use crate::http::waits::routes::{TIMEOUT, Timeout, acquire_permit, not_reached};
 use crate::protocol::ApiKey;
 use crate::server::{CoordinatorState, Fault, FaultEffect, FaultError, FaultTarget, Faults, Selector};
 use crate::types::ErrorCode;
 
 /// Maximum injected response delay.
 const DELAY_MAX: Duration = Duration::from_mins(10);
+/// Maximum length of an unknown name in an error.
+const QUOTED_CHARS_MAX: usize = 100;
+
+pub(in crate::http) const ID: Parameter<u64> = Parameter::new("id").label("fault id").description("The fault's id.");
+pub(in crate::http) const HITS: Parameter<u32> =
+    Parameter::new("hits").description("The least number of requests that the fault must affect.").default("1");
 
 /// The request body that describes a fault to inject.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct FaultRequest {
+struct FaultRequest {
     api: Option<String>,
     coordinator: Option<CoordinatorState>,
     topic: Option<String>,
@@ -45,7 +52,7 @@ pub(super) struct FaultRequest {
 
 /// The response that lists all active faults.
 #[derive(Serialize)]
-pub(super) struct FaultList {
+struct FaultList {
     faults: Vec<ActiveFault>,
 }
 
@@ -75,6 +82,11 @@ struct ActiveFault {
 }
 
 #[derive(Serialize)]
+struct FaultIdResponse {
+    id: u64,
+}
+
+#[derive(Serialize)]
 struct HitResponse {
     reached: bool,
     hits: u32,
@@ -92,72 +104,107 @@ impl From<FaultError> for HttpError {
     }
 }
 
-/// Adds a fault and returns its id.
-pub(super) fn add(faults: &Faults, request: FaultRequest) -> Result<u64, HttpError> {
-    Ok(faults.try_add(request.into_fault()?)?)
+pub(in crate::http) fn add(call: &Call<'_>) -> HttpResult {
+    let request: FaultRequest = call.body.parse()?;
+    let id = enabled(call.context)?.faults.try_add(request.into_fault()?)?;
+    Ok(ok(&FaultIdResponse { id }))
 }
 
 /// Waits until a fault has been hit.
-pub(super) async fn wait(
-    faults: &Faults,
-    id: &str,
-    query: &str,
-    context: &HttpContext,
-) -> Result<HttpResponse, HttpError> {
-    let [hits, timeout_ms] = parse_query(query, ["hits", "timeout_ms"])?;
-    let hits = hits.map_or(Ok(1), |text| parse_number("hits", &text))?;
-    let (id, timeout) = (parse_number("fault id", id)?, parse_timeout(timeout_ms)?);
-    let _permit = acquire_permit(context)?;
-    match context.stop.run_until_cancelled(faults.wait(id, hits, timeout)).await {
-        Some(Ok(hits)) => Ok(json(StatusCode::OK, &HitResponse { reached: true, hits })),
+pub(in crate::http) async fn wait(call: &Call<'_>) -> HttpResult {
+    let hits = call.get(&HITS)?;
+    let id = call.get(&ID)?;
+    let Timeout(timeout) = call.get(&TIMEOUT)?;
+
+    let _permit = acquire_permit(call.context)?;
+    let waiting = enabled(call.context)?.faults.wait(id, hits, timeout);
+    match call.context.stop.run_until_cancelled(waiting).await {
+        Some(Ok(hits)) => Ok(ok(&HitResponse { reached: true, hits })),
         Some(Err(FaultError::TimedOut(reason))) => Ok(not_reached(&WaitError::TimeIsOver(reason))),
         Some(Err(error)) => Err(error.into()),
         None => Ok(not_reached(&WaitError::Stopping)),
     }
 }
 
-/// Removes the fault whose id is the rest of the path, or all faults if the path has no id.
-pub(super) fn remove(faults: &Faults, id: &[&str]) -> Result<(), HttpError> {
-    match id {
-        [] => faults.clear(),
-        [id] if id.parse().is_ok_and(|id| faults.remove(id)) => {}
-        _ => return Err(HttpError::new(StatusCode::NOT_FOUND, format!("fault {} does not exist", id.join("/")))),
-    }
-    Ok(())
+pub(in crate::http) fn clear(call: &Call<'_>) -> HttpResult {
+    enabled(call.context)?.faults.clear();
+    Ok(done())
 }
 
-pub(super) fn list(faults: &Faults) -> FaultList {
-    let active = |(id, fault): (u64, Fault)| ActiveFault {
-        id,
-        api: match fault.target {
-            FaultTarget::Api(api) => Some(api.name()),
-            FaultTarget::Coordinator(_) => None,
-        },
-        coordinator: match fault.target {
-            FaultTarget::Api(_) => None,
-            FaultTarget::Coordinator(state) => Some(state),
-        },
-        selector: fault.selector,
-        processed: fault.is_processed,
-        left: fault.times,
-        client_id: fault.client_id,
-        delay_ms: (!fault.delay.is_zero()).then_some(fault.delay.as_millis()),
-        error: match fault.effect {
-            Some(FaultEffect::Error(error)) => Some(error.name()),
-            _ => None,
-        },
-        disconnect: fault.effect == Some(FaultEffect::Disconnect),
-        lost_answer: fault.effect == Some(FaultEffect::LostResponse),
+/// An id that is not a number counts as an unknown fault.
+pub(in crate::http) fn remove(call: &Call<'_>) -> HttpResult {
+    let was_pending = match call.get(&ID) {
+        Ok(id) => enabled(call.context)?.faults.remove(id),
+        Err(_) => false,
     };
-    FaultList { faults: faults.list().into_iter().map(active).collect() }
+    if !was_pending {
+        let id = call.arguments.path.get(ID.name).expect("the route's path has the id");
+        return Err(HttpError::not_found(format!("fault {id} does not exist")));
+    }
+    Ok(done())
+}
+
+pub(in crate::http) fn list(call: &Call<'_>) -> HttpResult {
+    Ok(ok(&FaultList { faults: active_faults(&enabled(call.context)?.faults) }))
 }
 
 /// Returns each pending fault as one line of JSON.
 pub(super) fn json_lines(faults: &Faults) -> Vec<String> {
-    list(faults).faults.iter().filter_map(|fault| serde_json::to_string(fault).ok()).collect()
+    active_faults(faults).iter().filter_map(|fault| serde_json::to_string(fault).ok()).collect()
+}
+
+fn active_faults(faults: &Faults) -> Vec<ActiveFault> {
+    faults.list().into_iter().map(|(id, fault)| ActiveFault::of(id, fault)).collect()
+}
+
+impl ActiveFault {
+    fn of(id: u64, fault: Fault) -> Self {
+        Self {
+            id,
+            api: match fault.target {
+                FaultTarget::Api(api) => Some(api.name()),
+                FaultTarget::Coordinator(_) => None,
+            },
+            coordinator: match fault.target {
+                FaultTarget::Api(_) => None,
+                FaultTarget::Coordinator(state) => Some(state),
+            },
+            selector: fault.selector,
+            processed: fault.is_processed,
+            left: fault.times,
+            client_id: fault.client_id,
+            delay_ms: if fault.delay.is_zero() { None } else { Some(fault.delay.as_millis()) },
+            error: match fault.effect {
+                Some(FaultEffect::Error(error)) => Some(error.name()),
+                _ => None,
+            },
+            disconnect: fault.effect == Some(FaultEffect::Disconnect),
+            lost_answer: fault.effect == Some(FaultEffect::LostResponse),
+        }
+    }
 }
 
 impl FaultRequest {
+    /// Returns `None` if the fault only delays requests, or its coordinator state chooses the error.
+    fn effect(&self) -> Result<Option<FaultEffect>, HttpError> {
+        let effect_count =
+            usize::from(self.error.is_some()) + usize::from(self.disconnect) + usize::from(self.lost_answer);
+        if effect_count > 1 {
+            return Err(HttpError::bad_request("error, disconnect and lost_answer are mutually exclusive"));
+        }
+
+        if let Some(name) = &self.error {
+            let errors: Vec<ErrorCode> = ErrorCode::ALL.iter().copied().filter(|error| !error.is_none()).collect();
+            Ok(Some(FaultEffect::Error(find_by_name("error", name, &errors, ErrorCode::name)?)))
+        } else if self.disconnect {
+            Ok(Some(FaultEffect::Disconnect))
+        } else if self.lost_answer {
+            Ok(Some(FaultEffect::LostResponse))
+        } else {
+            Ok(None)
+        }
+    }
+
     fn into_fault(self) -> Result<Fault, HttpError> {
         let target = match (&self.api, self.coordinator) {
             (Some(api), None) => FaultTarget::Api(find_by_name("API", api, ApiKey::ALL, ApiKey::name)?),
@@ -165,19 +212,10 @@ impl FaultRequest {
             _ => return Err(HttpError::bad_request("a fault needs either api or coordinator")),
         };
         let delay = bounded_duration("delay_ms", self.delay_ms, DELAY_MAX)?;
-        let effect = match (&self.error, self.disconnect, self.lost_answer) {
-            (None, false, false) if delay.is_zero() && self.coordinator.is_none() => {
-                return Err(HttpError::bad_request("a fault needs one of error, delay_ms, disconnect or lost_answer"));
-            }
-            (None, false, false) => None,
-            (Some(name), false, false) => {
-                let errors: Vec<ErrorCode> = ErrorCode::ALL.iter().copied().filter(|error| !error.is_none()).collect();
-                Some(FaultEffect::Error(find_by_name("error", name, &errors, ErrorCode::name)?))
-            }
-            (None, true, false) => Some(FaultEffect::Disconnect),
-            (None, false, true) => Some(FaultEffect::LostResponse),
-            _ => return Err(HttpError::bad_request("error, disconnect and lost_answer are mutually exclusive")),
-        };
+        let effect = self.effect()?;
+        if effect.is_none() && delay.is_zero() && self.coordinator.is_none() {
+            return Err(HttpError::bad_request("a fault needs one of error, delay_ms, disconnect or lost_answer"));
+        }
         let times = self.times.unwrap_or(1);
         if times == 0 {
             return Err(HttpError::bad_request("times must be at least 1"));
@@ -195,10 +233,10 @@ fn find_by_name<T: Copy>(
     candidates: &[T],
     name_of: fn(T) -> &'static str,
 ) -> Result<T, HttpError> {
-    let matching_item = candidates.iter().find(|item| name_of(**item).eq_ignore_ascii_case(name));
-    matching_item.copied().ok_or_else(|| {
-        let truncated: String = name.chars().take(100).collect();
-        let nearest = nearest(&truncated, candidates.iter().map(|item| name_of(*item))).unwrap_or_default();
-        HttpError::bad_request(format!("unknown {kind} {truncated:?} (did you mean {nearest}?)"))
-    })
+    if let Some(item) = candidates.iter().find(|item| name_of(**item).eq_ignore_ascii_case(name)) {
+        return Ok(*item);
+    }
+    let truncated: String = name.chars().take(QUOTED_CHARS_MAX).collect();
+    let nearest = nearest(&truncated, candidates.iter().map(|item| name_of(*item))).unwrap_or_default();
+    Err(HttpError::bad_request(format!("unknown {kind} {truncated:?} (did you mean {nearest}?)")))
 }

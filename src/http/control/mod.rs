@@ -4,32 +4,31 @@
 //! sent as a [`CommandRequest`] to the task that owns the runtime, which executes them one at a time.
 
 pub(super) mod actions;
-mod body;
-mod chaos;
-mod commands;
+pub(super) mod chaos;
+pub(super) mod commands;
 pub(super) mod expire;
-mod faults;
+pub(super) mod faults;
 pub(crate) mod fixtures;
 mod origin;
-mod shared;
+pub(super) mod shared;
 
 use std::sync::Arc;
 
 use hyper::body::Incoming;
-use hyper::{Method, Request, StatusCode};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{RwLock, mpsc};
 
 use super::HttpContext;
-use super::responses::{HttpError, HttpResponse, json, percent_decode};
-use body::{Body, NoFields};
+use super::body::JsonBody;
+use super::call::{Call, Handler};
+use super::responses::{HttpError, HttpResult, ok};
+use crate::memory::Purpose;
+use crate::server::{ConnectionRegistry, Faults};
+use crate::types::TimestampMs;
 pub(crate) use commands::{Command, CommandRequest};
 
-use super::{end_transaction, fence};
-use crate::server::{ConnectionRegistry, Faults, Running};
-use crate::types::TimestampMs;
+const NO_QUERY: &str = "this route takes no query parameters";
 
-const PREFIX: &str = "/test/v1";
 /// The parts of the broker that the test control routes operate on.
 pub(crate) struct Control {
     /// The bootstrap address for Kafka clients.
@@ -42,31 +41,24 @@ pub(crate) struct Control {
     pub(crate) replacement: Arc<RwLock<()>>,
 }
 
-#[derive(Serialize)]
-struct EmptyResponse {}
+/// What a test control route affects. All but the first are also available under the [`shared`] prefix.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ControlRule {
+    /// The whole broker.
+    Exclusive,
+    /// Only the member or transaction that it names, or nothing.
+    Shared,
+    /// Only the topics or groups that it names. No restart can interrupt it.
+    Fixture,
+    /// Like `Fixture`, and its body may have records.
+    Records,
+}
 
 #[derive(Serialize)]
 struct InfoResponse<'a> {
     version: u32,
     bootstrap: &'a str,
     time_ms: TimestampMs,
-}
-
-#[derive(Serialize)]
-struct ClockResponse {
-    time_ms: TimestampMs,
-}
-
-#[derive(Deserialize)]
-#[serde(deny_unknown_fields)]
-struct EndTxnBody {
-    #[serde(default)]
-    commit: bool,
-}
-
-#[derive(Serialize)]
-struct FaultIdResponse {
-    id: u64,
 }
 
 #[derive(Deserialize)]
@@ -80,98 +72,52 @@ struct DisconnectResponse {
     connections: usize,
 }
 
-/// Whether a path is under `/test`, whatever its API version.
-pub(super) fn is_control_path(path: &str) -> bool {
-    path.strip_prefix("/test").is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
+/// Checks a test control request, receives its body and runs its handler.
+pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule, handler: Handler) -> HttpResult {
+    let control = enabled(call.context)?;
+    origin::check(&call.head.headers, call.context.requires_auth())?;
+    if rule == ControlRule::Exclusive {
+        shared::reject_prefix(call.head.uri.path())?;
+    }
 
-/// Handles a test control request.
-pub(super) async fn handle(request: Request<Incoming>, context: &HttpContext) -> HttpResponse {
-    try_handle(request, context).await.unwrap_or_else(HttpError::into_response)
-}
-
-async fn try_handle(request: Request<Incoming>, context: &HttpContext) -> Result<HttpResponse, HttpError> {
-    let control = enabled(context)?;
-    origin::check(request.headers(), context.requires_auth())?;
-    let (head, body) = request.into_parts();
-    let (method, path) = (&head.method, head.uri.path());
-    let route = path.strip_prefix(PREFIX).map(|route| route.split('/').skip(1).collect::<Vec<_>>());
-    let route = route.as_deref().map(shared::strip_prefix).transpose()?;
-    let has_records = matches!(route, Some(["topics", _, "records"]));
-    let body = if has_records { Body::receive_records(body, context).await? } else { Body::receive(body).await? };
+    call.body = match rule {
+        ControlRule::Records => receive_records(&call, body).await?,
+        ControlRule::Exclusive | ControlRule::Shared | ControlRule::Fixture => JsonBody::receive(body).await?,
+    };
     // Most routes need a running broker.
     control.faults.chaos.recovered().await;
-    let response = match route {
-        Some(route) if fixtures::is_fixture_route(route) => {
-            fixtures::dispatch(control, context, &head, route, &body).await?
-        }
-        Some(["chaos", route @ ..]) => chaos::dispatch(&control.faults.chaos, method, route, &body).await?,
-        Some(["faults", id, "wait"]) if method == Method::GET => {
-            Some(faults::wait(&control.faults, id, head.uri.query().unwrap_or_default(), context).await?)
-        }
-        Some(route) => dispatch(control, context, method, route, &body).await?,
-        None => None,
-    };
-    let unknown = || format!("unknown route {method} {path}; see docs/test-control.md");
-    response.ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, unknown()))
+    if matches!(rule, ControlRule::Exclusive | ControlRule::Shared) {
+        return handler.run(&call).await;
+    }
+
+    // Wait for a restart in progress, and keep the next one from leaving the operation half done.
+    let _no_restart = control.replacement.read().await;
+    call.pin_runtime(call.running()?);
+    let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());
+    if rule == ControlRule::Fixture && has_query && !call.arguments.takes_query {
+        return Err(HttpError::bad_request(NO_QUERY));
+    }
+    handler.run(&call).await
 }
 
-/// Executes the request. Returns `None` if there is no such route.
-async fn dispatch(
-    control: &Control,
-    context: &HttpContext,
-    method: &Method,
-    route: &[&str],
-    body: &Body,
-) -> Result<Option<HttpResponse>, HttpError> {
-    if let Some(command) = Command::from_request(method, route, body)? {
-        let is_advance = matches!(command, Command::Advance(_));
-        command.execute(&control.commands).await?;
-        return Ok(Some(if is_advance {
-            ok(&ClockResponse { time_ms: running(context)?.handle.wall() })
-        } else {
-            ok(&EmptyResponse {})
-        }));
-    }
-    Ok(Some(match (method, route) {
-        (&Method::GET, []) => {
-            let time_ms = running(context)?.handle.wall();
-            ok(&InfoResponse { version: 1, bootstrap: &control.bootstrap, time_ms })
-        }
-        (&Method::GET, ["faults"]) => ok(&faults::list(&control.faults)),
-        (&Method::POST, ["faults"]) => ok(&FaultIdResponse { id: faults::add(&control.faults, body.parse()?)? }),
-        (&Method::DELETE, ["faults", id @ ..]) => {
-            faults::remove(&control.faults, id)?;
-            ok(&EmptyResponse {})
-        }
-        (&Method::POST, ["disconnect"]) => {
-            let DisconnectBody { client_id } = body.parse()?;
-            ok(&DisconnectResponse { connections: control.connections.disconnect(client_id.as_deref()) })
-        }
-        (&Method::POST, ["groups", group, "members", member, "fence"]) => {
-            let NoFields {} = body.parse()?;
-            fence(&running(context)?, &percent_decode(group)?, &percent_decode(member)?).await?;
-            ok(&EmptyResponse {})
-        }
-        (&Method::POST, ["transactions", id, "end"]) => {
-            let EndTxnBody { commit } = body.parse()?;
-            end_transaction(&running(context)?, &percent_decode(id)?, commit).await?;
-            ok(&EmptyResponse {})
-        }
-        _ => return Ok(None),
-    }))
+pub(super) fn info(call: &Call<'_>) -> HttpResult {
+    let time_ms = call.running()?.handle.wall();
+    Ok(ok(&InfoResponse { version: 1, bootstrap: &enabled(call.context)?.bootstrap, time_ms }))
+}
+
+pub(super) fn disconnect(call: &Call<'_>) -> HttpResult {
+    let DisconnectBody { client_id } = call.body.parse()?;
+    let connections = enabled(call.context)?.connections.disconnect(client_id.as_deref());
+    Ok(ok(&DisconnectResponse { connections }))
 }
 
 fn enabled(context: &HttpContext) -> Result<&Control, HttpError> {
     let message = "test control is disabled; start the server with --test-control or test.control.enable=true";
-    context.control.as_ref().ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, message))
+    context.control.as_ref().ok_or_else(|| HttpError::not_found(message))
 }
 
-fn ok(body: &impl Serialize) -> HttpResponse {
-    json(StatusCode::OK, body)
-}
-
-fn running(context: &HttpContext) -> Result<Running, HttpError> {
-    let running = context.state.borrow().running().cloned();
-    running.ok_or_else(|| HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "the server is starting; try again"))
+/// Reads a body that may have records, with its memory from the produce pool.
+async fn receive_records(call: &Call<'_>, body: Incoming) -> Result<JsonBody, HttpError> {
+    let pool = call.running().ok().map(|running| running.handle.memory().pool(Purpose::Produce).clone());
+    JsonBody::receive_records(body, pool).await
 }

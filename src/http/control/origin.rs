@@ -9,8 +9,8 @@ use std::net::IpAddr;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_TYPE, HOST, HeaderMap, ORIGIN};
 
-use super::super::hosts::normalize_host;
-use super::super::responses::HttpError;
+use crate::http::hosts::normalize_host;
+use crate::http::responses::HttpError;
 
 /// Rejects requests that have an `Origin` header or whose `Host` is not a loopback address. If the server requires a
 /// token or a client certificate, any `Host` is accepted.
@@ -34,7 +34,8 @@ pub(super) fn check_same_origin(headers: &HeaderMap, requires_auth: bool) -> Res
         return Err(HttpError::new(StatusCode::FORBIDDEN, "actions do not accept requests from other sites"));
     }
     // Another site can send this type only after a CORS preflight request, which this server never approves.
-    if text(CONTENT_TYPE.as_str()).and_then(|value| value.split(';').next()) != Some("application/json") {
+    let media_type = text(CONTENT_TYPE.as_str()).and_then(|value| value.split(';').next());
+    if media_type != Some("application/json") {
         return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "the Content-Type must be application/json"));
     }
     check_host(headers, requires_auth)
@@ -52,7 +53,10 @@ fn check_host(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError>
 /// Whether a `Host` header is `localhost` or a loopback address.
 fn is_loopback(host: &str) -> bool {
     let name = normalize_host(host);
-    name.parse::<IpAddr>().map_or(name == "localhost", |address| address.to_canonical().is_loopback())
+    match name.parse::<IpAddr>() {
+        Ok(address) => address.to_canonical().is_loopback(),
+        Err(_) => name == "localhost",
+    }
 }
 
 #[cfg(test)]

@@ -3,24 +3,38 @@
 //!
 //! The restriction is a path prefix and not a header, so that a broker that does not know it rejects the request.
 
-use hyper::StatusCode;
+use std::borrow::Cow;
 
-use super::super::responses::HttpError;
-use super::fixtures::is_fixture_route;
+use crate::http::responses::HttpError;
 
-/// Removes the `shared` prefix from a route. Fails if the route has the prefix but could disturb other tests.
-pub(super) fn strip_prefix<'a>(route: &'a [&'a str]) -> Result<&'a [&'a str], HttpError> {
-    let ["shared", route @ ..] = route else { return Ok(route) };
-    match route {
-        [] | ["groups", _, "members", _, "fence"] | ["transactions", _, "end"] => Ok(route),
-        _ if is_fixture_route(route) => Ok(route),
-        [operation, ..] => Err(HttpError::new(
-            StatusCode::FORBIDDEN,
-            format!(
-                "'{operation}' is not available on a shared broker, because it could disturb other tests; unset \
-                 STREAMKEEPER_URL to start a broker for this test, or set STREAMKEEPER_EXCLUSIVE=1 if nothing else \
-                 uses this broker"
-            ),
-        )),
+const PREFIX: &str = "/test/v1";
+const SHARED_PREFIX: &str = "/test/v1/shared";
+
+/// Returns the part of a path after the shared prefix, or `None` if it does not have that prefix.
+fn after_prefix(path: &str) -> Option<&str> {
+    path.strip_prefix(SHARED_PREFIX).filter(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// Returns the path under which the route table lists a request's route.
+pub(in crate::http) fn without_prefix(path: &str) -> Cow<'_, str> {
+    match after_prefix(path) {
+        Some(rest) => Cow::Owned(format!("{PREFIX}{rest}")),
+        None => Cow::Borrowed(path),
     }
+}
+
+/// Returns the shared form of a test control path.
+pub(in crate::http) fn with_prefix(path: &str) -> String {
+    path.replacen(PREFIX, SHARED_PREFIX, 1)
+}
+
+/// Fails if the path of a route that could disturb other tests has the shared prefix.
+pub(super) fn reject_prefix(path: &str) -> Result<(), HttpError> {
+    let Some(rest) = after_prefix(path) else { return Ok(()) };
+    let operation = rest.split('/').nth(1).unwrap_or_default();
+    Err(HttpError::forbidden(format!(
+        "'{operation}' is not available on a shared broker, because it could disturb other tests; unset \
+         STREAMKEEPER_URL to start a broker for this test, or set STREAMKEEPER_EXCLUSIVE=1 if nothing else uses this \
+         broker"
+    )))
 }

@@ -18,62 +18,72 @@ const CLIENTS_MAX: usize = 3;
 pub(in crate::http) fn for_group(stats: &GroupStats, rise: Option<LagRise>, image: &MetadataImage) -> Vec<String> {
     let mut warnings = about_topics(stats, image);
     warnings.extend(idle_members(stats));
-    warnings.extend(rise.map(|LagRise { from, to, over }| {
+    if let Some(LagRise { from, to, over }) = rise {
+        let seconds = over.as_secs();
         let no_members_note = if stats.membership.member_count == 0 { ", and the group has no members" } else { "" };
-        format!("Lag keeps rising: from {from:.0} to {to:.0} in the last {} s{no_members_note}.", over.as_secs())
-    }));
+        warnings.push(format!("Lag keeps rising: from {from:.0} to {to:.0} in the last {seconds} s{no_members_note}."));
+    }
     warnings
 }
 
 /// Returns a short form of the most important warning, for the group list.
 pub(in crate::http) fn summary(stats: &GroupStats, rise: Option<LagRise>) -> Option<String> {
     let findings = &stats.findings;
-    let topic =
-        findings.missing_topics.first.first().map(|topic| format!("Topic {} does not exist", display_name(topic)));
-    let idle = findings.idle_members.count;
-    topic
-        .or_else(|| findings.unmatched_regexes.first.first().map(|pattern| format!("No topic matches {pattern}")))
-        .or_else(|| rise.map(|_| "Lag keeps rising".to_owned()))
-        .or_else(|| {
-            (idle > 0).then(|| format!("{} without {}s", pluralize(idle, "idle member"), assignment_unit(stats)))
-        })
+    if let Some(topic) = findings.missing_topics.first.first() {
+        return Some(format!("Topic {} does not exist", display_name(topic)));
+    }
+    if let Some(pattern) = findings.unmatched_regexes.first.first() {
+        return Some(format!("No topic matches {pattern}"));
+    }
+    if rise.is_some() {
+        return Some("Lag keeps rising".to_owned());
+    }
+    match findings.idle_members.count {
+        0 => None,
+        idle => Some(format!("{} without {}s", pluralize(idle, "idle member"), assignment_unit(stats))),
+    }
 }
 
 /// Returns warnings about subscribed topics that do not exist and regexes that match no topic.
 pub(in crate::http) fn about_topics(stats: &GroupStats, image: &MetadataImage) -> Vec<String> {
-    let (topics, patterns) = (&stats.findings.missing_topics, &stats.findings.unmatched_regexes);
-    let missing = topics.first.iter().map(|topic| {
-        format!(
-            "{}.",
-            with_suggestion(
-                format!("Topic {} does not exist", display_name(topic)),
-                nearest_topic(image, topic).as_deref()
-            )
-        )
-    });
-    let more = (topics.count > topics.first.len()).then(|| format!("{} topics are missing in total.", topics.count));
-    let unmatched = patterns.first.iter().map(|pattern| {
-        format!(
+    let mut warnings = Vec::new();
+    let missing = &stats.findings.missing_topics;
+    for topic in &missing.first {
+        let text = format!("Topic {} does not exist", display_name(topic));
+        let text = with_suggestion(text, nearest_topic(image, topic).as_deref());
+        warnings.push(format!("{text}."));
+    }
+    if missing.count > missing.first.len() {
+        warnings.push(format!("{} topics are missing in total.", missing.count));
+    }
+
+    for pattern in &stats.findings.unmatched_regexes.first {
+        warnings.push(format!(
             "No topic matches the regex {pattern}. It must match the entire name of a topic that the member is \
-         authorized to describe."
-        )
-    });
-    missing.chain(more).chain(unmatched).collect()
+             authorized to describe."
+        ));
+    }
+    warnings
 }
 
 /// Returns hints for a group that has no members or does not exist. Each hint names a connected client that requests a
 /// missing topic, because that client may be one of the group's consumers.
 pub(in crate::http) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &MetadataImage) -> Vec<String> {
-    let lookups = lookups.iter().filter(|lookup| lookup.prevents_join());
-    let missing: BTreeSet<_> =
-        lookups.filter_map(|lookup| Some((&lookup.client, lookup.missing(image).next()?))).collect();
-    let hints = missing.into_iter().take(CLIENTS_MAX).map(|((client_id, host), topic)| {
+    let mut missing = BTreeSet::new();
+    for lookup in lookups.iter().filter(|lookup| lookup.prevents_join()) {
+        if let Some(topic) = lookup.missing(image).next() {
+            missing.insert((&lookup.client, topic));
+        }
+    }
+
+    let mut hints = Vec::new();
+    for ((client_id, host), topic) in missing.into_iter().take(CLIENTS_MAX) {
         let host = host.trim_start_matches('/');
         let text = format!("Client {client_id} on {host} requests topic {}, which does not exist", display_name(topic));
         let text = with_suggestion(text, nearest_topic(image, topic).as_deref());
-        format!("{text}. A missing topic can prevent a consumer from joining its group.")
-    });
-    hints.collect()
+        hints.push(format!("{text}. A missing topic can prevent a consumer from joining its group."));
+    }
+    hints
 }
 
 fn idle_members(stats: &GroupStats) -> Option<String> {
@@ -85,8 +95,10 @@ fn idle_members(stats: &GroupStats) -> Option<String> {
         (_, 0) => format!("Members {names} are"),
         (_, more) => format!("Members {names} and {more} more are"),
     };
-    let (unit, assigned_count, member_count) =
-        (assignment_unit(stats), stats.findings.assigned_count, stats.membership.member_count);
+
+    let unit = assignment_unit(stats);
+    let assigned_count = stats.findings.assigned_count;
+    let member_count = stats.membership.member_count;
     let reason = if assigned_count == 0 {
         format!("the group has no {unit}s assigned")
     } else if assigned_count < member_count {

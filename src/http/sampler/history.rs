@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use super::Sample;
+use super::sample::{GroupSample, Sample};
 use crate::metrics::Metrics;
 use crate::types::{GroupId, TopicName};
 
@@ -60,23 +60,22 @@ impl SampleHistory {
         if self.last.is_some_and(|(last, _)| last == step) {
             return;
         }
-        let elapsed = at.saturating_sub(self.last.replace((step, at)).unwrap_or_default().1);
-        let groups = sample.groups.iter().filter_map(|group| Some((group.stats.id.clone(), (group, group.lag()?))));
-        update_all(&mut self.groups, groups, |history, (group, lag)| {
-            history.lag.record(step, lag as f64);
-            let has_changed = history.lag.0.len() > 1;
-            history.rise = has_changed.then(|| LagRise::detect(&history.lag.values(step))).flatten();
-            let lags = group.topics.iter().flat_map(|topic| {
-                topic
-                    .partitions
-                    .iter()
-                    .map(|partition| ((partition.partition, topic.topic.clone()), partition.lag as f64))
-            });
-            update_all(&mut history.partitions, lags, |series, lag| series.record(step, lag));
+        let previous_at = self.last.map_or(Duration::ZERO, |(_, previous_at)| previous_at);
+        let elapsed = at.saturating_sub(previous_at);
+        self.last = Some((step, at));
+
+        let groups = sample.groups.iter().filter_map(|group| {
+            let lag = group.lag()?;
+            Some((group.stats.id.clone(), (group, lag)))
         });
-        update_all(&mut self.topics, sample.topics.iter().map(|(name, topic)| (name.clone(), topic)), |rate, topic| {
-            rate.record(step, topic.partitions.iter().map(|log| log.end as f64).sum(), elapsed);
+        update_all(&mut self.groups, groups, |history, (group, lag)| history.record(step, group, lag));
+
+        let topics = sample.topics.iter().map(|(name, topic)| (name.clone(), topic));
+        update_all(&mut self.topics, topics, |rate, topic| {
+            let end_offset_sum = topic.partitions.iter().map(|log| log.end as f64).sum();
+            rate.record(step, end_offset_sum, elapsed);
         });
+
         update_all(&mut self.server, metrics.snapshot().totals(), |rate, total| rate.record(step, total, elapsed));
     }
 
@@ -92,7 +91,8 @@ impl SampleHistory {
 
     /// The lag of a group in a partition.
     pub(in crate::http) fn partition_lag(&self, group: &str, topic: &TopicName, partition: i32) -> Vec<f64> {
-        self.values(self.groups.get(group).and_then(|history| history.partitions.get(&(partition, topic.clone()))))
+        let Some(history) = self.groups.get(group) else { return Vec::new() };
+        self.values(history.partitions.get(&(partition, topic.clone())))
     }
 
     /// The records written to a topic per second.
@@ -102,7 +102,8 @@ impl SampleHistory {
 
     /// The last value of [`SampleHistory::topic_rate`].
     pub(in crate::http) fn latest_topic_rate(&self, topic: &str) -> Option<f64> {
-        Some(self.topics.get(topic)?.series.0.back()?.1)
+        let (_, rate) = self.topics.get(topic)?.series.0.back()?;
+        Some(*rate)
     }
 
     /// The broker-wide rates, by name.
@@ -111,7 +112,26 @@ impl SampleHistory {
     }
 
     fn values(&self, series: Option<&TimeSeries>) -> Vec<f64> {
-        series.zip(self.last).map(|(series, (step, _))| series.values(step)).unwrap_or_default()
+        match (series, self.last) {
+            (Some(series), Some((last_step, _))) => series.values(last_step),
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl GroupHistory {
+    fn record(&mut self, step: u64, group: &GroupSample, total_lag: i64) {
+        self.lag.record(step, total_lag as f64);
+        let has_changed = self.lag.0.len() > 1;
+        self.rise = if has_changed { LagRise::detect(&self.lag.values(step)) } else { None };
+
+        let mut lags = Vec::new();
+        for topic in &group.topics {
+            for partition in &topic.partitions {
+                lags.push(((partition.partition, topic.topic.clone()), partition.lag as f64));
+            }
+        }
+        update_all(&mut self.partitions, lags, |series, lag| series.record(step, lag));
     }
 }
 
@@ -134,13 +154,21 @@ impl LagRise {
     /// the peak of the first third. This excludes a single burst, and the sawtooth of a consumer that keeps up but
     /// commits rarely.
     fn detect(lags: &[f64]) -> Option<Self> {
-        let third = lags.len().checked_sub(1)?.min(RISE_STEPS) / 3;
-        let window = lags.get(lags.len() - 1 - 3 * third..).filter(|_| third > 0)?;
+        let steps = lags.len().checked_sub(1)?;
+        let third = steps.min(RISE_STEPS) / 3;
+        if third == 0 {
+            return None;
+        }
+        let window = lags.get(steps - 3 * third..)?;
+
+        let rises_in_each_third = window.iter().step_by(third).is_sorted_by(|earlier, later| earlier < later);
         let first_peak = window.get(..=third)?.iter().copied().fold(0.0, f64::max);
-        let keeps_rising = window.iter().step_by(third).is_sorted_by(|earlier, later| earlier < later)
-            && window.get(2 * third..)?.iter().all(|lag| *lag > first_peak);
+        let stays_above_peak = window.get(2 * third..)?.iter().all(|lag| *lag > first_peak);
+        if !rises_in_each_third || !stays_above_peak {
+            return None;
+        }
         let over = STEP * u32::try_from(3 * third).ok()?;
-        keeps_rising.then_some(Self { from: *window.first()?, to: *window.last()?, over })
+        Some(Self { from: *window.first()?, to: *window.last()?, over })
     }
 }
 
@@ -155,8 +183,15 @@ impl TimeSeries {
     }
 
     fn values(&self, last_step: u64) -> Vec<f64> {
-        let change_at = |step| self.0.get(self.0.partition_point(|(since, _)| *since <= step).checked_sub(1)?);
-        (last_step.saturating_sub(STEPS)..=last_step).filter_map(change_at).map(|(_, value)| *value).collect()
+        let first_step = last_step.saturating_sub(STEPS);
+        (first_step..=last_step).filter_map(|step| self.value_at(step)).collect()
+    }
+
+    /// Returns `None` if the series starts after `step`.
+    fn value_at(&self, step: u64) -> Option<f64> {
+        let change_count = self.0.partition_point(|(since, _)| *since <= step);
+        let (_, value) = self.0.get(change_count.checked_sub(1)?)?;
+        Some(*value)
     }
 }
 

@@ -9,9 +9,10 @@ mod history;
 mod sample;
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -84,12 +85,12 @@ impl Sampler {
 
     /// Locks and returns the recent history.
     pub(super) fn history(&self) -> MutexGuard<'_, SampleHistory> {
-        lock(&self.history)
+        self.history.lock()
     }
 
     /// Marks a group as recently viewed.
     pub(super) fn mark_viewed(&self, group: &GroupId) {
-        let mut recently_viewed = lock(&self.recently_viewed);
+        let mut recently_viewed = self.recently_viewed.lock();
         recently_viewed.retain(|other| other != group);
         recently_viewed.push_front(group.clone());
         recently_viewed.truncate(RECENTLY_VIEWED_MAX);
@@ -100,7 +101,7 @@ impl Sampler {
         let Some(running) = running else { return std::future::pending().await };
         let started = Instant::now();
         loop {
-            let recently_viewed = Vec::from(lock(&self.recently_viewed).clone());
+            let recently_viewed = Vec::from(self.recently_viewed.lock().clone());
             let mut pause = PAUSE_MIN;
             let image = if self.is_without_logs { Arc::default() } else { running.handle.image() };
             // If sampling fails, the previous sample remains and its reported age grows.
@@ -108,7 +109,8 @@ impl Sampler {
                 Sample::take(&running.handle, &image, self.latest().as_deref(), &recently_viewed, &self.lookups())
                     .await;
             if let Ok(sample) = result {
-                pause = pause.max(PAUSE_PER_WEIGHT.saturating_mul(sample.weight.try_into().unwrap_or(u32::MAX)));
+                let weight = u32::try_from(sample.weight).unwrap_or(u32::MAX);
+                pause = pause.max(PAUSE_PER_WEIGHT.saturating_mul(weight));
                 in_place(sample.is_large(), || {
                     self.history().record(started.elapsed(), &sample, &running.metrics);
                     self.latest.send_replace(Some(Arc::new(sample)));
@@ -117,8 +119,4 @@ impl Sampler {
             tokio::time::sleep(pause).await;
         }
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -9,9 +9,9 @@ use std::net::{IpAddr, SocketAddr};
 use hyper::StatusCode;
 use hyper::header::{HOST, HeaderMap};
 
-use super::super::hosts::normalize_host;
-use super::super::responses::HttpError;
 use crate::config::Config;
+use crate::http::hosts::normalize_host;
+use crate::http::responses::HttpError;
 use crate::server::KafkaListener;
 
 /// A header sent by the CLI that exempts a request from the `Host` check. Scripts in a browser cannot set headers that
@@ -61,7 +61,8 @@ impl UiAccess {
 
     /// Rejects a request whose `Host` is not an IP address or a known name.
     pub(super) fn check_host(&self, headers: &HeaderMap) -> Result<(), HttpError> {
-        let name = normalize_host(headers.get(HOST).and_then(|host| host.to_str().ok()).unwrap_or_default());
+        let host = headers.get(HOST).and_then(|host| host.to_str().ok());
+        let name = normalize_host(host.unwrap_or_default());
         let is_allowed = name.parse::<IpAddr>().is_ok()
             || name == "localhost"
             || self.allowed_hosts.iter().any(|allowed_host| *allowed_host == name || allowed_host == "*");

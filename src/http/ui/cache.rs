@@ -8,7 +8,7 @@ use hyper::Uri;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use super::super::responses::HttpError;
+use crate::http::responses::HttpError;
 
 /// The minimum time to live. It is shorter than the web UI's poll interval, so a single viewer always gets fresh data.
 const TTL_MIN: Duration = Duration::from_millis(500);

@@ -10,14 +10,21 @@ macro_rules! embedded {
     };
 }
 
-/// Returns the static file at `path`, if there is one.
-pub(super) fn find(path: &str) -> Option<HttpResponse> {
-    let (content_type, text) = match path {
-        "/" | "/index.html" => ("text/html; charset=utf-8", embedded!("index.html")),
-        "/dist/app.css" => ("text/css; charset=utf-8", embedded!("dist/app.css")),
-        "/dist/app.js" => ("text/javascript; charset=utf-8", embedded!("dist/app.js")),
-        "/src/icon.svg" => ("image/svg+xml", embedded!("src/icon.svg")),
-        _ => return None,
-    };
-    Some(with_content_type(content_type, Bytes::from_static(text.as_bytes())))
+pub(in crate::http) const INDEX: File =
+    File { content_type: "text/html; charset=utf-8", text: embedded!("index.html") };
+pub(in crate::http) const STYLES: File =
+    File { content_type: "text/css; charset=utf-8", text: embedded!("dist/app.css") };
+pub(in crate::http) const SCRIPT: File =
+    File { content_type: "text/javascript; charset=utf-8", text: embedded!("dist/app.js") };
+pub(in crate::http) const ICON: File = File { content_type: "image/svg+xml", text: embedded!("src/icon.svg") };
+
+pub(in crate::http) struct File {
+    content_type: &'static str,
+    text: &'static str,
+}
+
+impl File {
+    pub(in crate::http) fn response(&self) -> HttpResponse {
+        with_content_type(self.content_type, Bytes::from_static(self.text.as_bytes()))
+    }
 }

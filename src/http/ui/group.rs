@@ -6,19 +6,40 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::super::query::parse_query;
-use super::super::responses::HttpError;
 use super::groups::GroupRow;
 use super::listing::{ListQuery, Listing};
 pub(crate) use super::streams::StreamsView;
-use super::{WebUi, not_found, to_json};
+use super::to_json;
+use crate::http::call::Call;
 use crate::http::explain::{Explanation, to_explanation, warnings};
+use crate::http::parameters::{Parameter, ParameterValue, invalid};
+use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample, query_stats};
-use crate::runtime::{Handle, Unavailable};
+use crate::runtime::Unavailable;
 use crate::server::lookups;
 use crate::state::coordinator::GroupExplanation;
 use crate::state::coordinator::stats::{GroupDetails, StatsQuery};
 use crate::types::TopicName;
+
+pub(in crate::http) const ID: Parameter<String> =
+    Parameter::new("id").if_missing("missing parameter 'id': the group id");
+pub(in crate::http) const SORT: Parameter<PartitionOrder> = Parameter::new("sort").default("lag");
+
+#[derive(PartialEq, Eq)]
+pub(in crate::http) enum PartitionOrder {
+    Lag,
+    Name,
+}
+
+impl ParameterValue for PartitionOrder {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        match text {
+            "lag" => Ok(Self::Lag),
+            "name" => Ok(Self::Name),
+            _ => Err(invalid(name, text, "lag or name")),
+        }
+    }
+}
 
 /// The detailed view of a group.
 #[derive(Debug, Serialize, Deserialize)]
@@ -48,18 +69,17 @@ pub(crate) struct PartitionRow {
 /// Member indexes by topic and partition.
 type PartitionOwners = BTreeMap<(TopicName, i32), Vec<usize>>;
 
-pub(super) async fn view(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    let [id, search, skip, limit, sort] = parse_query(query, ["id", "q", "skip", "limit", "sort"])?;
-    let id = id.ok_or_else(|| HttpError::bad_request("missing parameter 'id': the group id"))?;
-    let list_query = ListQuery::new(search, skip, limit)?;
-    let is_by_lag = match sort.as_deref() {
-        None | Some("lag") => true,
-        Some("name") => false,
-        Some(other) => return Err(HttpError::bad_request(format!("invalid sort {other:?}: expected lag or name"))),
-    };
+pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let id = call.get(&ID)?;
+    let list_query = ListQuery::of(call)?;
+    let order = call.get(&SORT)?;
+
+    let ui = &call.context.ui;
+    let handle = &call.running()?.handle;
     let mut page = query_stats(handle, StatsQuery::Group(id.as_str().into())).await?;
-    let (mut stats, GroupDetails { explained, streams }) =
-        page.groups.pop().zip(page.details).ok_or_else(|| not_found(format!("group {id} does not exist")))?;
+    let (Some(mut stats), Some(GroupDetails { explained, streams })) = (page.groups.pop(), page.details) else {
+        return Err(HttpError::not_found(format!("group {id} does not exist")));
+    };
     ui.sampler.mark_viewed(&stats.id);
     let mut explanation = to_explanation(handle, &id, &explained).ok_or(Unavailable::Panicked)?;
     let owners = partition_owners(&explained, &explanation);
@@ -69,6 +89,7 @@ pub(super) async fn view(ui: &WebUi, handle: &Handle, query: &str) -> Result<Byt
     lookups::attribute_missing_topics(&mut stats.findings, &ui.sampler.lookups(), &image);
     let rise = ui.sampler.history().lag_rise(&id);
     explanation.warnings = warnings::for_group(&stats, rise, &image);
+
     let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
     let topics = names.into_iter().filter_map(|name| image.topic(name));
@@ -77,7 +98,7 @@ pub(super) async fn view(ui: &WebUi, handle: &Handle, query: &str) -> Result<Byt
 
     let mut rows = partition_rows(&group, owners, &topics);
     rows.retain(|row| list_query.matches(&format!("{}-{}", row.topic, row.partition)));
-    if is_by_lag {
+    if order == PartitionOrder::Lag {
         rows.sort_by_key(|row| Reverse(row.lag));
     }
     let history = ui.sampler.history();
@@ -118,18 +139,27 @@ fn partition_owners(explained: &GroupExplanation, explanation: &Explanation) -> 
 /// Builds the rows, sorted by topic and partition.
 fn partition_rows(
     group: &GroupSample,
-    owners: PartitionOwners,
+    mut owners: PartitionOwners,
     topics: &BTreeMap<TopicName, TopicSample>,
 ) -> Vec<PartitionRow> {
-    let mut by_partition: BTreeMap<_, _> = owners.into_iter().map(|(key, members)| (key, (members, None))).collect();
+    let mut positions = BTreeMap::new();
     for topic in &group.topics {
-        for lag in &topic.partitions {
-            by_partition.entry((topic.topic.clone(), lag.partition)).or_default().1 = Some((lag.offset, lag.lag));
+        for position in &topic.partitions {
+            let key = (topic.topic.clone(), position.partition);
+            // A partition with a committed offset gets a row even if it has no owner.
+            owners.entry(key.clone()).or_default();
+            positions.insert(key, position);
         }
     }
-    let rows = by_partition.into_iter().filter_map(|((topic, partition), (members, position))| {
-        let (end, (offset, lag)) = (topics.get(&topic)?.end(partition)?, position.unzip());
-        Some(PartitionRow { topic, partition, offset, end, lag, members, trail: Vec::new() })
-    });
-    rows.collect()
+
+    let mut rows = Vec::new();
+    for (key, members) in owners {
+        let position = positions.get(&key);
+        let (topic, partition) = key;
+        let Some(end) = topics.get(&topic).and_then(|logs| logs.end(partition)) else { continue };
+        let offset = position.map(|position| position.offset);
+        let lag = position.map(|position| position.lag);
+        rows.push(PartitionRow { topic, partition, offset, end, lag, members, trail: Vec::new() });
+    }
+    rows
 }

@@ -7,11 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::super::query::parse_query;
-use super::super::responses::HttpError;
 use super::listing::{ListQuery, Listing};
-use super::{WebUi, to_json};
+use super::to_json;
+use crate::http::call::Call;
 use crate::http::explain::{pluralize, query_group, to_explanation, warnings};
+use crate::http::parameters::{Parameter, ParameterValue, invalid};
+use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, STEP, Sample, SampleHistory};
 use crate::runtime::Handle;
 use crate::state::coordinator::GroupType;
@@ -22,6 +23,31 @@ use crate::types::{GroupId, TimestampMs, TopicName};
 const EXPLAIN_TIMEOUT: Duration = Duration::from_millis(500);
 /// The number of history steps over which the lag trend is computed.
 const TREND_STEPS: u32 = 12;
+
+pub(in crate::http) const TYPE: Parameter<Option<String>> = Parameter::new("type");
+pub(in crate::http) const SORT: Parameter<GroupOrder> = Parameter::new("sort").default("state");
+
+#[derive(Clone, Copy)]
+pub(in crate::http) enum GroupOrder {
+    State,
+    Name,
+    Lag,
+    Members,
+    Rebalance,
+}
+
+impl ParameterValue for GroupOrder {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        match text {
+            "state" => Ok(Self::State),
+            "name" => Ok(Self::Name),
+            "lag" => Ok(Self::Lag),
+            "members" => Ok(Self::Members),
+            "rebalance" => Ok(Self::Rebalance),
+            _ => Err(invalid(name, text, "state, name, lag, members or rebalance")),
+        }
+    }
+}
 
 /// The group list, with totals over all groups regardless of the search.
 #[derive(Debug, Serialize, Deserialize)]
@@ -72,52 +98,52 @@ pub(crate) struct HighestLag {
     pub(crate) lag: i64,
 }
 
-pub(super) async fn list(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    let [search, skip, limit, group_type, sort] = parse_query(query, ["q", "skip", "limit", "type", "sort"])?;
-    let list_query = ListQuery::new(search, skip, limit)?;
+pub(in crate::http) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let list_query = ListQuery::of(call)?;
+    let group_type = call.get(&TYPE)?;
+    let ui = &call.context.ui;
+    let handle = &call.running()?.handle;
     let sample = ui.sample().await?;
-    let is_match = |group: &&GroupSample| {
-        group_type.as_ref().is_none_or(|name| name == group.stats.label.group_type().name())
-            && (list_query.matches(&group.stats.id)
-                || group.topics.iter().any(|topic| list_query.matches(&topic.topic)))
-    };
+
     let mut list = {
         let history = ui.sampler.history();
         let wall = handle.wall();
-        let matching = sorted(sample.groups.iter().filter(is_match).collect(), sort.as_deref(), &history)?;
+        let mut matching: Vec<_> =
+            sample.groups.iter().filter(|group| is_match(group, group_type.as_deref(), &list_query)).collect();
+        sort(&mut matching, call.get(&SORT)?, &history);
         let rows = list_query.paginate(matching, |group| GroupRow::of(group, &history, wall));
         with_totals(rows, &sample, &history, handle)
     };
-    list.lag = list.lag.filter(|_| !ui.sampler.is_without_logs);
+    if ui.sampler.is_without_logs {
+        list.lag = None;
+    }
     let _ = tokio::time::timeout(EXPLAIN_TIMEOUT, explain_unstable_groups(&mut list.groups.rows, handle)).await;
     to_json(&list)
 }
 
-fn sorted<'a>(
-    mut groups: Vec<&'a GroupSample>,
-    sort_order: Option<&str>,
-    history: &SampleHistory,
-) -> Result<Vec<&'a GroupSample>, HttpError> {
-    match sort_order.unwrap_or("state") {
-        // Ties are not broken by lag, or rows would keep moving under the mouse pointer.
-        "state" => groups.sort_by_cached_key(|group| {
-            (
-                group.stats.health.not_ready.is_none(),
-                !needs_attention(group, history),
-                group.stats.membership.member_count == 0,
-            )
-        }),
-        "name" => {}
-        "lag" => groups.sort_by_cached_key(|group| Reverse(group.lag())),
-        "members" => groups.sort_by_key(|group| Reverse(group.stats.membership.member_count)),
-        "rebalance" => groups.sort_by_key(|group| Reverse(group.stats.membership.assigned_at)),
-        other => {
-            return Err(HttpError::bad_request(format!(
-                "invalid sort {other:?}: expected state, name, lag, members or rebalance"
-            )));
-        }
+/// Whether a group has the requested type, and the search text is in its id or in the name of one of its topics.
+fn is_match(group: &GroupSample, group_type: Option<&str>, list_query: &ListQuery) -> bool {
+    if group_type.is_some_and(|name| name != group.stats.label.group_type().name()) {
+        return false;
     }
-    Ok(groups)
+    list_query.matches(&group.stats.id) || group.topics.iter().any(|topic| list_query.matches(&topic.topic))
+}
+
+/// Sorts groups that are in the order of their ids.
+fn sort(groups: &mut [&GroupSample], order: GroupOrder, history: &SampleHistory) {
+    match order {
+        // Ties are not broken by lag, or rows would keep moving under the mouse pointer.
+        GroupOrder::State => groups.sort_by_cached_key(|group| {
+            let is_ready = group.stats.health.not_ready.is_none();
+            let is_healthy = !needs_attention(group, history);
+            let is_empty = group.stats.membership.member_count == 0;
+            (is_ready, is_healthy, is_empty)
+        }),
+        GroupOrder::Name => {}
+        GroupOrder::Lag => groups.sort_by_cached_key(|group| Reverse(group.lag())),
+        GroupOrder::Members => groups.sort_by_key(|group| Reverse(group.stats.membership.member_count)),
+        GroupOrder::Rebalance => groups.sort_by_key(|group| Reverse(group.stats.membership.assigned_at)),
+    }
 }
 
 fn with_totals(groups: Listing<GroupRow>, sample: &Sample, history: &SampleHistory, handle: &Handle) -> GroupList {
@@ -142,8 +168,8 @@ fn with_totals(groups: Listing<GroupRow>, sample: &Sample, history: &SampleHisto
 async fn explain_unstable_groups(rows: &mut [GroupRow], handle: &Handle) {
     for row in rows.iter_mut().filter(|row| row.unstable_ms.is_some()) {
         let Ok(explained) = query_group(handle, &row.id).await else { return };
-        if let Some(explanation) =
-            to_explanation(handle, &row.id, &explained).filter(|current| current.state == row.state)
+        if let Some(explanation) = to_explanation(handle, &row.id, &explained)
+            && explanation.state == row.state
         {
             row.why = explanation.waits.first().map_or(explanation.why, |wait| format!("Waiting for {wait}"));
         }
@@ -201,7 +227,8 @@ fn restoring_count(group: &GroupSample) -> usize {
 }
 
 fn needs_attention(group: &GroupSample, history: &SampleHistory) -> bool {
-    let (stats, health) = (&group.stats, &group.stats.health);
+    let stats = &group.stats;
+    let health = &stats.health;
     stats.label.is_unstable()
         || health.has_rejected_join
         || health.stale_member_count > 0
@@ -211,7 +238,8 @@ fn needs_attention(group: &GroupSample, history: &SampleHistory) -> bool {
 
 fn highest_lag(group: &GroupSample) -> Option<HighestLag> {
     let topic = group.most_lagging_topic().filter(|topic| topic.lag > 0)?;
-    let (partition, lag) = (topic.most_lagging.partition, topic.most_lagging.lag);
+    let partition = topic.most_lagging.partition;
+    let lag = topic.most_lagging.lag;
     Some(HighestLag { group: group.stats.id.clone(), topic: topic.topic.clone(), partition, lag })
 }
 

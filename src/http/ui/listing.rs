@@ -2,12 +2,16 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::super::query::parse_number;
-use super::super::responses::HttpError;
+use crate::http::call::Call;
+use crate::http::parameters::Parameter;
+use crate::http::responses::HttpError;
 
-/// The default and maximum page size.
-const ROWS_DEFAULT: usize = 50;
+/// The maximum page size.
 pub(crate) const ROWS_MAX: usize = 100_000;
+
+pub(in crate::http) const SEARCH: Parameter<String> = Parameter::new("q").default("");
+pub(in crate::http) const SKIP: Parameter<usize> = Parameter::new("skip").default("0");
+pub(in crate::http) const LIMIT: Parameter<usize> = Parameter::new("limit").default("50");
 
 /// One page of a list.
 #[derive(Debug, Serialize, Deserialize)]
@@ -27,14 +31,18 @@ pub(super) struct ListQuery {
 }
 
 impl ListQuery {
-    /// Parses the parameters `q`, `skip` and `limit`.
-    pub(super) fn new(search: Option<String>, skip: Option<String>, limit: Option<String>) -> Result<Self, HttpError> {
-        let limit = limit.map_or(Ok(ROWS_DEFAULT), |text| parse_number("limit", &text))?;
+    /// Reads the parameters [`SEARCH`], [`SKIP`] and [`LIMIT`].
+    pub(super) fn of(call: &Call<'_>) -> Result<Self, HttpError> {
+        let limit = call.get(&LIMIT)?;
         if !(1..=ROWS_MAX).contains(&limit) {
             return Err(HttpError::bad_request(format!("invalid limit {limit}: must be between 1 and {ROWS_MAX}")));
         }
-        let skip = skip.map_or(Ok(0), |text| parse_number("skip", &text))?;
-        Ok(Self { search: search.unwrap_or_default().trim().to_lowercase(), skip, limit })
+        Ok(Self { search: call.get(&SEARCH)?.trim().to_lowercase(), skip: call.get(&SKIP)?, limit })
+    }
+
+    /// The first page of another list, with the same page size and no search.
+    pub(super) fn first_page(&self) -> Self {
+        Self { search: String::new(), skip: 0, limit: self.limit }
     }
 
     /// Whether `name` contains the search text, ignoring case.
@@ -45,7 +53,8 @@ impl ListQuery {
     /// Returns the requested page of `items`, or the last page if `skip` is past the end.
     pub(super) fn paginate<T, R>(&self, items: Vec<T>, to_row: impl FnMut(T) -> R) -> Listing<R> {
         let total = items.len();
-        let skip = if self.skip < total { self.skip } else { total.saturating_sub(1) / self.limit * self.limit };
+        let last_page_start = total.saturating_sub(1) / self.limit * self.limit;
+        let skip = if self.skip < total { self.skip } else { last_page_start };
         Listing { total, skip, rows: items.into_iter().skip(skip).take(self.limit).map(to_row).collect() }
     }
 }

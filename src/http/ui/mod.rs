@@ -3,29 +3,28 @@
 
 mod access;
 mod cache;
-mod files;
+pub(super) mod files;
 pub(crate) mod group;
 pub(crate) mod groups;
 pub(crate) mod listing;
-mod records;
-mod server;
+pub(super) mod records;
+pub(super) mod server;
 mod streams;
-mod subjects;
-mod topics;
+pub(super) mod subjects;
+pub(super) mod topics;
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hyper::header::{CONNECTION, HeaderMap, HeaderValue};
-use hyper::{StatusCode, Uri};
+use hyper::StatusCode;
 use serde::Serialize;
-use serde_json::json;
 
+use super::call::{Call, Handler};
 use super::record_reads::with_send_timeout;
-use super::responses::{HttpError, HttpResponse, with_content_type};
+use super::responses::{HttpError, HttpResult, with_content_type};
 use super::sampler::{Sample, Sampler};
-use super::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY, HttpContext};
+use super::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY};
 use crate::runtime::Unavailable;
 use crate::server::{ConnectionRegistry, Running, ServerState};
 pub(crate) use access::{TOOL_HEADER, UiAccess};
@@ -35,7 +34,19 @@ use cache::ViewCache;
 const VIEW_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a read of records may take, including its wait for the searches of other users.
 const RECORDS_TIMEOUT: Duration = Duration::from_mins(1);
-const RECORD_ROUTES: [&str; 3] = ["/api/browse", "/api/record", "/api/records"];
+
+/// What a route of the web UI shows. Each rule adds to the checks of the one before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum UiRule {
+    /// A static file, which is served in every state of the server.
+    File,
+    /// Groups, which needs a running broker or gateway.
+    Groups,
+    /// Data that a gateway does not have.
+    Broker,
+    /// Records, which may be hidden.
+    Records,
+}
 
 /// The state behind the web UI's views.
 pub(crate) struct WebUi {
@@ -57,7 +68,10 @@ impl WebUi {
 
     /// Fails if records may not be shown over HTTP.
     pub(super) fn check_records_access(&self) -> Result<(), HttpError> {
-        self.access.records_hidden_reason.map_or(Ok(()), |reason| Err(HttpError::new(StatusCode::FORBIDDEN, reason)))
+        match self.access.records_hidden_reason {
+            Some(reason) => Err(HttpError::forbidden(reason)),
+            None => Ok(()),
+        }
     }
 
     async fn sample(&self) -> Result<Arc<Sample>, Unavailable> {
@@ -65,89 +79,51 @@ impl WebUi {
     }
 }
 
-/// Handles a GET request. Returns `None` if the path does not belong to the web UI.
-pub(super) async fn handle(
-    context: &HttpContext,
-    uri: &Uri,
-    headers: &HeaderMap,
-    state: &ServerState,
-) -> Option<HttpResponse> {
-    let file = files::find(uri.path());
-    if file.is_none() && !uri.path().starts_with("/api/") {
-        return None;
+/// Checks a request of the web UI, and runs its handler with a timeout.
+pub(super) async fn serve(mut call: Call<'_>, rule: UiRule, handler: Handler) -> HttpResult {
+    let ui = &call.context.ui;
+    ui.access.check_host(&call.head.headers)?;
+    if rule == UiRule::File {
+        return handler.run(&call).await;
     }
-    let has_records = RECORD_ROUTES.contains(&uri.path());
-    let timeout = if has_records { RECORDS_TIMEOUT } else { VIEW_TIMEOUT };
-    let response = match (context.ui.access.check_host(headers), file) {
-        (Err(error), _) => error.into_response(),
-        (Ok(()), Some(file)) => file,
-        (Ok(()), None) => match tokio::time::timeout(timeout, view(context, uri, state)).await {
-            Ok(view) => view.map_or_else(HttpError::into_response, |json| with_content_type("application/json", json)),
-            Err(_) => unavailable("timed out: the server is overloaded or waiting for its disk").into_response(),
-        },
-    };
-    Some(closing(if has_records { with_send_timeout(response) } else { response }))
+
+    call.pin_runtime(running(call.state())?);
+    if rule != UiRule::Groups && ui.sampler.is_without_logs {
+        return Err(HttpError::not_found(GATEWAY_HAS_NO_RECORDS));
+    }
+    if rule != UiRule::Records {
+        return run_within(VIEW_TIMEOUT, handler, &call).await;
+    }
+
+    ui.check_records_access()?;
+    let result = run_within(RECORDS_TIMEOUT, handler, &call).await;
+    Ok(with_send_timeout(result.unwrap_or_else(HttpError::into_response)))
 }
 
-/// Closes the connection after the response. Keep-alive connections from open browser tabs could use up the connection
-/// limit and lock out scrapes and health checks.
-pub(super) fn closing(mut response: HttpResponse) -> HttpResponse {
-    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-    response
-}
-
-async fn view(context: &HttpContext, uri: &Uri, state: &ServerState) -> Result<Bytes, HttpError> {
+fn running(state: ServerState) -> Result<Running, HttpError> {
     if let Some(failure) = state.failure() {
-        return Err(unavailable(format!("the server has failed: {failure}")));
+        return Err(HttpError::unavailable(format!("the server has failed: {failure}")));
     }
-    let message =
-        if matches!(state, ServerState::Standby(_)) { GATEWAY_ON_STANDBY } else { "the server is loading its data" };
-    let running = state.running().ok_or_else(|| unavailable(message))?;
-    let (Running { handle, .. }, ui) = (running, &context.ui);
-    let query = uri.query().unwrap_or_default();
-    match uri.path() {
-        "/api/features" => to_json(&json!({
-            "has_registry": !ui.sampler.is_without_logs && handle.config().schema_registry_listen.is_some(),
-            "has_actions": context.control.is_some() && ui.check_records_access().is_ok(),
-        })),
-        "/api/groups" => ui.cache.get_or_build(uri, groups::list(ui, handle, query)).await,
-        "/api/group" => ui.cache.get_or_build(uri, group::view(ui, handle, query)).await,
-        "/api/topics" | "/api/topic" | "/api/browse" | "/api/record" | "/api/records" | "/api/subjects"
-        | "/api/subject" | "/api/schema" | "/api/server"
-            if ui.sampler.is_without_logs =>
-        {
-            Err(not_found(GATEWAY_HAS_NO_RECORDS))
+    match state {
+        ServerState::Running(running) => Ok(running),
+        ServerState::Standby(_) => Err(HttpError::unavailable(GATEWAY_ON_STANDBY)),
+        ServerState::Loading | ServerState::ReloadFailed(_) => {
+            Err(HttpError::unavailable("the server is loading its data"))
         }
-        "/api/topics" => ui.cache.get_or_build(uri, topics::list(ui, query)).await,
-        "/api/topic" => ui.cache.get_or_build(uri, topics::view(ui, handle, query)).await,
-        "/api/browse" => records::browse(context, handle, query).await,
-        "/api/record" => records::one(context, handle, query).await,
-        "/api/records" => records::newest(context, handle, query).await,
-        "/api/subjects" => ui.cache.get_or_build(uri, async { subjects::list(ui, handle, query) }).await,
-        "/api/subject" => ui.cache.get_or_build(uri, async { subjects::view(ui, handle, query) }).await,
-        "/api/schema" => subjects::schema(ui, handle, query),
-        // Bypass the cache, whose lock may be held by a view that is waiting for the runtime. Users need this view to
-        // diagnose such stalls.
-        "/api/server" => server::view(ui, running),
-        _ => Err(not_found(
-            "not found; the routes under /api/ are groups, group, topics, topic, browse, record, records, subjects, \
-             subject, schema, server and features",
-        )),
     }
 }
 
-impl From<Unavailable> for HttpError {
-    fn from(error: Unavailable) -> Self {
-        unavailable(error.to_string())
+async fn run_within(timeout: Duration, handler: Handler, call: &Call<'_>) -> HttpResult {
+    match tokio::time::timeout(timeout, handler.run(call)).await {
+        Ok(result) => result,
+        Err(_) => Err(HttpError::unavailable("timed out: the server is overloaded or waiting for its disk")),
     }
 }
 
-fn unavailable(message: impl Into<String>) -> HttpError {
-    HttpError::new(StatusCode::SERVICE_UNAVAILABLE, message)
-}
-
-fn not_found(message: impl Into<String>) -> HttpError {
-    HttpError::new(StatusCode::NOT_FOUND, message)
+/// Responds with the cached view for the request's URL, or else with the JSON that `build` returns.
+pub(super) async fn cached(call: &Call<'_>, build: impl Future<Output = Result<Bytes, HttpError>>) -> HttpResult {
+    let json = call.context.ui.cache.get_or_build(&call.head.uri, build).await?;
+    Ok(with_content_type("application/json", json))
 }
 
 fn to_json(view: &impl Serialize) -> Result<Bytes, HttpError> {

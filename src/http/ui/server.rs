@@ -1,21 +1,31 @@
-//! `/api/server`: statistics on the journal, disk, checkpoints, requests and errors.
+//! `/api/features` and `/api/server`: what the server offers, and statistics on the journal, disk, checkpoints, requests
+//! and errors.
 
-use bytes::Bytes;
 use serde_json::json;
 
-use super::super::responses::HttpError;
-use super::{WebUi, to_json};
+use crate::http::call::Call;
+use crate::http::responses::{HttpResult, ok};
 use crate::server::Running;
 
-pub(super) fn view(ui: &WebUi, running: &Running) -> Result<Bytes, HttpError> {
-    let Running { handle, metrics, .. } = running;
-    let (image, rates) = (handle.image(), ui.sampler.history().server_rates());
-    to_json(&json!({
+pub(in crate::http) fn features(call: &Call<'_>) -> HttpResult {
+    let ui = &call.context.ui;
+    let handle = &call.running()?.handle;
+    Ok(ok(&json!({
+        "has_registry": !ui.sampler.is_without_logs && handle.config().schema_registry_listen.is_some(),
+        "has_actions": call.context.control.is_some() && ui.check_records_access().is_ok(),
+    })))
+}
+
+pub(in crate::http) fn view(call: &Call<'_>) -> HttpResult {
+    let Running { handle, metrics, .. } = call.running()?;
+    let image = handle.image();
+    let rates = call.context.ui.sampler.history().server_rates();
+    Ok(ok(&json!({
         "version": env!("CARGO_PKG_VERSION"),
         "cluster_id": image.cluster_id.to_string(),
         "node_id": image.node_id,
         "shortage": handle.low_disk_space().map(|low| low.to_string()),
         "figures": metrics.snapshot(),
         "rates": rates,
-    }))
+    })))
 }

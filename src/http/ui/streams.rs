@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::runtime::Handle;
-use crate::state::coordinator::streams::records::{self, StreamsGroupTopologyDescriptionValue, TopicInfo};
+use crate::state::coordinator::streams::records::{StreamsGroupTopologyDescriptionValue, TopicInfo};
 use crate::state::coordinator::streams::stats::{Health, Role, StreamsDetails, StreamsMemberDetails};
 use crate::state::coordinator::streams::tasks::SubtopologyId;
 use crate::types::{InstanceId, MemberId, ProcessId, TopicName};
@@ -70,35 +70,24 @@ struct Member {
 impl StreamsView {
     pub(super) fn of(details: StreamsDetails, health: &Health, handle: &Handle) -> Self {
         let mut replicas = task_replicas(&details.members, health);
-        let names = |topics: Vec<TopicInfo>| topics.into_iter().map(|topic| topic.name).collect();
-        let subtopology = |stored: records::Subtopology| Subtopology {
-            task_count: details.task_counts.get(&stored.subtopology_id).copied(),
-            copies: replicas.remove(&stored.subtopology_id).unwrap_or_default(),
-            sources: stored.sources().cloned().collect(),
-            repartition_sources: names(stored.repartition_source_topics),
-            repartition_sinks: stored.repartition_sink_topics,
-            changelogs: names(stored.state_changelog_topics),
-            id: stored.subtopology_id,
-        };
-        let mut subtopologies: Vec<Subtopology> = details.subtopologies.into_iter().map(subtopology).collect();
+        let mut subtopologies = Vec::new();
+        for stored in details.subtopologies {
+            subtopologies.push(Subtopology {
+                task_count: details.task_counts.get(&stored.subtopology_id).copied(),
+                copies: replicas.remove(&stored.subtopology_id).unwrap_or_default(),
+                sources: stored.sources().cloned().collect(),
+                repartition_sources: names(stored.repartition_source_topics),
+                repartition_sinks: stored.repartition_sink_topics,
+                changelogs: names(stored.state_changelog_topics),
+                id: stored.subtopology_id,
+            });
+        }
         // Ids are usually numbers, so sort by length first to put 10 after 9.
         subtopologies.sort_by_key(|subtopology| (subtopology.id.len(), SubtopologyId::clone(&subtopology.id)));
 
         let image = handle.image();
-        let required_topics = subtopologies
-            .iter()
-            .flat_map(|subtopology| [&subtopology.sources, &subtopology.repartition_sources, &subtopology.changelogs]);
-        let nodes = details.description.iter().flat_map(|description| {
-            let global = description.global_stores.iter().map(|store| &store.source);
-            description.subtopologies.iter().flat_map(|subtopology| &subtopology.nodes).chain(global)
-        });
-        let described_topics =
-            nodes.flat_map(|node| node.source_topics.iter().chain(&node.sink_topic)).map(String::as_str);
-        let topics = required_topics
-            .flatten()
-            .map(TopicName::as_str)
-            .chain(described_topics)
-            .filter_map(|name| image.topic(name));
+        let topic_names = topic_names(&subtopologies, details.description.as_ref());
+        let topics = topic_names.into_iter().filter_map(|name| image.topic(name));
         let members = details.members.into_iter().map(|StreamsMemberDetails { id, metadata, .. }| Member {
             id,
             process_id: metadata.process_id,
@@ -118,6 +107,32 @@ impl StreamsView {
     }
 }
 
+fn names(topics: Vec<TopicInfo>) -> Vec<TopicName> {
+    topics.into_iter().map(|topic| topic.name).collect()
+}
+
+/// The topics that the subtopologies require, and those that the description names.
+fn topic_names<'a>(
+    subtopologies: &'a [Subtopology],
+    description: Option<&'a StreamsGroupTopologyDescriptionValue>,
+) -> Vec<&'a str> {
+    let mut names = Vec::new();
+    for subtopology in subtopologies {
+        for topics in [&subtopology.sources, &subtopology.repartition_sources, &subtopology.changelogs] {
+            names.extend(topics.iter().map(TopicName::as_str));
+        }
+    }
+
+    let Some(description) = description else { return names };
+    let nodes = description.subtopologies.iter().flat_map(|subtopology| &subtopology.nodes);
+    let global_sources = description.global_stores.iter().map(|store| &store.source);
+    for node in nodes.chain(global_sources) {
+        names.extend(node.source_topics.iter().map(String::as_str));
+        names.extend(node.sink_topic.as_deref());
+    }
+    names
+}
+
 fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<SubtopologyId, Vec<TaskReplica>> {
     let restores = health.restores.iter().map(|progress| {
         let key = (&progress.process_id, &progress.subtopology, progress.partition, progress.role);
@@ -135,7 +150,8 @@ fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<
             for (phase, tasks) in [("assigned", assigned), ("revoking", revoking), ("pending", &pending)] {
                 for (subtopology, partition) in tasks.iter() {
                     let restore = restores.get(&(&metadata.process_id, subtopology, partition, role)).copied();
-                    let (role, phase) = (role.name().to_owned(), phase.to_owned());
+                    let role = role.name().to_owned();
+                    let phase = phase.to_owned();
                     let replicas = by_subtopology.entry(SubtopologyId::clone(subtopology)).or_default();
                     replicas.push(TaskReplica { partition, member, role, phase, restore });
                 }

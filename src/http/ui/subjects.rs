@@ -6,10 +6,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use super::super::query::{parse_number, parse_query, required};
-use super::super::responses::HttpError;
 use super::listing::ListQuery;
-use super::{WebUi, not_found, to_json};
+use super::{WebUi, to_json};
+use crate::http::call::Call;
+use crate::http::parameters::Parameter;
+use crate::http::responses::{HttpError, HttpResult, ok};
 use crate::runtime::Handle;
 use crate::schema::wire::SchemaKey;
 use crate::state::registry::{CompatibilityLevel, Deleted, RegistryImage};
@@ -17,26 +18,35 @@ use crate::state::registry::{CompatibilityLevel, Deleted, RegistryImage};
 /// Maximum number of subject versions listed as using a schema, and as referring to it.
 const USAGES_MAX: usize = 50;
 
+pub(in crate::http) const NAME: Parameter<String> = Parameter::new("name");
+pub(in crate::http) const SCHEMA_ID: Parameter<i32> = Parameter::new("id");
+
 /// Schemas describe records, so the access rules for records apply.
 fn registry(ui: &WebUi, handle: &Handle) -> Result<Arc<RegistryImage>, HttpError> {
     if handle.config().schema_registry_listen.is_none() {
-        return Err(not_found("the schema registry is off; start the server with --schema-registry HOST:PORT"));
+        return Err(HttpError::not_found(
+            "the schema registry is off; start the server with --schema-registry HOST:PORT",
+        ));
     }
     ui.check_records_access()?;
     Ok(handle.registry())
 }
 
-pub(super) fn list(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    let [search, skip, limit] = parse_query(query, ["q", "skip", "limit"])?;
-    let (list_query, image) = (ListQuery::new(search, skip, limit)?, registry(ui, handle)?);
+pub(in crate::http) fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let list_query = ListQuery::of(call)?;
+    let handle = &call.running()?.handle;
+    let image = registry(&call.context.ui, handle)?;
     let matching = image.subjects("", Deleted::Included).filter(|name| list_query.matches(name)).collect();
     to_json(&json!({ "subjects": list_query.paginate(matching, |name| summary(&image, handle, name)) }))
 }
 
-pub(super) fn view(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    let [name] = parse_query(query, ["name"])?;
-    let (name, image) = (required("name", name)?, registry(ui, handle)?);
-    let summary = summary(&image, handle, &name).ok_or_else(|| not_found(format!("subject {name} does not exist")))?;
+pub(in crate::http) fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let name = call.get(&NAME)?;
+    let handle = &call.running()?.handle;
+    let image = registry(&call.context.ui, handle)?;
+
+    let summary =
+        summary(&image, handle, &name).ok_or_else(|| HttpError::not_found(format!("subject {name} does not exist")))?;
     let topic = name.strip_suffix("-value").or_else(|| name.strip_suffix("-key"));
     let versions = image.versions(&name, Deleted::Included).rev();
     let versions =
@@ -50,14 +60,17 @@ pub(super) fn view(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, Ht
     }))
 }
 
-pub(super) fn schema(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    let [id] = parse_query(query, ["id"])?;
-    let (id, image) = (parse_number("id", &required("id", id)?)?, registry(ui, handle)?);
-    let (_, value) = image.schema(SchemaKey::Id(id)).map_err(|_| not_found(format!("schema {id} does not exist")))?;
+pub(in crate::http) fn schema(call: &Call<'_>) -> HttpResult {
+    let id = call.get(&SCHEMA_ID)?;
+    let image = registry(&call.context.ui, &call.running()?.handle)?;
+
+    let Ok((_, value)) = image.schema(SchemaKey::Id(id)) else {
+        return Err(HttpError::not_found(format!("schema {id} does not exist")));
+    };
     let usages = |id| image.usages(id, Deleted::Included);
     let referrers = usages(id).flat_map(|(subject, version)| image.referrers(subject, version, Deleted::Included));
     let row = |(subject, version)| json!({ "subject": subject, "version": version });
-    to_json(&json!({
+    Ok(ok(&json!({
         "id": id,
         "guid": image.guid(id).map(|guid| guid.to_string()),
         "type": value.schema_type,
@@ -65,11 +78,7 @@ pub(super) fn schema(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, 
         "references": value.references,
         "used_by": usages(id).take(USAGES_MAX).map(row).collect::<Vec<_>>(),
         "referenced_by": referrers.flat_map(usages).take(USAGES_MAX).map(row).collect::<Vec<_>>(),
-    }))
-}
-
-pub(super) fn exists(image: &RegistryImage, name: &str) -> bool {
-    image.versions(name, Deleted::Included).next().is_some()
+    })))
 }
 
 /// Describes a subject by its latest version. Returns `None` if the subject does not exist.

@@ -6,33 +6,52 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use super::super::query::parse_query;
-use super::super::responses::HttpError;
 use super::listing::ListQuery;
-use super::{WebUi, not_found, to_json};
+use super::to_json;
 use crate::config::{TOPIC_KEYS, TopicConfig};
+use crate::http::call::Call;
+use crate::http::parameters::{Parameter, ParameterValue, invalid};
+use crate::http::responses::HttpError;
 use crate::http::sampler::{SampleHistory, TopicSample};
-use crate::runtime::Handle;
-use crate::types::TopicName;
+use crate::types::{TopicImage, TopicName};
+
+pub(in crate::http) const SORT: Parameter<TopicOrder> = Parameter::new("sort").default("name");
+pub(in crate::http) const NAME: Parameter<String> =
+    Parameter::new("name").if_missing("missing parameter 'name': the topic name");
+
+pub(in crate::http) enum TopicOrder {
+    Name,
+    Size,
+    Rate,
+}
+
+impl ParameterValue for TopicOrder {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        match text {
+            "name" => Ok(Self::Name),
+            "size" => Ok(Self::Size),
+            "rate" => Ok(Self::Rate),
+            _ => Err(invalid(name, text, "name, size or rate")),
+        }
+    }
+}
 
 /// Lists all topics, from the newest sample.
-pub(super) async fn list(ui: &WebUi, query: &str) -> Result<Bytes, HttpError> {
-    let [search, skip, limit, sort] = parse_query(query, ["q", "skip", "limit", "sort"])?;
-    let list_query = ListQuery::new(search, skip, limit)?;
+pub(in crate::http) async fn list(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let list_query = ListQuery::of(call)?;
+    let ui = &call.context.ui;
     let sample = ui.sample().await?;
     let history = ui.sampler.history();
     let mut matching: Vec<_> = sample.topics.iter().filter(|(name, _)| list_query.matches(name)).collect();
-    match sort.as_deref().unwrap_or("name") {
-        "name" => {}
-        "size" => matching.sort_by_cached_key(|(_, topic)| Reverse(topic.bytes())),
+    match call.get(&SORT)? {
+        TopicOrder::Name => {}
+        TopicOrder::Size => matching.sort_by_cached_key(|(_, topic)| Reverse(topic.bytes())),
         // Non-negative floats sort in the same order as their bit patterns.
-        "rate" => {
+        TopicOrder::Rate => {
             matching.sort_by_cached_key(|(name, _)| Reverse(history.latest_topic_rate(name).map(f64::to_bits)));
         }
-        other => {
-            return Err(HttpError::bad_request(format!("invalid sort {other:?}: expected name, size or rate")));
-        }
     }
+
     let mut group_counts = BTreeMap::<&TopicName, usize>::new();
     for lag in sample.groups.iter().flat_map(|group| &group.topics) {
         *group_counts.entry(&lag.topic).or_default() += 1;
@@ -42,38 +61,52 @@ pub(super) async fn list(ui: &WebUi, query: &str) -> Result<Bytes, HttpError> {
 }
 
 /// Returns the current state of one topic. The groups that consume it come from the newest sample.
-pub(super) async fn view(ui: &WebUi, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    let [name, skip, limit] = parse_query(query, ["name", "skip", "limit"])?;
-    let name = name.ok_or_else(|| HttpError::bad_request("missing parameter 'name': the topic name"))?;
-    let (list_query, first_page) = (ListQuery::new(None, skip, limit.clone())?, ListQuery::new(None, None, limit)?);
-    let (sample, image) = (ui.sample().await?, handle.image());
-    let topic = image.topic(&name).ok_or_else(|| not_found(format!("topic {name} does not exist")))?;
+pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
+    let name = call.get(&NAME)?;
+    let list_query = ListQuery::of(call)?;
+    let first_page = list_query.first_page();
+
+    let ui = &call.context.ui;
+    let handle = &call.running()?.handle;
+    let sample = ui.sample().await?;
+    let image = handle.image();
+    let topic = image.topic(&name).ok_or_else(|| HttpError::not_found(format!("topic {name} does not exist")))?;
     let logs = TopicSample::of(handle.logs(), topic);
-    let groups = sample
-        .groups
-        .iter()
-        .filter_map(|group| group.topics.iter().find(|lag| lag.topic == topic.name).map(|lag| (&group.stats, lag.lag)));
-    let mut group_lags: Vec<_> = groups.collect();
+
+    let mut group_lags = Vec::new();
+    for group in &sample.groups {
+        if let Some(topic_lag) = group.topics.iter().find(|lag| lag.topic == topic.name) {
+            group_lags.push((&group.stats, topic_lag.lag));
+        }
+    }
     group_lags.sort_by_key(|(_, lag)| Reverse(*lag));
+
     let config = TopicConfig::from_metadata(handle.config(), &image, topic);
-    let configs = TOPIC_KEYS.iter().filter_map(|key| {
-        let is_overridden = topic.configs.contains_key(key.name);
-        let row = || json!({ "name": key.name, "value": config.text(key.name), "is_own": is_overridden });
-        (is_overridden || !key.is_internal).then(row)
-    });
     let summary = summary(&topic.name, &logs, group_lags.len(), &ui.sampler.history());
     to_json(&json!({
         "summary": summary,
         "id": topic.id.to_string(),
         "now_ms": handle.wall().0,
         "partitions": list_query.paginate(logs.partitions, |log| log),
-        "configs": configs.collect::<Vec<_>>(),
+        "configs": config_rows(topic, &config),
         "readers": first_page.paginate(group_lags, |(stats, lag)| {
             json!({ "id": stats.id, "state": stats.label.state_name(), "lag": lag })
         }),
         "writers": first_page.paginate(ui.connections.producers.of(topic.id), |producer| producer),
         "no_records": ui.access.records_hidden_reason,
     }))
+}
+
+/// Lists a topic's settings. Internal ones are listed only if the topic overrides them.
+fn config_rows(topic: &TopicImage, config: &TopicConfig) -> Vec<Value> {
+    let mut rows = Vec::new();
+    for key in TOPIC_KEYS {
+        let is_overridden = topic.configs.contains_key(key.name);
+        if is_overridden || !key.is_internal {
+            rows.push(json!({ "name": key.name, "value": config.text(key.name), "is_own": is_overridden }));
+        }
+    }
+    rows
 }
 
 fn summary(name: &TopicName, topic: &TopicSample, group_count: usize, history: &SampleHistory) -> Value {

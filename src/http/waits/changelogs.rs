@@ -3,7 +3,7 @@
 //!
 //! The name alone is not enough, because any consumer may read a topic that is named like a changelog.
 
-use crate::protocol::batch::{BatchHeader, FieldKind, RecordStream};
+use crate::protocol::batch::{self, BatchHeader, FieldKind, RecordStream};
 use crate::server::blocking::in_place;
 use crate::state::coordinator::GroupExplanation;
 use crate::storage::log::{PartitionLog, ReadLimit};
@@ -18,8 +18,8 @@ const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 64 * 1024, at_least_one: tr
 /// Whether `topic` is one of the group's own changelogs. Called only for topics in which the group has no committed
 /// offset.
 pub(super) fn is_own_changelog(group: &str, explained: &GroupExplanation, topic: &str, log: &PartitionLog) -> bool {
-    is_quix_name(group, topic) && in_place(true, || is_written_by_quix(log))
-        || is_faust_changelog(group, explained, topic)
+    let is_quix_changelog = is_quix_name(group, topic) && in_place(true, || is_written_by_quix(log));
+    is_quix_changelog || is_faust_changelog(group, explained, topic)
 }
 
 /// Like [`is_own_changelog`], but also true for a Quix Streams changelog that has no records yet.
@@ -42,22 +42,21 @@ fn is_faust(explained: &GroupExplanation) -> bool {
         || group.members.iter().any(|member| member.client_id.starts_with(&format!("{FAUST}-")))
 }
 
+/// A log that cannot be read counts as an ordinary topic, so the wait does not skip it.
 fn is_written_by_quix(log: &PartitionLog) -> bool {
     let bounds = log.bounds();
     let mut next = bounds.log_start;
     // Compaction may leave empty batches and transaction markers before the first record.
     while next < bounds.high_watermark {
-        let Some(read) = log.read(next, READ_LIMIT, bounds.high_watermark).ok().filter(|read| read.next_offset > next)
-        else {
+        let Ok(read) = log.read(next, READ_LIMIT, bounds.high_watermark) else { return false };
+        if read.next_offset <= next {
             break;
-        };
-        let mut batches = &read.bytes[..];
-        while let Ok(header) = BatchHeader::parse(batches) {
-            let Some((batch, rest)) = batches.split_at_checked(header.total_len()) else { break };
+        }
+        for batch in batch::split(&read.bytes) {
+            let Ok((header, batch)) = batch else { return false };
             if !header.attributes.is_control() && header.record_count > 0 {
                 return starts_with_quix_record(log, &header, batch);
             }
-            batches = rest;
         }
         next = read.next_offset;
     }
@@ -66,7 +65,8 @@ fn is_written_by_quix(log: &PartitionLog) -> bool {
 
 fn starts_with_quix_record(log: &PartitionLog, header: &BatchHeader, batch: &[u8]) -> bool {
     let Ok(mut records) = RecordStream::new(header, batch, log.memory()) else { return false };
-    let (mut name, mut has_quix_header) = (Vec::new(), false);
+    let mut name = Vec::new();
+    let mut has_quix_header = false;
     let first = records.next(|chunk| {
         if chunk.kind == FieldKind::HeaderKey && chunk.field_len == QUIX_HEADER.len() {
             if chunk.is_first {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::changelogs::may_be_own_changelog;
-use super::groups::format_list;
+use super::lists::format_list;
 use crate::http::explain::{group_ids, query_group};
 use crate::http::members::{GroupMember, PartitionKey, members_of};
 use crate::runtime::{Handle, Unavailable};
@@ -66,30 +66,39 @@ impl ConsumingCheck {
                 return Ok(None);
             }
         };
-        if self.seen.as_ref().is_none_or(|(seen_epoch, seen)| *seen_epoch != epoch || *seen != members) {
-            (self.seen, self.seen_after) = (Some((epoch, members.clone())), self.connections.fetches.last_sequence());
+        let is_unchanged =
+            self.seen.as_ref().is_some_and(|(seen_epoch, seen)| *seen_epoch == epoch && *seen == members);
+        if !is_unchanged {
+            self.seen = Some((epoch, members.clone()));
+            self.seen_after = self.connections.fetches.last_sequence();
         }
+
         let assignment = history.decisions.iter().rfind(|entry| entry.is_assigned);
         let assigned_at = assignment.map_or(TimestampMs(i64::MIN), |entry| entry.at);
         let mut member_counts = BTreeMap::new();
         for member in &members {
             *member_counts.entry((&member.client_id, &member.host)).or_insert(0_usize) += 1;
         }
+
         let mut fetched = BTreeMap::new();
         for owner in &members {
             // In a classic group, partitions are revoked before they are assigned. In other groups, the previous owner
             // keeps fetching for a while, which matters only if it looks like the new owner.
             let is_unambiguous = matches!(explained, GroupExplanation::Classic(_))
                 || member_counts.get(&(&owner.client_id, &owner.host)) == Some(&1);
+            let counts_from = if is_unambiguous { Some(assigned_at) } else { None };
             for key in owner.partitions.iter().filter(|(topic, _)| !may_be_own_changelog(group, explained, topic)) {
-                let connections = self.count_connections(handle, owner, key, is_unambiguous.then_some(assigned_at));
+                let connections = self.count_connections(handle, owner, key, counts_from);
                 fetched.insert(key, Fetched { owner, connections });
             }
         }
-        let unfetched = fetched.iter().filter(|(_, fetched)| fetched.connections == 0);
-        let unfetched: Vec<String> = unfetched
-            .map(|((topic, partition), fetched)| format!("{topic}-{partition} (client {})", fetched.owner.client_id))
-            .collect();
+
+        let mut unfetched = Vec::new();
+        for ((topic, partition), Fetched { owner, connections }) in &fetched {
+            if *connections == 0 {
+                unfetched.push(format!("{topic}-{partition} (client {})", owner.client_id));
+            }
+        }
         if unfetched.is_empty() {
             return describe_ambiguity(handle, group, fetched).await;
         }
@@ -120,7 +129,9 @@ impl ConsumingCheck {
             let Arrival { at, sequence } = fetch.arrival;
             if sequence > self.seen_after || assigned_at.is_some_and(|assigned_at| at > assigned_at) {
                 // After a fetch that is out of range, the consumer resets its position again.
-                count += usize::from((bounds.log_start..=bounds.high_watermark).contains(&fetch.offset));
+                if (bounds.log_start..=bounds.high_watermark).contains(&fetch.offset) {
+                    count += 1;
+                }
             } else {
                 // End the long poll, which may last seconds, so that the client fetches again now.
                 client.long_poll_end.cancel();
@@ -136,7 +147,8 @@ async fn describe_ambiguity(
     group: &str,
     mut fetched: BTreeMap<&PartitionKey, Fetched<'_>>,
 ) -> Result<Option<String>, Unavailable> {
-    let (image, groups) = (handle.image(), group_ids(handle, &ACTIVE_STATES).await?);
+    let image = handle.image();
+    let groups = group_ids(handle, &ACTIVE_STATES).await?;
     for other in groups.iter().map(|other| &**other).filter(|other| *other != group).take(OTHER_GROUPS_MAX) {
         let explained = query_group(handle, other).await?;
         if matches!(explained, GroupExplanation::Share(_)) {
@@ -150,10 +162,11 @@ async fn describe_ambiguity(
                 }
                 shared.connections = shared.connections.saturating_sub(1);
                 if shared.connections == 0 {
+                    let (topic, partition) = key;
                     return Ok(Some(format!(
-                        "{group} and {other} both read {}-{} with the client id {}, and one of them has not fetched \
-                         it. To tell them apart, give each consumer its own client.id.",
-                        key.0, key.1, member.client_id
+                        "{group} and {other} both read {topic}-{partition} with the client id {}, and one of them has \
+                         not fetched it. To tell them apart, give each consumer its own client.id.",
+                        member.client_id
                     )));
                 }
             }

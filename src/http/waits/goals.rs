@@ -78,8 +78,12 @@ impl GroupWait {
 
     /// The query parameters of this wait in the HTTP API.
     pub(crate) fn query(self) -> String {
-        let name = Self::NAMED.iter().find(|(_, named)| named.goal == self.goal).map_or("", |(name, _)| name);
-        self.members.map_or_else(|| format!("for={name}"), |count| format!("for={name}&members={count}"))
+        let named = Self::NAMED.into_iter().find(|(_, named)| named.goal == self.goal);
+        let (name, _) = named.expect("every goal has a name");
+        match self.members {
+            Some(count) => format!("for={name}&members={count}"),
+            None => format!("for={name}"),
+        }
     }
 
     /// The reason why the condition can never be met, if there is one.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::consuming::ConsumingCheck;
+use super::lists::format_list;
 use super::records::has_records_from;
 use super::{CheckResult, Goal, GroupWait, WaitOutcome, changelogs};
 use crate::http::explain::{Explanation, nearest_group, pluralize, query_group, to_explanation};
@@ -15,12 +16,10 @@ use crate::protocol::{Response, message};
 use crate::runtime::{Handle, Input, Unavailable};
 use crate::state::coordinator::{self, ClassicGroupState, ClassicWait, GroupExplanation};
 use crate::storage::log::PartitionLog;
-use crate::types::{ErrorCode, Offset, ShareProgress, TopicPartition};
+use crate::types::{ErrorCode, Offset, TopicPartition};
 
 /// An `OffsetFetch` version that takes a list of groups and identifies topics by name.
 const OFFSET_FETCH_VERSION: i16 = 9;
-/// Maximum number of members or partitions listed in a message. The rest are only counted.
-const LISTED_MAX: usize = 5;
 
 pub(super) async fn check(
     handle: &Handle,
@@ -30,33 +29,45 @@ pub(super) async fn check(
 ) -> Result<CheckResult, Unavailable> {
     let GroupWait { goal, members } = wait;
     let explained = query_group(handle, group).await?;
-    let explanation = to_explanation(handle, group, &explained);
-    let is_absent = goal == Goal::Empty && explanation.is_none();
-    let nearest = if is_absent { nearest_group(handle, group).await? } else { None };
-    let outcome = || WaitOutcome::Group {
-        group: group.to_owned(),
-        state: explanation.as_ref().map_or(ClassicGroupState::Dead.name(), |explanation| &explanation.state).to_owned(),
-        members: explanation.as_ref().map_or(0, |explanation| explanation.members.len()),
-        nearest,
+    let Some(explanation) = to_explanation(handle, group, &explained) else {
+        if goal != Goal::Empty {
+            return Ok(CheckResult::NotMet(format!("group {group} does not exist")));
+        }
+        let nearest = nearest_group(handle, group).await?;
+        let state = ClassicGroupState::Dead.name().to_owned();
+        return Ok(CheckResult::Met(WaitOutcome::Group { group: group.to_owned(), state, members: 0, nearest }));
     };
-    let unmet_reason = match (goal, &explanation) {
-        (Goal::Empty, None) => None,
-        (_, None) => Some(format!("group {group} does not exist")),
-        (Goal::Stable, Some(explanation)) if members.is_none() => {
-            (!is_stable(&explained, explanation)).then(|| describe_state(explanation))
-        }
-        (Goal::Empty, Some(explanation)) => {
-            let members: Vec<String> = explanation.members.iter().map(|member| member.id.clone()).collect();
-            (!members.is_empty()).then(|| format!("{group} still has {}", format_list("member", &members)))
-        }
-        (Goal::CaughtUp, Some(_)) if members.is_none() => describe_lag(handle, group, &explained).await?,
-        (_, Some(explanation)) => match describe_rebalance(&explained, explanation, members) {
-            None if goal == Goal::Consuming => consuming.describe_unfetched(handle, group, &explained).await?,
-            None if goal == Goal::CaughtUp => describe_lag(handle, group, &explained).await?,
-            reason => reason,
+
+    let unmet_reason = match goal {
+        Goal::Empty if explanation.members.is_empty() => None,
+        Goal::Empty => Some(format!("{group} still has {}", list_members(&explanation))),
+        Goal::Stable if members.is_some() => describe_rebalance(&explained, &explanation, members),
+        Goal::Stable if is_stable(&explained, &explanation) => None,
+        Goal::Stable => Some(describe_state(&explanation)),
+        Goal::CaughtUp if members.is_none() => describe_lag(handle, group, &explained).await?,
+        Goal::CaughtUp => match describe_rebalance(&explained, &explanation, members) {
+            Some(reason) => Some(reason),
+            None => describe_lag(handle, group, &explained).await?,
+        },
+        Goal::Consuming => match describe_rebalance(&explained, &explanation, members) {
+            Some(reason) => Some(reason),
+            None => consuming.describe_unfetched(handle, group, &explained).await?,
         },
     };
-    Ok(unmet_reason.map_or_else(|| CheckResult::Met(outcome()), CheckResult::NotMet))
+    if let Some(reason) = unmet_reason {
+        return Ok(CheckResult::NotMet(reason));
+    }
+    Ok(CheckResult::Met(WaitOutcome::Group {
+        group: group.to_owned(),
+        state: explanation.state,
+        members: explanation.members.len(),
+        nearest: None,
+    }))
+}
+
+fn list_members(explanation: &Explanation) -> String {
+    let ids: Vec<String> = explanation.members.iter().map(|member| member.id.clone()).collect();
+    format_list("member", &ids)
 }
 
 /// Describes why the group has not finished rebalancing with the expected number of members. Returns `None` if it has.
@@ -65,10 +76,12 @@ fn describe_rebalance(
     explanation: &Explanation,
     expected: Option<usize>,
 ) -> Option<String> {
-    let (group, count) = (&explanation.group, explanation.members.len());
-    if let Some(expected) = expected.filter(|expected| *expected != count) {
-        let ids: Vec<String> = explanation.members.iter().map(|member| member.id.clone()).collect();
-        let list = if ids.is_empty() { String::new() } else { format!(" ({})", format_list("member", &ids)) };
+    let group = &explanation.group;
+    let count = explanation.members.len();
+    if let Some(expected) = expected
+        && expected != count
+    {
+        let list = if count == 0 { String::new() } else { format!(" ({})", list_members(explanation)) };
         return Some(format!(
             "{group} has {}, not {expected}{list}. {}",
             pluralize(count, "member"),
@@ -78,8 +91,12 @@ fn describe_rebalance(
     if !is_stable(explained, explanation) {
         return Some(describe_state(explanation));
     }
-    matches!(explained, GroupExplanation::Classic(group) if group.is_revoking)
-        .then(|| format!("{group} is in a cooperative rebalance: a member must still revoke partitions and rejoin"))
+    if matches!(explained, GroupExplanation::Classic(classic) if classic.is_revoking) {
+        return Some(format!(
+            "{group} is in a cooperative rebalance: a member must still revoke partitions and rejoin"
+        ));
+    }
+    None
 }
 
 fn is_stable(explained: &GroupExplanation, explanation: &Explanation) -> bool {
@@ -105,6 +122,17 @@ pub(super) struct Lagging {
     pub(super) committed: Option<Offset>,
 }
 
+impl Lagging {
+    fn describe(&self) -> String {
+        let (topic, partition) = &self.key;
+        let position = match self.committed {
+            Some(offset) => format!("committed offset {offset}"),
+            None => "no committed offset".to_owned(),
+        };
+        format!("{topic}-{partition} ({position}, end offset {})", self.log.bounds().high_watermark)
+    }
+}
+
 /// Describes what the group still has to read. Returns `None` if it has caught up.
 async fn describe_lag(
     handle: &Handle,
@@ -115,13 +143,12 @@ async fn describe_lag(
     if committed.is_empty() {
         return Ok(Some(format!("{group} has no committed offsets")));
     }
-    let describe = |Lagging { key: (topic, partition), log, committed }| {
-        let position =
-            committed.map_or_else(|| "no committed offset".to_owned(), |offset| format!("committed offset {offset}"));
-        format!("{topic}-{partition} ({position}, end offset {})", log.bounds().high_watermark)
-    };
-    let lagging: Vec<String> = lagging(handle, group, explained, &committed).await.into_iter().map(describe).collect();
-    Ok((!lagging.is_empty()).then(|| format!("{group} has not caught up on {}", format_list("partition", &lagging))))
+    let lagging: Vec<String> =
+        lagging(handle, group, explained, &committed).await.iter().map(Lagging::describe).collect();
+    if lagging.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &lagging))))
 }
 
 /// Returns the committed or assigned partitions that have records after their committed offset.
@@ -139,9 +166,10 @@ pub(super) async fn lagging(
     let mut lagging = Vec::new();
     let committed_topics: BTreeSet<&String> = committed.keys().map(|(topic, _)| topic).collect();
     for key in partitions {
-        let Some(topic_id) = image.topic(&key.0).map(|topic| topic.id) else { continue };
-        let Some(log) = handle.logs().get(TopicPartition { topic_id, partition: key.1 }) else { continue };
-        if !committed_topics.contains(&key.0) && changelogs::is_own_changelog(group, explained, &key.0, &log) {
+        let (topic, partition) = &key;
+        let Some(topic_id) = image.topic(topic).map(|topic| topic.id) else { continue };
+        let Some(log) = handle.logs().get(TopicPartition { topic_id, partition: *partition }) else { continue };
+        if !committed_topics.contains(topic) && changelogs::is_own_changelog(group, explained, topic, &log) {
             continue;
         }
         let offset = committed.get(&key).copied().flatten();
@@ -160,32 +188,27 @@ pub(super) async fn committed_offsets(
     group: &str,
     explained: &GroupExplanation,
 ) -> Result<BTreeMap<PartitionKey, Option<Offset>>, Unavailable> {
+    let mut offsets = BTreeMap::new();
     if let GroupExplanation::Share(shares) = explained {
-        let start = |progress: &ShareProgress| {
-            ((progress.topic.to_string(), progress.partition.partition), progress.start_offset.map(Offset))
-        };
-        return Ok(shares.progress.iter().map(start).collect());
+        for progress in &shares.progress {
+            let key = (progress.topic.to_string(), progress.partition.partition);
+            offsets.insert(key, progress.start_offset.map(Offset));
+        }
+        return Ok(offsets);
     }
+
     let request_group = message!(OffsetFetchRequestGroup { group_id: group.into(), topics: None });
     let request = message!(OffsetFetchRequest { groups: vec![request_group], require_stable: true });
     let input = |context| Input::Coordinator(coordinator::Input::OffsetFetch(context));
     let Response::OffsetFetch(response) = submit(handle, OFFSET_FETCH_VERSION, request, input).await? else {
         return Err(Unavailable::Panicked);
     };
-    let topics = response.groups.iter().flat_map(|group| &group.topics);
-    let partitions = topics.flat_map(|topic| topic.partitions.iter().map(move |partition| (&topic.name, partition)));
-    let committed = partitions.map(|(topic, partition)| {
-        let is_stable = partition.error_code == ErrorCode::None.code() && partition.committed_offset >= 0;
-        ((topic.to_string(), partition.partition_index), is_stable.then_some(Offset(partition.committed_offset)))
-    });
-    Ok(committed.collect())
-}
-
-pub(super) fn format_list(noun: &str, items: &[String]) -> String {
-    let names = items.get(..LISTED_MAX.min(items.len())).unwrap_or_default().join(", ");
-    let plural = if items.len() == 1 { "" } else { "s" };
-    match items.len().saturating_sub(LISTED_MAX) {
-        0 => format!("{noun}{plural} {names}"),
-        more => format!("{noun}{plural} {names} and {more} more"),
+    for topic in response.groups.iter().flat_map(|group| &group.topics) {
+        for partition in &topic.partitions {
+            let is_stable = partition.error_code == ErrorCode::None.code() && partition.committed_offset >= 0;
+            let offset = if is_stable { Some(Offset(partition.committed_offset)) } else { None };
+            offsets.insert((topic.name.to_string(), partition.partition_index), offset);
+        }
     }
+    Ok(offsets)
 }

@@ -58,9 +58,11 @@ async fn for_group(
     let image = handle.image();
     let absent_consumers = warnings::absent_consumer_hints(&connections.lookups.all(), &image);
     let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
-    let Some((stats, details)) = page.groups.pop().zip(page.details) else {
-        return Ok(join(with_suggestion(reason, nearest_group(handle, group).await?.as_deref()), &absent_consumers));
+    let (Some(stats), Some(details)) = (page.groups.pop(), page.details) else {
+        let nearest = nearest_group(handle, group).await?;
+        return Ok(join(with_suggestion(reason, nearest.as_deref()), &absent_consumers));
     };
+
     let count = stats.membership.member_count;
     let mut hints = Vec::new();
     if matches!(wait.goal, Goal::CaughtUp | Goal::Consuming) {
@@ -68,7 +70,8 @@ async fn for_group(
     }
     match wait.members {
         Some(expected) if count < expected => {
-            hints.extend(absent_consumers.into_iter().chain([TOO_FEW_MEMBERS.to_owned()]));
+            hints.extend(absent_consumers);
+            hints.push(TOO_FEW_MEMBERS.to_owned());
         }
         Some(expected) if count > expected => hints.push(TOO_MANY_MEMBERS.to_owned()),
         _ if wait.goal == Goal::CaughtUp && hints.is_empty() => {
@@ -95,8 +98,8 @@ async fn lag_causes(
         return Ok(Vec::new());
     }
     let offsets = committed_offsets(handle, group, explained).await?;
-    let Some(Lagging { key, log, committed }) = lagging(handle, group, explained, &offsets).await.into_iter().next()
-    else {
+    let lagging = lagging(handle, group, explained, &offsets).await;
+    let Some(Lagging { key, log, committed }) = lagging.into_iter().next() else {
         return Ok(if offsets.is_empty() { vec![NOTHING_TO_READ] } else { Vec::new() });
     };
     if has_open_transaction(&log) {
@@ -106,11 +109,14 @@ async fn lag_causes(
     let has_fetched_all = connections.fetches.of(log.partition()).iter().any(|(client, fetch)| {
         owner.is_client(&client.id, &client.host) && fetch.offset >= log.bounds().high_watermark
     });
-    Ok(match (has_fetched_all, is_kafka_streams(explained, owner), committed) {
-        (false, ..) => vec![NOT_FETCHED],
-        (true, true, _) => vec![STREAMS_COMMIT],
-        (true, false, Some(_)) => vec![NOT_COMMITTED],
-        (true, false, None) => vec![NOT_COMMITTED, LATEST],
+    Ok(if !has_fetched_all {
+        vec![NOT_FETCHED]
+    } else if is_kafka_streams(explained, owner) {
+        vec![STREAMS_COMMIT]
+    } else if committed.is_some() {
+        vec![NOT_COMMITTED]
+    } else {
+        vec![NOT_COMMITTED, LATEST]
     })
 }
 

@@ -9,6 +9,7 @@ mod consuming;
 mod goals;
 mod groups;
 mod hints;
+mod lists;
 pub(super) mod records;
 pub(super) mod routes;
 
@@ -100,53 +101,58 @@ impl Waiter {
         {
             return Err(WaitError::Invalid(conflict.to_owned()));
         }
-        let (mut counter, mut consuming) =
-            (RecordCounter::default(), ConsumingCheck::new(Arc::clone(&self.connections)));
         let stop = self.stop.clone();
-        let polling = async {
-            let deadline = Instant::now() + self.timeout;
-            let mut reason = "the server is starting".to_owned();
-            let mut pause = PAUSE_MIN;
-            loop {
-                let running = self.state.borrow_and_update().running().cloned();
-                let started = Instant::now();
-                let mut changes = running.as_ref().map(|running| running.handle.changes());
-                if let (Some(running), Some(changes)) = (&running, &mut changes) {
-                    changes.borrow_and_update();
-                    match check(running, &condition, &mut counter, &mut consuming).await {
-                        Ok(CheckResult::Met(outcome)) => return Ok(outcome),
-                        Ok(CheckResult::NotMet(unmet_reason)) => reason = unmet_reason,
-                        // Keep waiting: the runtime may be restarting.
-                        Err(unavailable) => reason = unavailable.to_string(),
-                    }
-                }
-                let checked_at = Instant::now();
-                if checked_at >= deadline {
-                    if let Some(running) = &running {
-                        reason = hints::append(&running.handle, &self.connections, &condition, reason).await;
-                    }
-                    return Err(WaitError::TimeIsOver(reason));
-                }
-                let min_pause = PAUSE_MIN.max((checked_at - started) * PAUSE_FACTOR);
-                tokio::time::sleep_until(deadline.min(checked_at + min_pause)).await;
-                let has_changed = async {
-                    let is_closed = match &mut changes {
-                        Some(changes) => changes.changed().await.is_err(),
-                        None => true,
-                    };
-                    if is_closed {
-                        std::future::pending::<()>().await;
-                    }
-                };
-                pause = tokio::select! {
-                    () = has_changed => PAUSE_MIN,
-                    _ = self.state.changed() => PAUSE_MIN,
-                    () = tokio::time::sleep_until(deadline.min(checked_at + pause)) => PAUSE_MAX.min(pause * 2),
-                };
-            }
-        };
-        stop.run_until_cancelled(polling).await.unwrap_or(Err(WaitError::Stopping))
+        stop.run_until_cancelled(self.poll(&condition)).await.unwrap_or(Err(WaitError::Stopping))
     }
+
+    /// Checks the condition until it is met or the timeout expires.
+    async fn poll(&mut self, condition: &WaitCondition) -> Result<WaitOutcome, WaitError> {
+        let mut counter = RecordCounter::default();
+        let mut consuming = ConsumingCheck::new(Arc::clone(&self.connections));
+        let deadline = Instant::now() + self.timeout;
+        let mut reason = "the server is starting".to_owned();
+        let mut pause = PAUSE_MIN;
+        loop {
+            let running = self.state.borrow_and_update().running().cloned();
+            let started = Instant::now();
+            let mut changes = None;
+            if let Some(running) = &running {
+                changes.insert(running.handle.changes()).mark_unchanged();
+                match check(running, condition, &mut counter, &mut consuming).await {
+                    Ok(CheckResult::Met(outcome)) => return Ok(outcome),
+                    Ok(CheckResult::NotMet(unmet_reason)) => reason = unmet_reason,
+                    // Keep waiting: the runtime may be restarting.
+                    Err(unavailable) => reason = unavailable.to_string(),
+                }
+            }
+
+            let checked_at = Instant::now();
+            if checked_at >= deadline {
+                if let Some(running) = &running {
+                    reason = hints::append(&running.handle, &self.connections, condition, reason).await;
+                }
+                return Err(WaitError::TimeIsOver(reason));
+            }
+
+            let min_pause = PAUSE_MIN.max((checked_at - started) * PAUSE_FACTOR);
+            tokio::time::sleep_until(deadline.min(checked_at + min_pause)).await;
+            pause = tokio::select! {
+                () = next_change(changes) => PAUSE_MIN,
+                _ = self.state.changed() => PAUSE_MIN,
+                () = tokio::time::sleep_until(deadline.min(checked_at + pause)) => PAUSE_MAX.min(pause * 2),
+            };
+        }
+    }
+}
+
+/// Completes at a runtime's next durable change. Never completes if there is no runtime, or once it has stopped.
+async fn next_change<T>(changes: Option<watch::Receiver<T>>) {
+    if let Some(mut changes) = changes
+        && changes.changed().await.is_ok()
+    {
+        return;
+    }
+    std::future::pending::<()>().await;
 }
 
 async fn check(
@@ -158,8 +164,8 @@ async fn check(
     match condition {
         WaitCondition::Group { group, wait } => groups::check(&running.handle, group, *wait, consuming).await,
         WaitCondition::Records { topic, count } => {
-            let (logs, image) = (running.handle.logs(), running.handle.image());
-            Ok(match counter.count(logs, &image, topic, *count).await {
+            let image = running.handle.image();
+            Ok(match counter.count(running.handle.logs(), &image, topic, *count).await {
                 Some(records) if records >= *count => {
                     CheckResult::Met(WaitOutcome::Records { topic: topic.clone(), records })
                 }

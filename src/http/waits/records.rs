@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::protocol::batch::BatchHeader;
+use crate::protocol::batch::{self, BatchError};
 use crate::server::blocking::in_place;
 use crate::storage::log::{Bounds, Logs, PartitionLog, ReadError, ReadLimit};
 use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
@@ -13,6 +13,15 @@ const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 1024 * 1024, at_least_one: 
 /// Counting continues up to this many records even if the wait requires fewer, so that tests get an exact total for a
 /// small topic.
 pub(in crate::http) const COUNT_LIMIT_MIN: u64 = 100_000;
+
+/// The reason why the records of a log cannot be counted.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::http) enum CountError {
+    #[error(transparent)]
+    Read(#[from] ReadError),
+    #[error(transparent)]
+    Batch(#[from] BatchError),
+}
 
 /// An incremental count of a topic's committed records.
 #[derive(Debug, Default)]
@@ -47,8 +56,9 @@ impl RecordCounter {
         let mut total = 0;
         for partition in 0..topic.partition_count {
             let partition_count = self.partitions.entry(partition).or_default();
-            let log = logs.get(TopicPartition { topic_id: topic.id, partition });
-            if let Some(log) = log.filter(|_| total < limit) {
+            if total < limit
+                && let Some(log) = logs.get(TopicPartition { topic_id: topic.id, partition })
+            {
                 partition_count.advance(&log, limit - total).await;
             }
             total = total.saturating_add(partition_count.records);
@@ -73,15 +83,17 @@ impl PartitionCount {
 }
 
 /// Whether there are records to consume at or after `from`, including those of open transactions.
-pub(in crate::http) async fn has_records_from(log: &PartitionLog, from: Offset) -> Result<bool, ReadError> {
+pub(in crate::http) async fn has_records_from(log: &PartitionLog, from: Offset) -> Result<bool, CountError> {
     let Bounds { log_start, high_watermark, .. } = log.bounds();
-    Ok(count(log, from.max(log_start), high_watermark, 1).await?.0 > 0)
+    let (records, _) = count(log, from.max(log_start), high_watermark, 1).await?;
+    Ok(records > 0)
 }
 
 /// Counts the records of whole batches in `from..to`, stopping once `target` is reached. Returns the count and the next
 /// offset.
-async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Result<(u64, Offset), ReadError> {
-    let (mut records, mut next) = (0u64, from);
+async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Result<(u64, Offset), CountError> {
+    let mut records = 0u64;
+    let mut next = from;
     while next < to && records < target {
         let read = match log.read_from_memory(next, READ_LIMIT, to)? {
             Some(read) => read,
@@ -91,12 +103,12 @@ async fn count(log: &PartitionLog, from: Offset, to: Offset, target: u64) -> Res
             break;
         }
         let aborted = log.aborted_txns(next, read.next_offset);
-        let mut batches = &read.bytes[..];
-        while let Ok(header) = BatchHeader::parse(batches) {
-            if !header.attributes.is_control() && !aborted.iter().any(|aborted| aborted.contains(&header)) {
+        for batch in batch::split(&read.bytes) {
+            let (header, _) = batch?;
+            let is_aborted = aborted.iter().any(|aborted| aborted.contains(&header));
+            if !header.attributes.is_control() && !is_aborted {
                 records = records.saturating_add(u64::try_from(header.record_count).unwrap_or(0));
             }
-            batches = batches.get(header.total_len()..).unwrap_or_default();
         }
         next = read.next_offset;
         tokio::task::yield_now().await;

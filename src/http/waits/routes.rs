@@ -5,19 +5,66 @@ use std::time::Duration;
 
 use hyper::StatusCode;
 use serde::Serialize;
+use serde_json::{Value, json};
 use tokio::sync::SemaphorePermit;
 
 use super::{Goal, GroupWait, WaitCondition, WaitError, Waiter};
-use crate::http::query::{parse_number, parse_query};
-use crate::http::responses::{HttpError, HttpResponse, bounded_duration, json, percent_decode};
+use crate::http::call::Call;
+use crate::http::parameters::{GROUP, Parameter, ParameterValue, TOPIC};
+use crate::http::responses::{self, HttpError, HttpResponse, HttpResult, bounded_duration, ok};
 use crate::http::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY, HttpContext, waits};
 use crate::server::ServerState;
 
-/// The default and maximum timeout.
-const DEFAULT_TIMEOUT_MS: u64 = 30_000;
 const TIMEOUT_MAX: Duration = Duration::from_mins(10);
 /// Maximum number of concurrent waits. It is below the connection limit, so that other requests can still be served.
 pub(crate) const WAITS_MAX: usize = 48;
+
+pub(in crate::http) const GOAL: Parameter<GroupWait> = Parameter::new("for")
+    .description(
+        "The state to wait for.\n\
+         - `stable`: The group has members, and all have their assignment.\n\
+         - `consuming`: Every assigned partition has also been fetched, so a `latest` consumer receives the next \
+         record.\n\
+         - `empty`: The group has no members or does not exist.\n\
+         - `caught-up`: The group has committed all records of its assigned partitions, and of those with a committed \
+         offset.",
+    )
+    .if_missing("missing parameter 'for': expected one of stable, consuming, empty, caught-up");
+pub(in crate::http) const MEMBERS: Parameter<Option<usize>> = Parameter::new("members").description(
+    "Also requires exactly this many members, and a finished rebalance. At least 1, and not with `empty`.",
+);
+pub(in crate::http) const RECORDS: Parameter<u64> = Parameter::new("records")
+    .description("The least number of records that a `read_committed` consumer must be able to read.")
+    .if_missing("missing parameter 'records': the number of records to wait for");
+pub(in crate::http) const TIMEOUT: Parameter<Timeout> =
+    Parameter::new("timeout_ms").description("How long to wait, in milliseconds.").default("30000");
+
+impl ParameterValue for GroupWait {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        if let Some((_, wait)) = Self::NAMED.into_iter().find(|(goal, _)| *goal == text) {
+            return Ok(wait);
+        }
+        let goals = Self::NAMED.map(|(goal, _)| goal).join(", ");
+        Err(HttpError::bad_request(format!("invalid value {text:?} for parameter '{name}': expected one of {goals}")))
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "string", "enum": Self::NAMED.map(|(goal, _)| goal) })
+    }
+}
+
+/// The timeout of a wait, up to [`TIMEOUT_MAX`].
+pub(in crate::http) struct Timeout(pub(in crate::http) Duration);
+
+impl ParameterValue for Timeout {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        bounded_duration(name, u64::parse(name, text)?, TIMEOUT_MAX).map(Self)
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "integer", "minimum": 0, "maximum": TIMEOUT_MAX.as_millis() })
+    }
+}
 
 #[derive(Serialize)]
 struct ReachedResponse {
@@ -33,35 +80,22 @@ struct NotReachedResponse {
 }
 
 /// Waits until a group reaches the requested goal.
-pub(crate) async fn for_group(name: &str, query: &str, context: &HttpContext) -> Result<HttpResponse, HttpError> {
-    let [goal, members, timeout_ms] = parse_query(query, ["for", "members", "timeout_ms"])?;
-    let names = GroupWait::NAMED.map(|(name, _)| name).join(", ");
-    let goal =
-        goal.ok_or_else(|| HttpError::bad_request(format!("missing parameter 'for': expected one of {names}")))?;
-    let named_goal = GroupWait::NAMED.into_iter().find(|(name, _)| *name == goal);
-    let (_, mut group_wait) = named_goal.ok_or_else(|| {
-        HttpError::bad_request(format!("invalid value {goal:?} for parameter 'for': expected one of {names}"))
-    })?;
-    if let Some(members) = members {
-        group_wait = group_wait.members(parse_number("members", &members)?);
+pub(in crate::http) async fn for_group(call: &Call<'_>) -> HttpResult {
+    let mut group_wait = call.get(&GOAL)?;
+    if let Some(members) = call.get(&MEMBERS)? {
+        group_wait = group_wait.members(members);
     }
-    wait(WaitCondition::Group { group: percent_decode(name)?, wait: group_wait }, timeout_ms, context).await
+    wait(call, WaitCondition::Group { group: call.get(&GROUP)?, wait: group_wait }).await
 }
 
 /// Waits until a topic has the requested number of records.
-pub(crate) async fn for_topic(name: &str, query: &str, context: &HttpContext) -> Result<HttpResponse, HttpError> {
-    let [records, timeout_ms] = parse_query(query, ["records", "timeout_ms"])?;
-    let records = records
-        .ok_or_else(|| HttpError::bad_request("missing parameter 'records': the number of records to wait for"))?;
-    let count = parse_number("records", &records)?;
-    wait(WaitCondition::Records { topic: percent_decode(name)?, count }, timeout_ms, context).await
+pub(in crate::http) async fn for_topic(call: &Call<'_>) -> HttpResult {
+    let count = call.get(&RECORDS)?;
+    wait(call, WaitCondition::Records { topic: call.get(&TOPIC)?, count }).await
 }
 
-async fn wait(
-    condition: WaitCondition,
-    timeout_ms: Option<String>,
-    context: &HttpContext,
-) -> Result<HttpResponse, HttpError> {
+async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
+    let context = call.context;
     let needs_logs = match &condition {
         WaitCondition::Group { wait, .. } => matches!(wait.goal, Goal::CaughtUp | Goal::Consuming),
         WaitCondition::Records { .. } => true,
@@ -70,29 +104,23 @@ async fn wait(
         return Err(HttpError::bad_request(GATEWAY_HAS_NO_RECORDS));
     }
     if matches!(*context.state.borrow(), ServerState::Standby(_)) {
-        return Err(HttpError::new(StatusCode::SERVICE_UNAVAILABLE, GATEWAY_ON_STANDBY));
+        return Err(HttpError::unavailable(GATEWAY_ON_STANDBY));
     }
-    let timeout = parse_timeout(timeout_ms)?;
+
+    let Timeout(timeout) = call.get(&TIMEOUT)?;
     let _permit = acquire_permit(context)?;
     let connections = Arc::clone(&context.ui.connections);
     let waiter = Waiter { state: context.state.clone(), stop: context.stop.clone(), timeout, connections };
     Ok(match waiter.wait_for(condition).await {
-        Ok(outcome) => json(StatusCode::OK, &ReachedResponse { reached: true, found: outcome }),
+        Ok(outcome) => ok(&ReachedResponse { reached: true, found: outcome }),
         Err(error) => not_reached(&error),
     })
 }
 
-/// Parses the `timeout_ms` parameter of a wait.
-pub(in crate::http) fn parse_timeout(timeout_ms: Option<String>) -> Result<Duration, HttpError> {
-    let timeout_ms = timeout_ms.map_or(Ok(DEFAULT_TIMEOUT_MS), |text| parse_number("timeout_ms", &text))?;
-    bounded_duration("timeout_ms", timeout_ms, TIMEOUT_MAX)
-}
-
 /// Counts a wait against [`WAITS_MAX`] until the permit is dropped.
 pub(in crate::http) fn acquire_permit(context: &HttpContext) -> Result<SemaphorePermit<'_>, HttpError> {
-    context.wait_permits.try_acquire().map_err(|_| {
-        HttpError::new(StatusCode::SERVICE_UNAVAILABLE, format!("too many concurrent waits (the limit is {WAITS_MAX})"))
-    })
+    let permit = context.wait_permits.try_acquire();
+    permit.map_err(|_| HttpError::unavailable(format!("too many concurrent waits (the limit is {WAITS_MAX})")))
 }
 
 /// The response of a wait that ended before its condition was met.
@@ -102,5 +130,5 @@ pub(in crate::http) fn not_reached(error: &WaitError) -> HttpResponse {
         WaitError::Invalid(message) => return HttpError::bad_request(message).into_response(),
         WaitError::Stopping => StatusCode::SERVICE_UNAVAILABLE,
     };
-    json(status, &NotReachedResponse { reached: false, reason: error.to_string() })
+    responses::json(status, &NotReachedResponse { reached: false, reason: error.to_string() })
 }

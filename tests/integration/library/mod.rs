@@ -13,6 +13,7 @@ mod fixture;
 #[cfg(unix)]
 mod fixture_groups;
 mod held_joins;
+mod openapi;
 mod records;
 mod server;
 mod topology_descriptions;

@@ -1,52 +1,33 @@
 //! The routes under `/api/actions`, with which the web UI produces a record, creates a topic or resets a group's
 //! offsets. They are the only test control routes that accept requests from a web page, and only from the web UI.
 
-mod produce;
-mod reset;
+pub(in crate::http) mod produce;
+pub(in crate::http) mod reset;
+mod schemas;
 
 use hyper::body::Incoming;
-use hyper::{Method, Request, StatusCode};
-use serde_json::json;
+use hyper::{Method, StatusCode};
 
-use super::body::Body;
-use super::fixtures::topics;
-use super::{enabled, ok, origin, running};
-use crate::http::HttpContext;
-use crate::http::responses::{HttpError, HttpResponse};
+use super::{NO_QUERY, enabled, origin, receive_records};
+use crate::http::call::{Call, Handler};
+use crate::http::responses::{HttpError, HttpResult};
 
-const PREFIX: &str = "/api/actions/";
-
-pub(in crate::http) fn is_action_path(path: &str) -> bool {
-    path.starts_with(PREFIX)
-}
-
-pub(in crate::http) async fn handle(
-    request: Request<Incoming>,
-    context: &HttpContext,
-) -> Result<HttpResponse, HttpError> {
-    let control = enabled(context)?;
-    let (head, body) = request.into_parts();
-    if head.method != Method::POST {
+/// Checks the request for an action, receives its body and runs its handler.
+pub(in crate::http) async fn serve(mut call: Call<'_>, body: Incoming, handler: Handler) -> HttpResult {
+    let control = enabled(call.context)?;
+    if call.head.method != Method::POST {
         return Err(HttpError::new(StatusCode::METHOD_NOT_ALLOWED, "method not allowed; use POST"));
     }
-    origin::check_same_origin(&head.headers, context.requires_auth())?;
-    context.ui.check_records_access()?;
-    if head.uri.query().is_some() {
-        return Err(HttpError::bad_request("this route takes no query parameters"));
+    origin::check_same_origin(&call.head.headers, call.context.requires_auth())?;
+    call.context.ui.check_records_access()?;
+    if call.head.uri.query().is_some() && !call.arguments.takes_query {
+        return Err(HttpError::bad_request(NO_QUERY));
     }
-    let body = Body::receive_records(body, context).await?;
+
+    call.body = receive_records(&call, body).await?;
     control.faults.chaos.recovered().await;
     // Wait for a restart in progress, and keep the next one from leaving the operation half done.
     let _no_restart = control.replacement.read().await;
-    let handle = &running(context)?.handle;
-    let response = match head.uri.path().strip_prefix(PREFIX) {
-        Some("produce") => produce::one(handle, &context.schemas, body.parse()?).await?,
-        Some("create-topic") => json!({ "name": topics::create(handle, body.parse()?).await? }),
-        Some("reset-offsets") => reset::offsets(handle, body.parse()?).await?,
-        _ => {
-            let message = "not found; the actions are produce, create-topic and reset-offsets";
-            return Err(HttpError::new(StatusCode::NOT_FOUND, message));
-        }
-    };
-    Ok(ok(&response))
+    call.pin_runtime(call.running()?);
+    handler.run(&call).await
 }

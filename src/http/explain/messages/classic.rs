@@ -36,7 +36,8 @@ pub(super) fn explanation(
 }
 
 fn state_reason(explained: &ExplainedClassicGroup) -> String {
-    let (generation, member_count) = (explained.generation, explained.members.len());
+    let generation = explained.generation;
+    let member_count = explained.members.len();
     match explained.state {
         ClassicGroupState::Empty | ClassicGroupState::Dead => "It has no members.".to_owned(),
         ClassicGroupState::PreparingRebalance if member_count == 1 => {

@@ -48,15 +48,17 @@ fn state_reason(explained: &ExplainedGroup) -> String {
             "Its only member has not reached its target assignment yet.".to_owned()
         }
         ConsumerGroupState::Reconciling => {
-            let is_reconciling = |wait: &MemberWait| !matches!(wait, MemberWait::MissedHeartbeats { .. });
-            let reconciled_count =
-                explained.members.iter().filter(|member| !member.waits.iter().any(is_reconciling)).count();
+            let reconciled_count = explained.members.iter().filter(|member| is_reconciled(member)).count();
             format!("{reconciled_count} of {member_count} members have reached their target assignment.")
         }
         ConsumerGroupState::Stable if busy_count < member_count => describe_partly_idle(busy_count, member_count),
         ConsumerGroupState::Stable if member_count == 1 => "Its only member has all partitions.".to_owned(),
         ConsumerGroupState::Stable => format!("All {member_count} members have reached their target assignment."),
     }
+}
+
+fn is_reconciled(member: &ExplainedMember) -> bool {
+    member.waits.iter().all(|wait| matches!(wait, MemberWait::MissedHeartbeats { .. }))
 }
 
 fn group_wait(wait: &AssignmentWait, now: TimestampMs) -> String {

@@ -87,8 +87,8 @@ fn describe_partly_idle(busy_count: usize, member_count: usize) -> String {
 /// Describes the most recent rejected join.
 fn rejected_join(history: &History, now: TimestampMs) -> Option<String> {
     let rejected = history.rejected_join.as_ref()?;
-    let (ago, member, reason) = (format_span(rejected.at, now), &rejected.member_id, &rejected.reason);
-    Some(format!("{member} was rejected {ago} ago: {reason}"))
+    let ago = format_span(rejected.at, now);
+    Some(format!("{} was rejected {ago} ago: {}", rejected.member_id, rejected.reason))
 }
 
 fn state_reason(explained: &ExplainedGroup) -> String {
@@ -107,16 +107,17 @@ fn state_reason(explained: &ExplainedGroup) -> String {
             "Its only member has not reached its target assignment yet.".to_owned()
         }
         StreamsGroupState::Reconciling => {
-            let is_reconciling = |wait: &MemberWait| {
-                !matches!(wait, MemberWait::StaleTopology { .. } | MemberWait::MissedHeartbeats { .. })
-            };
-            let reconciled_count =
-                explained.members.iter().filter(|member| !member.waits.iter().any(is_reconciling)).count();
+            let reconciled_count = explained.members.iter().filter(|member| is_reconciled(member)).count();
             format!("{reconciled_count} of {member_count} members have reached their target assignment.")
         }
         StreamsGroupState::Stable if member_count == 1 => "Its only member has all tasks.".to_owned(),
         StreamsGroupState::Stable => format!("All {member_count} members have reached their target assignment."),
     }
+}
+
+fn is_reconciled(member: &ExplainedMember) -> bool {
+    let mut waits = member.waits.iter();
+    waits.all(|wait| matches!(wait, MemberWait::StaleTopology { .. } | MemberWait::MissedHeartbeats { .. }))
 }
 
 fn group_wait(wait: &StreamsGroupWait, now: TimestampMs) -> String {
@@ -170,18 +171,25 @@ fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
 }
 
 fn missed_heartbeats(member: &str, last_heartbeat: TimestampMs, fenced_at: TimestampMs, now: TimestampMs) -> String {
-    let (elapsed, remaining) = (format_span(last_heartbeat, now), format_span(now, fenced_at));
+    let elapsed = format_span(last_heartbeat, now);
+    let remaining = format_span(now, fenced_at);
     format!("a heartbeat from {member}: the last one was {elapsed} ago, and its session times out in {remaining}")
 }
 
 /// Describes a decision. `resources` names what the group assigns, such as "tasks".
 fn decision(entry: &HistoryEntry, resources: &str, now: TimestampMs, wall: TimestampMs) -> Decision {
-    let causes: Vec<String> = entry.causes.iter().map(cause).collect();
-    let causes = (!causes.is_empty()).then(|| causes.join(", "));
-    let assigned = entry.is_assigned.then(|| format!("{resources} were assigned"));
-    let parts: Vec<String> = causes.into_iter().chain(assigned).collect();
+    let mut parts = Vec::new();
+    if !entry.causes.is_empty() {
+        let causes: Vec<String> = entry.causes.iter().map(cause).collect();
+        parts.push(causes.join(", "));
+    }
+    if entry.is_assigned {
+        parts.push(format!("{resources} were assigned"));
+    }
+
+    let age_ms = now.0.saturating_sub(entry.at.0);
     Decision {
-        at_ms: wall.0.saturating_sub(now.0.saturating_sub(entry.at.0)),
+        at_ms: wall.0.saturating_sub(age_ms),
         ago: format_span(entry.at, now),
         epoch: entry.epoch,
         text: parts.join("; "),
@@ -219,19 +227,29 @@ fn assigned_tasks(member: &ExplainedMember) -> Vec<AssignedTasks> {
     for (id, partition, epoch) in member.tasks.active.iter() {
         actives.entry((id, epoch)).or_default().push(partition);
     }
-    let assigned = |id: &SubtopologyId, partitions: Vec<i32>, role: &str, since_epoch: Option<i32>| AssignedTasks {
-        subtopology: id.to_string(),
-        partitions,
-        role: role.to_owned(),
-        member: member.member_id.to_string(),
-        since_epoch,
-    };
-    let actives = actives.into_iter().map(|((id, epoch), partitions)| assigned(id, partitions, "active", Some(epoch)));
-    let replicas = [(&member.tasks.standby, "standby"), (&member.tasks.warmup, "warm-up")];
-    let replica_tasks = replicas.into_iter().flat_map(|(tasks, role)| {
-        tasks.by_subtopology().map(move |(id, partitions)| (id, partitions.iter().copied().collect(), role))
-    });
-    actives.chain(replica_tasks.map(|(id, partitions, role)| assigned(id, partitions, role, None))).collect()
+
+    let mut assigned = Vec::new();
+    for ((id, epoch), partitions) in actives {
+        assigned.push(AssignedTasks {
+            subtopology: id.to_string(),
+            partitions,
+            role: "active".to_owned(),
+            member: member.member_id.to_string(),
+            since_epoch: Some(epoch),
+        });
+    }
+    for (tasks, role) in [(&member.tasks.standby, "standby"), (&member.tasks.warmup, "warm-up")] {
+        for (id, partitions) in tasks.by_subtopology() {
+            assigned.push(AssignedTasks {
+                subtopology: id.to_string(),
+                partitions: partitions.iter().copied().collect(),
+                role: role.to_owned(),
+                member: member.member_id.to_string(),
+                since_epoch: None,
+            });
+        }
+    }
+    assigned
 }
 
 /// Formats tasks or partitions in their usual notation, such as `tasks 0_1, 0_2`.

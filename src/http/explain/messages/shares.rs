@@ -12,15 +12,20 @@ pub(super) fn explanation(
     now: TimestampMs,
     wall: TimestampMs,
 ) -> Explanation {
-    let members = explained.members.iter();
-    let partitions = members.clone().flat_map(|member| {
-        member.partitions.iter().map(|(topic, partitions)| AssignedPartitions {
-            topic: topic.to_string(),
-            partitions: partitions.clone(),
-            member: member.member_id.to_string(),
-            since_epoch: None,
-        })
-    });
+    let mut members = Vec::new();
+    let mut assigned = Vec::new();
+    for member in &explained.members {
+        members.push(Member::new(&member.member_id, &member.client_id, &member.client_host, member.epoch));
+        for (topic, partitions) in &member.partitions {
+            assigned.push(AssignedPartitions {
+                topic: topic.to_string(),
+                partitions: partitions.clone(),
+                member: member.member_id.to_string(),
+                since_epoch: None,
+            });
+        }
+    }
+
     let mut deliveries: Vec<SharePartitionProgress> =
         explained.progress.iter().filter_map(partition_progress).collect();
     deliveries.sort_by(|a, b| a.topic.cmp(&b.topic));
@@ -32,11 +37,9 @@ pub(super) fn explanation(
         why: state_reason(explained),
         warnings: Vec::new(),
         waits: waits(explained, now),
-        members: members
-            .map(|member| Member::new(&member.member_id, &member.client_id, &member.client_host, member.epoch))
-            .collect(),
+        members,
         tasks: Vec::new(),
-        partitions: partitions.collect(),
+        partitions: assigned,
         deliveries,
         refused_join: rejected_join(&explained.history, now),
         decisions: decisions.map(|entry| decision(entry, "partitions", now, wall)).collect(),
@@ -44,17 +47,20 @@ pub(super) fn explanation(
 }
 
 fn state_reason(explained: &ExplainedShareGroup) -> String {
-    let total = |field: fn(&ShareProgress) -> i64| {
-        usize::try_from(explained.progress.iter().map(field).sum::<i64>()).unwrap_or(0)
-    };
-    let backlog = pluralize(total(|progress| progress.lag), "record");
+    let backlog = pluralize(total(explained, |progress| progress.lag), "record");
     match explained.members.len() {
         0 => format!("It has no members and a backlog of {backlog}."),
         members => {
-            let in_flight = total(|progress| progress.in_flight);
+            let in_flight = total(explained, |progress| progress.in_flight);
             format!("It has {} and a backlog of {backlog} with {in_flight} in flight.", pluralize(members, "member"))
         }
     }
+}
+
+/// Sums a number of records over all partitions.
+fn total(explained: &ExplainedShareGroup, field: fn(&ShareProgress) -> i64) -> usize {
+    let sum: i64 = explained.progress.iter().map(field).sum();
+    usize::try_from(sum).unwrap_or(0)
 }
 
 fn waits(explained: &ExplainedShareGroup, now: TimestampMs) -> Vec<String> {
@@ -67,16 +73,18 @@ fn waits(explained: &ExplainedShareGroup, now: TimestampMs) -> Vec<String> {
     }
     for member in &explained.members {
         let id = &member.member_id;
-        waits.extend(member.is_behind.then(|| format!("{id} to send a heartbeat and receive its new partitions")));
-        waits.extend(
-            member
-                .missed_heartbeats
-                .map(|(last_heartbeat_at, fenced_at)| missed_heartbeats(id, last_heartbeat_at, fenced_at, now)),
-        );
+        if member.is_behind {
+            waits.push(format!("{id} to send a heartbeat and receive its new partitions"));
+        }
+        if let Some((last_heartbeat_at, fenced_at)) = member.missed_heartbeats {
+            waits.push(missed_heartbeats(id, last_heartbeat_at, fenced_at, now));
+        }
     }
+
     let uninitialized_count = explained.progress.iter().filter(|progress| progress.start_offset.is_none()).count();
     if uninitialized_count > 0 {
-        let (partitions, reset) = (pluralize(uninitialized_count, "partition"), &explained.offset_reset);
+        let partitions = pluralize(uninitialized_count, "partition");
+        let reset = &explained.offset_reset;
         waits.push(format!(
             "the first fetch from {partitions}, which sets the start offset (share.auto.offset.reset={reset})"
         ));

@@ -19,6 +19,13 @@ impl Position {
     pub(super) fn at(offset: i64) -> Self {
         Self { offset, timestamp_ms: None }
     }
+
+    fn parse(text: &str) -> Option<Self> {
+        match text.split_once('_') {
+            Some((offset, time)) => Some(Self { offset: offset.parse().ok()?, timestamp_ms: Some(time.parse().ok()?) }),
+            None => text.parse().ok().map(Self::at),
+        }
+    }
 }
 
 /// The text form is `OFFSET` or `OFFSET_TIMESTAMP` for each partition, separated by dots.
@@ -28,16 +35,13 @@ pub(super) struct Cursor(pub(super) Vec<Position>);
 impl Cursor {
     /// Parses the parameter `name`. It may cover fewer than `partition_count` partitions, because topics can grow.
     pub(super) fn parse(name: &str, text: &str, partition_count: usize) -> Result<Self, HttpError> {
-        let position = |text: &str| match text.split_once('_') {
-            Some((offset, time)) => {
-                Some(Position { offset: offset.parse().ok()?, timestamp_ms: Some(time.parse().ok()?) })
-            }
-            None => text.parse().ok().map(Position::at),
-        };
-        let positions: Option<Vec<_>> = text.split('.').map(position).collect();
-        positions.filter(|positions| positions.len() <= partition_count).map(Self).ok_or_else(|| {
-            HttpError::bad_request(format!("invalid {name}: it does not come from a response for these partitions"))
-        })
+        let positions: Option<Vec<_>> = text.split('.').map(Position::parse).collect();
+        match positions {
+            Some(positions) if positions.len() <= partition_count => Ok(Self(positions)),
+            _ => Err(HttpError::bad_request(format!(
+                "invalid {name}: it does not come from a response for these partitions"
+            ))),
+        }
     }
 
     /// The position in the partition at `index`. All records of a partition that was added later come after the cursor.
@@ -48,10 +52,16 @@ impl Cursor {
 
 impl fmt::Display for Cursor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.iter().enumerate().try_for_each(|(index, position)| {
-            write!(f, "{}{}", if index == 0 { "" } else { "." }, position.offset)?;
-            position.timestamp_ms.map_or(Ok(()), |timestamp_ms| write!(f, "_{timestamp_ms}"))
-        })
+        for (index, position) in self.0.iter().enumerate() {
+            if index > 0 {
+                f.write_str(".")?;
+            }
+            write!(f, "{}", position.offset)?;
+            if let Some(timestamp_ms) = position.timestamp_ms {
+                write!(f, "_{timestamp_ms}")?;
+            }
+        }
+        Ok(())
     }
 }
 

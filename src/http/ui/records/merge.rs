@@ -8,7 +8,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use super::cursor::Position;
-use super::reader::{READ_BYTES, Reader, Visited};
+use super::reader::{READ_BYTES, Reader, Visited, unreadable};
 use super::search::Matcher;
 use crate::http::responses::HttpError;
 use crate::protocol::batch::BatchHeader;
@@ -21,7 +21,7 @@ const SPAN_INITIAL: i64 = 64;
 const SPAN_MAX: i64 = 1 << 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Direction {
+pub(in crate::http) enum Direction {
     Older,
     Newer,
 }
@@ -53,6 +53,16 @@ pub(super) struct PartitionScan {
     span: i64,
 }
 
+/// A partition's place in the merge. The one with the highest priority goes next.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Priority {
+    by_timestamp: i64,
+    /// Breaks ties between equal timestamps.
+    by_partition: usize,
+    /// The index of the partition's scan.
+    index: usize,
+}
+
 /// The state that the scans of all partitions share.
 pub(super) struct Merge<'a> {
     pub(super) reader: Reader,
@@ -65,10 +75,9 @@ impl Merge<'_> {
         let mut queue: BinaryHeap<_> =
             scans.iter().enumerate().filter_map(|(index, scan)| scan.priority(index)).collect();
         let mut page = Vec::new();
-        while page.len() < limit
-            && let Some((.., index)) = queue.pop()
-            && let Some(scan) = scans.get_mut(index)
-        {
+        while page.len() < limit {
+            let Some(Priority { index, .. }) = queue.pop() else { break };
+            let scan = scans.get_mut(index).expect("the queue holds indexes of scans");
             if let Some(found) = scan.matches.pop_front() {
                 page.push((index, found.offset));
             } else if self.reader.work + self.matcher.work() >= WORK_MAX {
@@ -93,25 +102,36 @@ impl PartitionScan {
 
     /// Where the next page starts.
     pub(super) fn position(&self) -> Position {
-        self.matches.front().map_or(self.scanned, |next| Position {
-            offset: next.offset + i64::from(self.direction == Direction::Older),
-            timestamp_ms: Some(next.timestamp_ms),
-        })
+        let Some(next) = self.matches.front() else { return self.scanned };
+        let offset = match self.direction {
+            Direction::Older => next.offset + 1,
+            Direction::Newer => next.offset,
+        };
+        Position { offset, timestamp_ms: Some(next.timestamp_ms) }
     }
 
     /// The number of offsets between [`Self::position`] and the end of the scan.
     pub(super) fn remaining(&self) -> i64 {
-        let ahead = self.end - self.position().offset;
-        (if self.direction == Direction::Older { -ahead } else { ahead }).max(0)
+        let offset = self.position().offset;
+        match self.direction {
+            Direction::Older => (offset - self.end).max(0),
+            Direction::Newer => (self.end - offset).max(0),
+        }
     }
 
-    /// The partition with the highest priority goes next. One whose timestamp is unknown must be read first.
-    fn priority(&self, index: usize) -> Option<(i64, usize, usize)> {
+    /// Returns `None` if the scan has ended. A partition whose timestamp is unknown must be read first.
+    fn priority(&self, index: usize) -> Option<Priority> {
+        if self.remaining() == 0 {
+            return None;
+        }
         let timestamp_ms = self.position().timestamp_ms;
-        (self.remaining() > 0).then(|| match self.direction {
-            Direction::Older => (timestamp_ms.unwrap_or(i64::MAX), index, index),
+        Some(match self.direction {
+            Direction::Older => Priority { by_timestamp: timestamp_ms.unwrap_or(i64::MAX), by_partition: index, index },
             // The complement reverses the order and cannot overflow.
-            Direction::Newer => (timestamp_ms.map_or(i64::MAX, |timestamp_ms| !timestamp_ms), !index, index),
+            Direction::Newer => {
+                let by_timestamp = timestamp_ms.map_or(i64::MAX, |timestamp_ms| !timestamp_ms);
+                Priority { by_timestamp, by_partition: !index, index }
+            }
         })
     }
 
@@ -126,7 +146,9 @@ impl PartitionScan {
         let end = batches.next_offset.0.min(self.end);
         let stopped_at = reader.visit(log, &batches.bytes, self.scanned.offset..end, |record| {
             self.scanned.timestamp_ms = Some(record.info.timestamp.0);
-            self.matches.extend(matcher.matches(record.content).then(|| Match::of(&record)));
+            if matcher.matches(record.content) {
+                self.matches.push_back(Match::of(&record));
+            }
             stop_if(self.matches.len() >= wanted || matcher.work() >= WORK_MAX)
         })?;
         self.scanned.offset = stopped_at.map_or(end, |offset| offset + 1);
@@ -140,11 +162,13 @@ impl PartitionScan {
             return Ok(());
         }
         let Merge { reader, matcher } = merge;
-        let (batches, before) = (self.read_before(log, reader)?, self.scanned.offset);
-        let first_offset = BatchHeader::parse(&batches.bytes).map_or(before - 1, |header| header.base_offset.0);
-        let mut from = first_offset.clamp(self.end, before - 1);
+        let batches = self.read_before(log, reader)?;
+        let before = self.scanned.offset;
+        let first_batch = BatchHeader::parse(&batches.bytes).map_err(|error| unreadable(log, error))?;
+        let mut from = first_batch.base_offset.0.clamp(self.end, before - 1);
         loop {
-            let (work_max, mut oldest_timestamp_ms) = (matcher.work() + WORK_MAX, None);
+            let work_max = matcher.work() + WORK_MAX;
+            let mut oldest_timestamp_ms = None;
             self.matches.clear();
             let stopped_at = reader.visit(log, &batches.bytes, from..before, |record| {
                 oldest_timestamp_ms.get_or_insert(record.info.timestamp.0);
@@ -159,9 +183,13 @@ impl PartitionScan {
                 from = before - ((offset - from) / 2).max(1);
                 continue;
             }
-            self.scanned = match self.matches.back().filter(|_| self.matches.len() == wanted) {
-                Some(oldest) => Position { offset: oldest.offset, timestamp_ms: Some(oldest.timestamp_ms) },
-                None => Position { offset: from, timestamp_ms: oldest_timestamp_ms.or(self.scanned.timestamp_ms) },
+
+            let is_page_full = self.matches.len() == wanted;
+            self.scanned = match self.matches.back() {
+                Some(oldest) if is_page_full => {
+                    Position { offset: oldest.offset, timestamp_ms: Some(oldest.timestamp_ms) }
+                }
+                _ => Position { offset: from, timestamp_ms: oldest_timestamp_ms.or(self.scanned.timestamp_ms) },
             };
             return Ok(());
         }
@@ -178,7 +206,8 @@ impl PartitionScan {
                 self.span = (self.span * growth).min(SPAN_MAX);
                 return Ok(batches);
             }
-            (self.span, growth) = ((self.span / 2).max(1), 1);
+            self.span = (self.span / 2).max(1);
+            growth = 1;
         }
     }
 }

@@ -10,11 +10,13 @@
 
 mod cursor;
 mod decode;
+mod decoded;
 mod limits;
 mod merge;
 mod page;
 mod reader;
 mod rows;
+mod schemas;
 mod search;
 mod windowed;
 
@@ -23,20 +25,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::{not_found, to_json};
-use crate::http::query::{parse_choice, parse_number, parse_query, required};
-use crate::http::responses::HttpError;
-use crate::http::{HttpContext, offsets_topic};
+use super::listing::SEARCH;
+use super::to_json;
+use crate::http::call::Call;
+use crate::http::offsets_topic;
+use crate::http::parameters::{Parameter, ParameterValue, TOPIC, parse_choice};
+use crate::http::responses::{HttpError, HttpResult, with_content_type};
 use crate::runtime::Handle;
 use crate::storage::log::PartitionLog;
 use crate::types::TopicPartition;
 use cursor::{Cursor, Position};
-use decode::{Decoder, FieldFormat, Format, Formats, TopicSchemas};
+use decode::{Decoder, FieldFormat, Format, Formats, LayoutRule};
 use limits::Limits;
 use merge::Direction;
 use page::{PageRequest, Start};
 use reader::Reader;
 use rows::{Detail, RecordRow};
+use schemas::TopicSchemas;
 use search::{Scope, Search};
 use windowed::Layout;
 
@@ -46,6 +51,26 @@ const PAGE_RECORDS_MAX: usize = 50;
 const NEWEST_RECORDS: usize = 20;
 /// Maximum number of partitions that are merged. The cursor of more partitions might not fit into a URL.
 const PARTITIONS_MAX: i32 = 1000;
+
+const NEWEST_MISSING: &str = "the parameters 'topic' and 'partition' are required";
+
+pub(in crate::http) const ONLY_PARTITION: Parameter<Option<i32>> = Parameter::new("partition");
+pub(in crate::http) const DIRECTION: Parameter<Direction> = Parameter::new("direction").default("older");
+pub(in crate::http) const START_OFFSET: Parameter<Option<u64>> = Parameter::new("offset");
+pub(in crate::http) const START_TIME: Parameter<Option<u64>> = Parameter::new("time");
+pub(in crate::http) const CURSOR: Parameter<Option<String>> = Parameter::new("cursor");
+pub(in crate::http) const SINCE: Parameter<Option<String>> = Parameter::new("since");
+pub(in crate::http) const LIMIT: Parameter<Option<usize>> = Parameter::new("limit");
+pub(in crate::http) const SCOPE: Parameter<Scope> = Parameter::new("in").default("all");
+pub(in crate::http) const KEY_FORMAT: Parameter<Format> = Parameter::new("key").default("auto");
+pub(in crate::http) const VALUE_FORMAT: Parameter<Format> = Parameter::new("value").default("auto");
+pub(in crate::http) const KEY_LAYOUT: Parameter<KeyLayout> = Parameter::new("key_layout").default("auto");
+pub(in crate::http) const VALUE_LAYOUT: Parameter<ValueLayout> = Parameter::new("value_layout").default("auto");
+pub(in crate::http) const PARTITION: Parameter<i32> = Parameter::new("partition");
+pub(in crate::http) const OFFSET: Parameter<u64> = Parameter::new("offset");
+pub(in crate::http) const NEWEST_TOPIC: Parameter<String> = TOPIC.if_missing(NEWEST_MISSING);
+pub(in crate::http) const NEWEST_PARTITION: Parameter<i32> = PARTITION.if_missing(NEWEST_MISSING);
+pub(in crate::http) const BEFORE: Parameter<Option<i64>> = Parameter::new("before");
 
 const DIRECTIONS: [(&str, Direction); 2] = [("older", Direction::Older), ("newer", Direction::Newer)];
 const SCOPES: [(&str, Scope); 4] =
@@ -60,79 +85,100 @@ const FORMATS: [(&str, Format); 8] = [
     ("float", Format::Float),
     ("double", Format::Double),
 ];
-/// Each choice has the layouts to detect and the layout to apply.
-type LayoutChoice = (&'static str, (&'static [Layout], Option<Layout>));
-const KEY_LAYOUTS: [LayoutChoice; 5] = [
-    ("auto", (&[Layout::Session, Layout::Store, Layout::Time], None)),
-    ("plain", (&[], None)),
-    ("time", (&[], Some(Layout::Time))),
-    ("session", (&[], Some(Layout::Session))),
-    ("store", (&[], Some(Layout::Store))),
+const KEY_LAYOUTS: [(&str, LayoutRule); 5] = [
+    ("auto", LayoutRule::Detect(&[Layout::Session, Layout::Store, Layout::Time])),
+    ("plain", LayoutRule::PLAIN),
+    ("time", LayoutRule::Chosen(Layout::Time)),
+    ("session", LayoutRule::Chosen(Layout::Session)),
+    ("store", LayoutRule::Chosen(Layout::Store)),
 ];
-const VALUE_LAYOUTS: [LayoutChoice; 3] = [
-    ("auto", (&[Layout::Timestamped], None)),
-    ("plain", (&[], None)),
-    ("timestamped", (&[], Some(Layout::Timestamped))),
+const VALUE_LAYOUTS: [(&str, LayoutRule); 3] = [
+    ("auto", LayoutRule::Detect(&[Layout::Timestamped])),
+    ("plain", LayoutRule::PLAIN),
+    ("timestamped", LayoutRule::Chosen(Layout::Timestamped)),
 ];
 
-pub(super) async fn browse(context: &HttpContext, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    context.ui.check_records_access()?;
-    let [topic, partition, direction, offset, time, cursor, since, limit, text, scope, formats @ ..] = parse_query(
-        query,
-        [
-            "topic",
-            "partition",
-            "direction",
-            "offset",
-            "time",
-            "cursor",
-            "since",
-            "limit",
-            "q",
-            "in",
-            "key",
-            "value",
-            "key_layout",
-            "value_layout",
-        ],
-    )?;
-    let topic = required("topic", topic)?;
-    let logs = find_logs(handle, &topic, partition.as_deref()).await?;
-    let start = match (offset, time, cursor) {
+pub(in crate::http) struct KeyLayout(LayoutRule);
+pub(in crate::http) struct ValueLayout(LayoutRule);
+
+impl ParameterValue for Direction {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        parse_choice(name, text, &DIRECTIONS)
+    }
+}
+
+impl ParameterValue for Scope {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        parse_choice(name, text, &SCOPES)
+    }
+}
+
+impl ParameterValue for Format {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        parse_choice(name, text, &FORMATS)
+    }
+}
+
+impl ParameterValue for KeyLayout {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        parse_choice(name, text, &KEY_LAYOUTS).map(Self)
+    }
+}
+
+impl ParameterValue for ValueLayout {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        parse_choice(name, text, &VALUE_LAYOUTS).map(Self)
+    }
+}
+
+pub(in crate::http) async fn browse(call: &Call<'_>) -> HttpResult {
+    let handle = &call.running()?.handle;
+    let topic = call.get(&TOPIC)?;
+    let logs = find_logs(handle, &topic, call.get(&ONLY_PARTITION)?).await?;
+
+    let start = match (call.get(&START_OFFSET)?, call.get(&START_TIME)?, call.get(&CURSOR)?) {
         (None, None, None) => Start::Edge,
-        (Some(offset), None, None) => Start::Offset(parse_non_negative("offset", &offset)?),
-        (None, Some(time), None) => Start::Time(parse_non_negative("time", &time)?),
-        (None, None, Some(cursor)) => Start::Cursor(Cursor::parse("cursor", &cursor, logs.len())?),
+        (Some(offset), None, None) => Start::Offset(saturating_i64(offset)),
+        (None, Some(time), None) => Start::Time(saturating_i64(time)),
+        (None, None, Some(cursor)) => Start::Cursor(Cursor::parse(CURSOR.name, &cursor, logs.len())?),
         _ => return Err(HttpError::bad_request("pass only one of the parameters 'offset', 'time' and 'cursor'")),
     };
-    let since = since.map(|since| Cursor::parse("since", &since, logs.len())).transpose()?.unwrap_or_default();
-    let limit = limit.map_or(Ok(PAGE_RECORDS_MAX), |text| parse_number("limit", &text))?;
+    let since = match call.get(&SINCE)? {
+        Some(since) => Cursor::parse(SINCE.name, &since, logs.len())?,
+        None => Cursor::default(),
+    };
+    let limit = call.get(&LIMIT)?.unwrap_or(PAGE_RECORDS_MAX);
     if !(1..=PAGE_RECORDS_MAX).contains(&limit) {
         return Err(HttpError::bad_request(format!("invalid limit {limit}: must be between 1 and {PAGE_RECORDS_MAX}")));
     }
-    let direction = parse_choice("direction", direction.as_deref(), &DIRECTIONS)?;
-    let scope = parse_choice("in", scope.as_deref(), &SCOPES)?;
-    let formats = parse_formats(context, handle, &topic, &formats)?;
-    on_reader_thread(context, handle, move |limits| {
-        let search = Search::new(&text.unwrap_or_default(), scope)?;
-        to_json(&PageRequest { logs, direction, start, since, limit, search, formats }.read(limits)?)
+    let direction = call.get(&DIRECTION)?;
+    let search_text = call.get(&SEARCH)?;
+    let scope = call.get(&SCOPE)?;
+    let formats = requested_formats(call, handle, &topic)?;
+
+    on_reader_thread(call, handle, move |limits| {
+        let search = Search::new(&search_text, scope)?;
+        let request = PageRequest { logs, direction, start, since, limit, search, formats };
+        to_json(&request.read(limits)?)
     })
     .await
 }
 
-pub(super) async fn one(context: &HttpContext, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    context.ui.check_records_access()?;
-    let [topic, partition, offset, formats @ ..] =
-        parse_query(query, ["topic", "partition", "offset", "key", "value", "key_layout", "value_layout"])?;
-    let (topic, partition) = (required("topic", topic)?, required("partition", partition)?);
-    let offset = parse_non_negative("offset", &required("offset", offset)?)?;
-    let log = find_logs(handle, &topic, Some(&partition)).await?.pop().flatten();
-    let formats = parse_formats(context, handle, &topic, &formats)?;
-    on_reader_thread(context, handle, move |limits| {
-        let mut decoder = Decoder::new(&formats, limits);
-        let read = |log| rows::read(log, &[offset], &mut Reader::new(limits), &mut decoder, Detail::full(limits));
-        if let Some(row) = log.as_deref().map(read).transpose()?.and_then(|mut rows| rows.remove(&offset)) {
-            return to_json(&row);
+pub(in crate::http) async fn one(call: &Call<'_>) -> HttpResult {
+    let handle = &call.running()?.handle;
+    let topic = call.get(&TOPIC)?;
+    let partition = call.get(&PARTITION)?;
+    let offset = saturating_i64(call.get(&OFFSET)?);
+    let log = find_logs(handle, &topic, Some(partition)).await?.pop().flatten();
+    let formats = requested_formats(call, handle, &topic)?;
+
+    on_reader_thread(call, handle, move |limits| {
+        if let Some(log) = &log {
+            let mut decoder = Decoder::new(&formats, limits);
+            let mut rows = rows::read(log, &[offset], &mut Reader::new(limits), &mut decoder, Detail::full(limits))?;
+            if let Some(row) = rows.remove(&offset) {
+                return to_json(&row);
+            }
         }
         let reason = match log.as_ref().map(|log| log.bounds()) {
             Some(bounds) if offset < bounds.log_start.0 => "it has been deleted",
@@ -141,7 +187,9 @@ pub(super) async fn one(context: &HttpContext, handle: &Handle, query: &str) -> 
             }
             _ => "the log ends before it",
         };
-        Err(not_found(format!("partition {partition} of topic {topic} has no record at offset {offset}: {reason}")))
+        Err(HttpError::not_found(format!(
+            "partition {partition} of topic {topic} has no record at offset {offset}: {reason}"
+        )))
     })
     .await
 }
@@ -153,15 +201,13 @@ struct NewestRecords {
     records: Vec<RecordRow>,
 }
 
-pub(super) async fn newest(context: &HttpContext, handle: &Handle, query: &str) -> Result<Bytes, HttpError> {
-    context.ui.check_records_access()?;
-    let [topic, partition, before] = parse_query(query, ["topic", "partition", "before"])?;
-    let (topic, partition) = topic
-        .zip(partition)
-        .ok_or_else(|| HttpError::bad_request("the parameters 'topic' and 'partition' are required"))?;
-    let before = before.map_or(Ok(i64::MAX), |text| parse_number("before", &text))?;
+pub(in crate::http) async fn newest(call: &Call<'_>) -> HttpResult {
+    let handle = &call.running()?.handle;
+    let topic = call.get(&NEWEST_TOPIC)?;
+    let partition = call.get(&NEWEST_PARTITION)?;
+    let before = call.get(&BEFORE)?.unwrap_or(i64::MAX);
     let request = PageRequest {
-        logs: find_logs(handle, &topic, Some(&partition)).await?,
+        logs: find_logs(handle, &topic, Some(partition)).await?,
         direction: Direction::Older,
         start: Start::Cursor(Cursor(vec![Position::at(before)])),
         since: Cursor::default(),
@@ -174,9 +220,9 @@ pub(super) async fn newest(context: &HttpContext, handle: &Handle, query: &str) 
             registry: None,
         },
     };
-    on_reader_thread(context, handle, move |limits| {
+    on_reader_thread(call, handle, move |limits| {
         let page = request.read(limits)?;
-        let older = (page.remaining > 0).then(|| page.next.get(0).offset);
+        let older = if page.remaining > 0 { Some(page.next.get(0).offset) } else { None };
         to_json(&NewestRecords { older, records: page.records })
     })
     .await
@@ -186,62 +232,49 @@ pub(super) async fn newest(context: &HttpContext, handle: &Handle, query: &str) 
 async fn find_logs(
     handle: &Handle,
     name: &str,
-    partition: Option<&str>,
+    partition: Option<i32>,
 ) -> Result<Vec<Option<Arc<PartitionLog>>>, HttpError> {
-    let topic = handle.image().topic(name).map(|topic| (topic.id, topic.partition_count));
-    let (topic_id, partitions) =
-        match (topic, partition.map(|text| parse_number::<i32>("partition", text)).transpose()?) {
-            (Some((id, count)), Some(partition)) if (0..count).contains(&partition) => (id, partition..partition + 1),
-            (_, Some(partition)) => {
-                return Err(not_found(format!("partition {partition} of topic {name} does not exist")));
-            }
-            (Some((id, count)), None) if count <= PARTITIONS_MAX => (id, 0..count),
-            (Some(_), None) => {
-                let message = format!("topic {name} has more than {PARTITIONS_MAX} partitions; choose one partition");
-                return Err(HttpError::bad_request(message));
-            }
-            (None, None) => return Err(not_found(format!("topic {name} does not exist"))),
-        };
-    offsets_topic::refresh(handle, name).await?;
-    Ok(partitions.map(|partition| handle.logs().get(TopicPartition { topic_id, partition })).collect())
-}
-
-fn parse_non_negative(name: &str, text: &str) -> Result<i64, HttpError> {
-    Ok(i64::try_from(parse_number::<u64>(name, text)?).unwrap_or(i64::MAX))
-}
-
-fn parse_formats(
-    context: &HttpContext,
-    handle: &Handle,
-    topic: &str,
-    [key, value, key_layout, value_layout]: &[Option<String>; 4],
-) -> Result<Formats, HttpError> {
-    let field = |name: &str, format: Option<&str>, layout: Option<&str>, layouts: &[LayoutChoice]| {
-        let format = parse_choice(name, format, &FORMATS)?;
-        let (detected_layouts, layout) = parse_choice(&format!("{name}_layout"), layout, layouts)?;
-        // Hex shows the exact bytes, so nothing is split off unless the user chooses a layout.
-        let detected_layouts = if format == Format::Hex { &[] } else { detected_layouts };
-        Ok::<_, HttpError>(FieldFormat { format, detected_layouts, layout })
+    let no_partition =
+        |partition| HttpError::not_found(format!("partition {partition} of topic {name} does not exist"));
+    let Some(topic) = handle.image().topic(name).cloned() else {
+        return Err(match partition {
+            Some(partition) => no_partition(partition),
+            None => HttpError::not_found(format!("topic {name} does not exist")),
+        });
     };
-    let registry = handle.config().schema_registry_listen.is_some().then(|| {
-        let image = handle.registry();
-        let has_subject = |part| super::subjects::exists(&image, &format!("{topic}-{part}"));
-        let (has_key_subject, has_value_subject) = (has_subject("key"), has_subject("value"));
-        TopicSchemas { image, parsed: Arc::clone(&context.schemas), has_key_subject, has_value_subject }
-    });
+    let partitions = match partition {
+        Some(partition) if (0..topic.partition_count).contains(&partition) => partition..partition + 1,
+        Some(partition) => return Err(no_partition(partition)),
+        None if topic.partition_count <= PARTITIONS_MAX => 0..topic.partition_count,
+        None => {
+            let message = format!("topic {name} has more than {PARTITIONS_MAX} partitions; choose one partition");
+            return Err(HttpError::bad_request(message));
+        }
+    };
+
+    offsets_topic::refresh(handle, name).await?;
+    Ok(partitions.map(|partition| handle.logs().get(TopicPartition { topic_id: topic.id, partition })).collect())
+}
+
+fn saturating_i64(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+fn requested_formats(call: &Call<'_>, handle: &Handle, topic: &str) -> Result<Formats, HttpError> {
     Ok(Formats {
-        key: field("key", key.as_deref(), key_layout.as_deref(), &KEY_LAYOUTS)?,
-        value: field("value", value.as_deref(), value_layout.as_deref(), &VALUE_LAYOUTS)?,
+        key: FieldFormat::new(call.get(&KEY_FORMAT)?, call.get(&KEY_LAYOUT)?.0),
+        value: FieldFormat::new(call.get(&VALUE_FORMAT)?, call.get(&VALUE_LAYOUT)?.0),
         has_numeric_headers: true,
-        registry,
+        registry: TopicSchemas::of(call.context, handle, topic),
     })
 }
 
-/// Runs `read` on a blocking thread, after all earlier reads.
+/// Runs `read` on a blocking thread, after all earlier reads, and responds with the JSON that it returns.
 async fn on_reader_thread(
-    context: &HttpContext,
+    call: &Call<'_>,
     handle: &Handle,
     read: impl FnOnce(Limits) -> Result<Bytes, HttpError> + Send + 'static,
-) -> Result<Bytes, HttpError> {
-    context.record_reads.run(handle.memory(), |allowance| read(Limits::within(allowance))).await
+) -> HttpResult {
+    let json = call.context.record_reads.run(handle.memory(), |allowance| read(Limits::within(allowance))).await?;
+    Ok(with_content_type("application/json", json))
 }

@@ -59,10 +59,10 @@ impl PageRequest {
     /// Blocks on disk I/O.
     pub(super) fn read(&self, limits: Limits) -> Result<Page, HttpError> {
         let mut page = Page::default();
-        let scans = (0..).zip(&self.logs).map(|(index, log)| self.start_scan(index, log.as_ref(), &mut page));
-        let mut scans = scans.collect::<Result<Vec<_>, _>>()?;
-        let remaining =
-            |scans: &[PartitionScan]| scans.iter().map(PartitionScan::remaining).fold(0, i64::saturating_add);
+        let mut scans = Vec::new();
+        for (index, log) in self.logs.iter().enumerate() {
+            scans.push(self.start_scan(index, log.as_ref(), &mut page)?);
+        }
         let total = remaining(&scans);
 
         let matcher = Matcher::new(&self.search, Decoder::new(&self.formats, limits));
@@ -84,7 +84,12 @@ impl PageRequest {
             offsets.sort_unstable();
             rows.insert(index, rows::read(log, &offsets, &mut merge.reader, &mut merge.matcher.decoder, detail)?);
         }
-        page.records = found.iter().filter_map(|(index, offset)| rows.get_mut(index)?.remove(offset)).collect();
+        for (index, offset) in &found {
+            // A record may have been deleted since the scan.
+            if let Some(row) = rows.get_mut(index).and_then(|rows| rows.remove(offset)) {
+                page.records.push(row);
+            }
+        }
         Ok(page)
     }
 
@@ -95,27 +100,40 @@ impl PageRequest {
         log: Option<&Arc<PartitionLog>>,
         page: &mut Page,
     ) -> Result<PartitionScan, HttpError> {
-        let bounds = log.map(|log| log.bounds());
-        let (log_start, stable, end) = bounds
-            .map_or((0, 0, 0), |bounds| (bounds.log_start.0, bounds.last_stable_offset.0, bounds.high_watermark.0));
-        // A cursor beyond the end belongs to an earlier topic with the same name.
-        let since = Some(self.since.get(index).offset).filter(|since| *since <= end);
-        let first = since.unwrap_or(0).max(log_start).min(end);
+        let bounds = log.map(|log| log.bounds()).unwrap_or_default();
+        let end = bounds.high_watermark.0;
+        let mut since = self.since.get(index).offset;
+        if since > end {
+            // The cursor belongs to an earlier topic with the same name.
+            since = 0;
+        }
+        let first = since.max(bounds.log_start.0).min(end);
+
+        // A position is before a record, so a scan to older records starts one further in order to include it.
         let is_older = self.direction == Direction::Older;
+        let step = i64::from(is_older);
         let mut start = match (&self.start, log) {
             (Start::Cursor(cursor), _) => cursor.get(index),
-            (Start::Offset(offset), _) => Position::at(offset.saturating_add(is_older.into())),
+            (Start::Offset(offset), _) => Position::at(offset.saturating_add(step)),
             (Start::Time(time), Some(log)) => {
-                let found = log.offset_for_timestamp(TimestampMs(time.saturating_add(is_older.into())), Offset(end));
-                Position::at(found.map_err(|error| unreadable(log, error))?.map_or(end, |found| found.offset.0))
+                let found = log.offset_for_timestamp(TimestampMs(time.saturating_add(step)), Offset(end));
+                let found = found.map_err(|error| unreadable(log, error))?;
+                Position::at(found.map_or(end, |found| found.offset.0))
             }
             (Start::Edge | Start::Time(_), _) => Position::at(if is_older { end } else { first }),
         };
         start.offset = start.offset.clamp(first, end);
+
+        let preceding = if is_older { end - start.offset } else { start.offset - first };
+        page.preceding = page.preceding.saturating_add(preceding);
         page.start.0.push(Position::at(start.offset));
-        page.stable.0.push(Position::at(stable));
-        page.preceding =
-            page.preceding.saturating_add(if is_older { end - start.offset } else { start.offset - first });
-        Ok(PartitionScan::new(log.cloned(), self.direction, start, if is_older { first } else { end }))
+        page.stable.0.push(Position::at(bounds.last_stable_offset.0));
+
+        let scan_end = if is_older { first } else { end };
+        Ok(PartitionScan::new(log.cloned(), self.direction, start, scan_end))
     }
+}
+
+fn remaining(scans: &[PartitionScan]) -> i64 {
+    scans.iter().map(PartitionScan::remaining).fold(0, i64::saturating_add)
 }

@@ -6,7 +6,7 @@ use hyper::StatusCode;
 
 use super::limits::Limits;
 use crate::http::responses::HttpError;
-use crate::protocol::batch::{BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
+use crate::protocol::batch::{self, BatchHeader, Chunk, FieldKind, RecordInfo, RecordStream};
 use crate::storage::log::{PartitionLog, ReadBatches, ReadLimit};
 use crate::types::Offset;
 
@@ -38,12 +38,19 @@ impl<'a> RawField<'a> {
     }
 }
 
+/// Where a field is in [`Content::bytes`].
+struct FieldPosition {
+    kind: FieldKind,
+    range: Range<usize>,
+    /// The full length of the field.
+    len: usize,
+}
+
 /// The non-null fields of one record.
 #[derive(Default)]
 pub(super) struct Content {
     bytes: Vec<u8>,
-    /// Each field's kind, position in `bytes` and full length.
-    fields: Vec<(FieldKind, Range<usize>, usize)>,
+    fields: Vec<FieldPosition>,
     headers_seen: usize,
     /// Whether any part of the record was left out.
     pub(super) is_truncated: bool,
@@ -53,19 +60,24 @@ impl Content {
     fn clear(&mut self) {
         self.bytes.clear();
         self.fields.clear();
-        (self.headers_seen, self.is_truncated) = (0, false);
+        self.headers_seen = 0;
+        self.is_truncated = false;
     }
 
     fn add(&mut self, chunk: Chunk<'_>, limits: Limits) {
-        self.headers_seen += usize::from(chunk.is_first && chunk.kind == FieldKind::HeaderKey);
+        if chunk.is_first && chunk.kind == FieldKind::HeaderKey {
+            self.headers_seen += 1;
+        }
         if self.headers_seen > HEADERS_MAX {
             self.is_truncated = true;
             return;
         }
+
         if chunk.is_first {
-            self.fields.push((chunk.kind, self.bytes.len()..self.bytes.len(), chunk.field_len));
+            let start = self.bytes.len();
+            self.fields.push(FieldPosition { kind: chunk.kind, range: start..start, len: chunk.field_len });
         }
-        let Some((_, range, _)) = self.fields.last_mut() else { return };
+        let Some(FieldPosition { range, .. }) = self.fields.last_mut() else { return };
         let capacity = (limits.field_bytes - range.len()).min(limits.record_bytes - self.bytes.len());
         self.is_truncated |= chunk.bytes.len() > capacity;
         self.bytes.extend_from_slice(chunk.bytes.get(..capacity).unwrap_or(chunk.bytes));
@@ -73,21 +85,23 @@ impl Content {
     }
 
     fn all(&self) -> impl Iterator<Item = (FieldKind, RawField<'_>)> {
-        self.fields.iter().map(|(kind, range, len)| {
-            (*kind, RawField { bytes: self.bytes.get(range.clone()).unwrap_or_default(), len: *len })
+        self.fields.iter().map(|field| {
+            let bytes = self.bytes.get(field.range.clone()).expect("`add` keeps each range within the bytes");
+            (field.kind, RawField { bytes, len: field.len })
         })
     }
 
     /// The key or the value, unless it is null.
     pub(super) fn field(&self, wanted: FieldKind) -> Option<RawField<'_>> {
-        self.all().find_map(|(kind, field)| (kind == wanted).then_some(field))
+        self.all().find(|(kind, _)| *kind == wanted).map(|(_, field)| field)
     }
 
     pub(super) fn headers(&self) -> impl Iterator<Item = (RawField<'_>, Option<RawField<'_>>)> {
         let mut fields = self.all().peekable();
         std::iter::from_fn(move || {
             let (_, name) = fields.find(|(kind, _)| *kind == FieldKind::HeaderKey)?;
-            Some((name, fields.next_if(|(kind, _)| *kind == FieldKind::HeaderValue).map(|(_, value)| value)))
+            let value = fields.next_if(|(kind, _)| *kind == FieldKind::HeaderValue);
+            Some((name, value.map(|(_, value)| value)))
         })
     }
 }
@@ -129,17 +143,16 @@ impl Reader {
     pub(super) fn visit(
         &mut self,
         log: &PartitionLog,
-        mut batches: &[u8],
+        batches: &[u8],
         offsets: Range<i64>,
         mut visit: impl FnMut(Visited<'_>) -> ControlFlow<()>,
     ) -> Result<Option<i64>, HttpError> {
         let mut stopped_at = None;
-        while let Ok(header) = BatchHeader::parse(batches) {
-            let Some((batch, rest)) = batches.split_at_checked(header.total_len()) else { break };
+        for batch in batch::split(batches) {
+            let (header, batch) = batch.map_err(|error| unreadable(log, error))?;
             if header.base_offset.0 >= offsets.end || stopped_at.is_some() {
                 break;
             }
-            batches = rest;
             self.work += BatchHeader::LEN;
             if header.attributes.is_control() || header.last_offset().0 < offsets.start {
                 continue;
@@ -147,10 +160,12 @@ impl Reader {
             let mut stream = RecordStream::new(&header, batch, log.memory()).map_err(|error| unreadable(log, error))?;
             while stopped_at.is_none() {
                 self.content.clear();
-                let info = stream
-                    .next(|chunk| self.content.add(chunk, self.limits))
-                    .map_err(|error| unreadable(log, error))?;
-                let Some(info) = info.filter(|info| info.offset.0 < offsets.end) else { break };
+                let info = stream.next(|chunk| self.content.add(chunk, self.limits));
+                let Some(info) = info.map_err(|error| unreadable(log, error))? else { break };
+                if info.offset.0 >= offsets.end {
+                    break;
+                }
+
                 self.record_count += 1;
                 if self.record_count.is_multiple_of(RECORDS_PER_YIELD) {
                     std::thread::yield_now();

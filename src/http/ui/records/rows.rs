@@ -7,7 +7,8 @@ use std::ops::ControlFlow;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Serialize;
 
-use super::decode::{Decoded, Decoder, hex};
+use super::decode::Decoder;
+use super::decoded::Decoded;
 use super::limits::Limits;
 use super::reader::{self, RawField, Reader, Visited};
 use super::windowed::Window;
@@ -104,7 +105,8 @@ pub(super) fn read(
     decoder: &mut Decoder<'_>,
     detail: Detail,
 ) -> Result<BTreeMap<i64, RecordRow>, HttpError> {
-    let (mut rows, mut next) = (BTreeMap::new(), 0);
+    let mut rows = BTreeMap::new();
+    let mut next = 0;
     let end = offsets.last().map_or(0, |last| last.saturating_add(1));
     for &offset in offsets {
         let bounds = log.bounds();
@@ -125,7 +127,8 @@ pub(super) fn read(
 
 fn withheld_reason(log: &PartitionLog, batch: &BatchHeader) -> Option<&'static str> {
     // Read the bounds first, so that a transaction that aborts in between is not shown as committed.
-    let (offset, last_stable_offset) = (batch.base_offset, log.bounds().last_stable_offset);
+    let last_stable_offset = log.bounds().last_stable_offset;
+    let offset = batch.base_offset;
     if log.aborted_txns(offset, Offset(offset.0 + 1)).iter().any(|aborted| aborted.contains(batch)) {
         return Some("aborted");
     }
@@ -142,7 +145,8 @@ impl RecordRow {
             field
         };
         let [key, value] = [FieldKind::Key, FieldKind::Value].map(|kind| {
-            let (raw, shown) = content.field(kind).zip(decoder.key_or_value(content, kind))?;
+            let raw = content.field(kind)?;
+            let shown = decoder.key_or_value(content, kind)?;
             Some(to_field(raw, shown, detail.field_bytes_max))
         });
         let headers = content.headers().take(detail.headers_max).map(|(name, value)| {
@@ -166,15 +170,22 @@ impl RecordRow {
 impl Field {
     fn of(raw: RawField<'_>, decoded: Decoded<'_>, bytes_max: usize, detail: Detail) -> Self {
         let is_hex = decoded.format == "hex";
-        let (text, len) = match decoded.text.as_deref().filter(|_| !is_hex) {
-            Some(text) => (text.get(..text.floor_char_boundary(bytes_max)).unwrap_or(text).to_owned(), text.len()),
-            None => (hex(decoded.raw.bytes.get(..bytes_max).unwrap_or(decoded.raw.bytes)), decoded.raw.len),
+        let (text, full_len) = match decoded.text.as_deref() {
+            Some(text) if !is_hex => {
+                let (shown, _) = text.split_at(text.floor_char_boundary(bytes_max));
+                (shown.to_owned(), text.len())
+            }
+            _ => {
+                let shown = decoded.raw.bytes.get(..bytes_max).unwrap_or(decoded.raw.bytes);
+                (hex::encode(shown), decoded.raw.len)
+            }
         };
+        let is_partly_decoded = decoded.is_truncated && !is_hex;
         let has_base64 = detail.has_base64 && !raw.is_truncated() && raw.len <= bytes_max;
         Self {
             text,
             is_hex,
-            is_cut: len > bytes_max || raw.is_truncated() || decoded.is_truncated && !is_hex,
+            is_cut: full_len > bytes_max || raw.is_truncated() || is_partly_decoded,
             bytes: raw.len,
             format: decoded.format,
             schema: decoded.schema,

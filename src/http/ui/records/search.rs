@@ -2,7 +2,7 @@
 
 use regex::bytes::{Regex, RegexBuilder};
 
-use super::decode::{Decoded, Decoder};
+use super::decode::Decoder;
 use super::reader::Content;
 use crate::http::responses::HttpError;
 use crate::protocol::batch::FieldKind;
@@ -17,11 +17,17 @@ const COLON: &str = r#""?(?-u:\s)*:(?-u:\s)*(?:\{"(?-u:[\w.])+":)?"?"#;
 
 /// The parts of a record that are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(in crate::http) enum Scope {
     All,
     Key,
     Value,
     Headers,
+}
+
+impl Scope {
+    fn includes(self, part: Self) -> bool {
+        self == Self::All || self == part
+    }
 }
 
 /// A record matches if it contains every term.
@@ -34,12 +40,7 @@ impl Search {
     pub(super) const EVERYTHING: Self = Self { terms: Vec::new(), scope: Scope::All };
 
     pub(super) fn new(text: &str, scope: Scope) -> Result<Self, HttpError> {
-        let mut is_quoted = false;
-        let words = text.split(|char: char| {
-            is_quoted ^= char == '"';
-            char.is_whitespace() && !is_quoted
-        });
-        let words: Vec<_> = words.map(|word| word.trim_matches('"')).filter(|word| !word.is_empty()).collect();
+        let words = split_words(text);
         if text.len() > TEXT_BYTES_MAX || words.len() > TERMS_MAX {
             let message =
                 format!("the search text is too long: the limits are {TEXT_BYTES_MAX} bytes and {TERMS_MAX} words");
@@ -47,17 +48,35 @@ impl Search {
         }
         let compile = |word| RegexBuilder::new(&pattern(word)).case_insensitive(true).build();
         let terms = words.into_iter().map(compile).collect::<Result<_, _>>();
-        Ok(Self {
-            terms: terms.map_err(|error| HttpError::bad_request(format!("invalid search text: {error}")))?,
-            scope,
-        })
+        let terms = terms.map_err(|error| HttpError::bad_request(format!("invalid search text: {error}")))?;
+        Ok(Self { terms, scope })
     }
+}
+
+/// Splits at whitespace outside of quotes, and removes the quotes around each word.
+fn split_words(text: &str) -> Vec<&str> {
+    let mut words = Vec::new();
+    let mut word_start = 0;
+    let mut is_quoted = false;
+    for (index, char) in text.char_indices() {
+        if char == '"' {
+            is_quoted = !is_quoted;
+        } else if char.is_whitespace() && !is_quoted {
+            words.push(&text[word_start..index]);
+            word_start = index + char.len_utf8();
+        }
+    }
+    words.push(&text[word_start..]);
+    words.into_iter().map(|word| word.trim_matches('"')).filter(|word| !word.is_empty()).collect()
 }
 
 /// Translates a word to a regex. A number does not match inside a longer number, so `1884` does not find `518840`.
 fn pattern(word: &str) -> String {
     let is_digit = |char: char| char.is_ascii_digit();
-    let mut pattern = String::from(if word.starts_with(is_digit) { "(?:^|(?-u:[^0-9]))" } else { "" });
+    let mut pattern = String::new();
+    if word.starts_with(is_digit) {
+        pattern.push_str("(?:^|(?-u:[^0-9]))");
+    }
     for char in word.chars() {
         match char {
             ':' => pattern.push_str(COLON),
@@ -67,7 +86,10 @@ fn pattern(word: &str) -> String {
             _ => pattern.push_str(&regex::escape(char.encode_utf8(&mut [0; 4]))),
         }
     }
-    pattern + if word.ends_with(is_digit) { "(?:$|(?-u:[^0-9]))" } else { "" }
+    if word.ends_with(is_digit) {
+        pattern.push_str("(?:$|(?-u:[^0-9]))");
+    }
+    pattern
 }
 
 /// Matches a non-ASCII character or its JSON escape, which serializers such as Python's write by default.
@@ -95,7 +117,7 @@ impl<'a> Matcher<'a> {
 
     /// The work done so far, in the unit of [`Reader::work`](super::reader::Reader::work).
     pub(super) fn work(&self) -> usize {
-        self.work + self.decoder.work
+        self.work + self.decoder.work()
     }
 
     pub(super) fn matches(&mut self, content: &Content) -> bool {
@@ -105,35 +127,68 @@ impl<'a> Matcher<'a> {
         }
         self.work += RECORD_WORK;
         self.has_skipped_bytes |= content.is_truncated;
-        // One bit for each term that has not been found yet.
-        let mut missing = (1_u32 << terms.len()) - 1;
-        let mut completes_match = |text: &[u8]| {
-            for (index, term) in terms.iter().enumerate() {
-                if missing & (1 << index) != 0 {
-                    self.work += text.len();
-                    missing ^= u32::from(term.is_match(text)) << index;
-                }
+        let mut missing = MissingTerms::all(terms);
+
+        for (part, kind) in [(Scope::Key, FieldKind::Key), (Scope::Value, FieldKind::Value)] {
+            if !scope.includes(part) {
+                continue;
             }
-            missing == 0
-        };
-        let includes = |part| *scope == Scope::All || *scope == part;
-        let is_in_key_or_value = [(Scope::Key, FieldKind::Key), (Scope::Value, FieldKind::Value)]
-            .into_iter()
-            .filter(|(part, _)| includes(*part))
-            .filter_map(|(_, kind)| self.decoder.key_or_value(content, kind))
-            .any(|field| {
-                self.has_skipped_bytes |= field.is_truncated;
-                completes_match(field.searchable())
-            });
-        is_in_key_or_value
-            || includes(Scope::Headers)
-                && content.headers().any(|(name, value)| {
-                    let value = value.map(|value| self.decoder.header_value(value));
-                    self.header.clear();
-                    for part in [name.bytes, b":", value.as_ref().map_or(&[][..], Decoded::searchable)] {
-                        self.header.extend_from_slice(part);
-                    }
-                    completes_match(&self.header)
-                })
+            let Some(field) = self.decoder.key_or_value(content, kind) else { continue };
+            self.has_skipped_bytes |= field.is_truncated;
+            self.work += missing.search(field.searchable());
+            if missing.is_empty() {
+                return true;
+            }
+        }
+
+        if !scope.includes(Scope::Headers) {
+            return false;
+        }
+        for (name, value) in content.headers() {
+            self.header.clear();
+            self.header.extend_from_slice(name.bytes);
+            self.header.push(b':');
+            if let Some(value) = value {
+                self.header.extend_from_slice(self.decoder.header_value(value).searchable());
+            }
+            self.work += missing.search(&self.header);
+            if missing.is_empty() {
+                return true;
+            }
+        }
+        false
+    }
+}
+
+/// The terms that have not been found in a record yet.
+struct MissingTerms<'a> {
+    terms: &'a [Regex],
+    /// One bit for each of the at most [`TERMS_MAX`] terms.
+    bits: u32,
+}
+
+impl<'a> MissingTerms<'a> {
+    fn all(terms: &'a [Regex]) -> Self {
+        Self { terms, bits: (1 << terms.len()) - 1 }
+    }
+
+    fn is_empty(&self) -> bool {
+        self.bits == 0
+    }
+
+    /// Removes the terms that `text` contains. Returns the work done.
+    fn search(&mut self, text: &[u8]) -> usize {
+        let mut work = 0;
+        for (index, term) in self.terms.iter().enumerate() {
+            let bit = 1 << index;
+            if self.bits & bit == 0 {
+                continue;
+            }
+            work += text.len();
+            if term.is_match(text) {
+                self.bits &= !bit;
+            }
+        }
+        work
     }
 }

@@ -36,7 +36,8 @@ impl Layout {
         fn last_long(bytes: &[u8]) -> Option<(&[u8], i64)> {
             bytes.split_last_chunk().map(|(rest, long)| (rest, i64::from_be_bytes(*long)))
         }
-        let (mut end_ms, mut sequence) = (None, None);
+        let mut end_ms = None;
+        let mut sequence = None;
         let (inner, start_ms) = match self {
             Self::Session => {
                 let (rest, start_ms) = last_long(bytes)?;

@@ -1,0 +1,71 @@
+//! The tasks that execute test control commands from the HTTP listener, and the crashes of chaos mode.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Weak};
+
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+
+use super::StartError;
+use super::host::{Host, Shutdown};
+use crate::http::ControlError;
+use crate::http::control::{Command, CommandRequest};
+use crate::server::Faults;
+
+/// The capacity of the command queue. Commands run one at a time, and senders wait while the queue is full.
+const QUEUED_COMMANDS_MAX: usize = 16;
+
+/// Creates the channel from the HTTP listener to the host. Fails if other hosts could use it without authentication.
+pub(super) fn channel(
+    http: Option<SocketAddr>,
+    requires_auth: bool,
+) -> Result<(mpsc::Sender<CommandRequest>, mpsc::Receiver<CommandRequest>), StartError> {
+    match http {
+        Some(address) if requires_auth || address.ip().to_canonical().is_loopback() => {
+            Ok(mpsc::channel(QUEUED_COMMANDS_MAX))
+        }
+        Some(address) => Err(StartError::TestControl(format!(
+            "test control would let anyone who can reach {address} delete all data without authentication; \
+             serve HTTP on 127.0.0.1, or set http.token"
+        ))),
+        None => Err(StartError::TestControl("test control needs an HTTP address; set one on 127.0.0.1".to_owned())),
+    }
+}
+
+/// Executes commands from the HTTP listener one at a time, until the server is dropped.
+pub(super) async fn run(host: Weak<Host>, mut commands: mpsc::Receiver<CommandRequest>) {
+    while let Some(CommandRequest { command, done }) = commands.recv().await {
+        let Some(host) = host.upgrade() else { return };
+        let outcome = execute(&host, command).await;
+        drop(host);
+        // The caller may have stopped waiting.
+        let _ = done.send(outcome);
+    }
+}
+
+/// Executes the crashes that chaos mode schedules, until the server stops.
+pub(super) async fn run_crashes(host: Weak<Host>, faults: Arc<Faults>, stop: CancellationToken) {
+    while let Some(downtime) = stop.run_until_cancelled(faults.chaos.next_crash()).await {
+        let Some(host) = host.upgrade() else { break };
+        // `Server::failed` reports a failed restart.
+        let _ = host.restart(Shutdown::Crash, downtime).await;
+        faults.chaos.end_crash();
+    }
+    faults.chaos.set_paused(true);
+    faults.chaos.end_crash();
+}
+
+async fn execute(host: &Host, command: Command) -> Result<(), ControlError> {
+    match command {
+        Command::Advance(by) => host.advance(by).await?,
+        Command::Reset => host.reset().await?,
+        Command::Restart { is_crash, down } => {
+            let mode = if is_crash { Shutdown::Crash } else { Shutdown::Graceful };
+            host.restart(mode, down).await?;
+        }
+        Command::Snapshot(name) => host.take_snapshot(&name).await?,
+        Command::Restore(name) => host.restore_snapshot(&name).await?,
+        Command::DeleteSnapshot(name) => host.delete_snapshot(&name)?,
+    }
+    Ok(())
+}

@@ -1,0 +1,82 @@
+//! A request as its handler sees it.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::BoxFuture;
+use hyper::http::request::Parts;
+
+use super::HttpContext;
+use super::body::JsonBody;
+use super::parameters::{Parameter, ParameterValue};
+use super::responses::{HttpError, HttpResult, percent_decode};
+use crate::server::{Running, ServerState};
+
+/// The function that responds to a route's requests.
+#[derive(Clone, Copy)]
+pub(super) enum Handler {
+    Plain(fn(&Call<'_>) -> HttpResult),
+    Async(for<'a> fn(&'a Call<'a>) -> BoxFuture<'a, HttpResult>),
+}
+
+impl Handler {
+    pub(super) async fn run(self, call: &Call<'_>) -> HttpResult {
+        match self {
+            Self::Plain(handler) => handler(call),
+            Self::Async(handler) => handler(call).await,
+        }
+    }
+}
+
+/// The texts of a request's parameters, by name.
+pub(super) struct Arguments {
+    /// Still percent-encoded.
+    pub(super) path: BTreeMap<&'static str, String>,
+    /// An invalid query fails only when the handler reads from it, so that the access checks come first.
+    pub(super) query: Result<BTreeMap<String, String>, HttpError>,
+    /// Whether the route has query parameters.
+    pub(super) takes_query: bool,
+}
+
+/// A request that has been routed.
+pub(super) struct Call<'a> {
+    pub(super) context: &'a HttpContext,
+    pub(super) head: Parts,
+    pub(super) arguments: Arguments,
+    /// Empty unless the route belongs to test control.
+    pub(super) body: JsonBody,
+    pinned_runtime: Option<Running>,
+}
+
+impl<'a> Call<'a> {
+    pub(super) fn new(context: &'a HttpContext, head: Parts, arguments: Arguments) -> Self {
+        Self { context, head, arguments, body: JsonBody::default(), pinned_runtime: None }
+    }
+
+    /// Returns the value of a parameter that the route's row lists.
+    pub(super) fn get<T: ParameterValue>(&self, parameter: &Parameter<T>) -> Result<T, HttpError> {
+        if let Some(segment) = self.arguments.path.get(parameter.name) {
+            return parameter.parse(Some(&percent_decode(segment)?));
+        }
+        let query = self.arguments.query.as_ref().map_err(HttpError::clone)?;
+        parameter.parse(query.get(parameter.name).map(String::as_str))
+    }
+
+    /// Returns a copy of the server's state, because holding a borrow of it would block a restart.
+    pub(super) fn state(&self) -> ServerState {
+        self.context.state.borrow().clone()
+    }
+
+    /// Makes [`Call::running`] return this runtime, even if a restart replaces it.
+    pub(super) fn pin_runtime(&mut self, running: Running) {
+        self.pinned_runtime = Some(running);
+    }
+
+    /// Returns the pinned runtime, or else the current one.
+    pub(super) fn running(&self) -> Result<Running, HttpError> {
+        if let Some(running) = &self.pinned_runtime {
+            return Ok(running.clone());
+        }
+        let running = self.context.state.borrow().running().cloned();
+        running.ok_or_else(|| HttpError::unavailable("the server is starting; try again"))
+    }
+}

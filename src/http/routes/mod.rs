@@ -1,0 +1,167 @@
+//! Request routing: finds a request's row in the [`table`], applies the row's access rule and runs its handler.
+//!
+//! A request without a row still passes the access checks of its path before it gets a 404 or 405. A client that is not
+//! allowed in therefore learns nothing about the routes.
+
+mod openapi;
+mod route;
+mod table;
+
+use std::collections::BTreeMap;
+
+use hyper::body::Incoming;
+use hyper::http::request::Parts;
+use hyper::{Method, Request, StatusCode};
+
+use super::HttpContext;
+use super::call::{Arguments, Call, Handler};
+use super::control::{self, ControlRule, actions};
+use super::responses::{HttpError, HttpResponse, HttpResult, closing, text};
+use super::ui::{self, UiRule};
+use route::Access;
+use table::ROUTES;
+
+/// Whether a path is that of a health check.
+pub(super) fn is_probe(path: &str) -> bool {
+    ROUTES.iter().any(|route| route.access == Access::Open && route.matches_path(path))
+}
+
+/// Authenticates and handles a request. `has_certificate` is set if the client presented a valid certificate.
+pub(super) async fn respond(request: Request<Incoming>, has_certificate: bool, context: &HttpContext) -> HttpResponse {
+    let (head, body) = request.into_parts();
+    let Target { access, handler, arguments } = Target::of(&head);
+
+    let rejection = match access {
+        Access::Open => None,
+        Access::Backup => context.auth.backup_rejection(&head.headers, has_certificate),
+        Access::Authenticated | Access::WebUi(_) | Access::TestControl(_) | Access::Action => {
+            context.auth.rejection(&head.headers, has_certificate)
+        }
+    };
+    if let Some(rejection) = rejection {
+        return rejection;
+    }
+
+    let is_read = head.method == Method::GET || head.method == Method::HEAD;
+    let handler = match (handler, access) {
+        (Some(handler), _) => handler,
+        (None, Access::Open | Access::Authenticated | Access::WebUi(_)) if !is_read => {
+            return text(StatusCode::METHOD_NOT_ALLOWED, "method not allowed; use GET\n");
+        }
+        (None, _) => not_found_handler(access),
+    };
+
+    let call = Call::new(context, head, arguments);
+    match access {
+        Access::Open | Access::Authenticated | Access::Backup => into_response(handler.run(&call).await),
+        Access::WebUi(rule) => closing(into_response(ui::serve(call, rule, handler).await)),
+        Access::TestControl(rule) => into_response(control::serve(call, body, rule, handler).await),
+        Access::Action => closing(into_response(actions::serve(call, body, handler).await)),
+    }
+}
+
+fn into_response(result: HttpResult) -> HttpResponse {
+    result.unwrap_or_else(HttpError::into_response)
+}
+
+/// What the table says about a request.
+struct Target {
+    access: Access,
+    /// `None` if no row has the request's method and path.
+    handler: Option<Handler>,
+    arguments: Arguments,
+}
+
+impl Target {
+    fn of(head: &Parts) -> Self {
+        let path = control::shared::without_prefix(head.uri.path());
+        let routes = || ROUTES.iter().filter(|route| route.matches_path(&path));
+        if let Some(route) = routes().find(|route| route.matches_method(&head.method)) {
+            let arguments = route.arguments(&path, head.uri.query().unwrap_or_default());
+            return Self { access: route.access, handler: Some(route.handler), arguments };
+        }
+
+        let access = routes().next().map_or_else(|| access_to_unknown_path(&path), |route| route.access);
+        let arguments = Arguments { path: BTreeMap::new(), query: Ok(BTreeMap::new()), takes_query: false };
+        Self { access, handler: None, arguments }
+    }
+}
+
+fn access_to_unknown_path(path: &str) -> Access {
+    if path.starts_with("/test/v1/topics/") {
+        Access::TestControl(ControlRule::Fixture)
+    } else if path == "/test" || path.starts_with("/test/") {
+        Access::TestControl(ControlRule::Exclusive)
+    } else if path.starts_with("/api/actions/") {
+        Access::Action
+    } else if path.starts_with("/api/") {
+        Access::WebUi(UiRule::Groups)
+    } else if path.starts_with("/backup/") {
+        Access::Backup
+    } else {
+        Access::Authenticated
+    }
+}
+
+fn not_found_handler(access: Access) -> Handler {
+    Handler::Plain(match access {
+        Access::Open | Access::Authenticated => |_| {
+            let message = "not found; the routes are / (web UI), /metrics, /healthz, /readyz, /groups/GROUP/explain, \
+                /groups/GROUP/wait and /topics/TOPIC/wait\n";
+            Ok(text(StatusCode::NOT_FOUND, message))
+        },
+        Access::Backup => |_| Err(HttpError::not_found("no such backup route; use `streamkeeper backup`")),
+        Access::WebUi(_) => |_| {
+            let message = "not found; the routes under /api/ are groups, group, topics, topic, browse, record, \
+                records, subjects, subject, schema, server and features";
+            Err(HttpError::not_found(message))
+        },
+        Access::TestControl(_) => |call| {
+            let Parts { method, uri, .. } = &call.head;
+            Err(HttpError::not_found(format!("unknown route {method} {}; see docs/test-control.md", uri.path())))
+        },
+        Access::Action => {
+            |_| Err(HttpError::not_found("not found; the actions are produce, create-topic and reset-offsets"))
+        }
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::route::placeholder_name;
+    use super::*;
+
+    #[test]
+    fn each_row_is_reachable_and_lists_its_path_parameters() {
+        for (index, route) in ROUTES.iter().enumerate() {
+            let first = ROUTES.iter().position(|other| other.verb == route.verb && other.matches_path(route.path));
+            assert_eq!(first, Some(index), "an earlier row hides {}", route.path);
+            for name in route.path.split('/').filter_map(placeholder_name) {
+                assert!(route.parameters.iter().any(|parameter| parameter.name() == name), "{}: {name}", route.path);
+            }
+        }
+    }
+
+    #[test]
+    fn each_public_row_is_described() {
+        let document = openapi::document(ROUTES);
+        let mut operation_ids = BTreeSet::new();
+        for route in ROUTES.iter().filter(|route| !matches!(route.access, Access::WebUi(_) | Access::Action)) {
+            let operation = &document["paths"][route.path][format!("{:?}", route.verb).to_lowercase()];
+            assert!(!route.summary.is_empty(), "{} has no summary", route.path);
+            assert_eq!(operation["summary"], route.summary);
+            assert!(operation["responses"]["200"].is_object(), "{} has no successful response", route.path);
+            assert!(operation_ids.insert(route.operation_id), "{} is used twice", route.operation_id);
+        }
+    }
+
+    #[test]
+    fn another_version_of_test_control_is_not_routed() {
+        for path in ["/test/v2/reset", "/test/v10/reset", "/test/v1x/reset"] {
+            let (head, ()) = Request::post(path).body(()).unwrap().into_parts();
+            assert!(Target::of(&head).handler.is_none(), "{path}");
+        }
+    }
+}

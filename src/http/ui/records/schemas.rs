@@ -1,0 +1,139 @@
+//! Decodes keys and values by their schemas in the registry, with a bounded amount of work.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::decoded::Decoded;
+use super::reader::RawField;
+use crate::http::HttpContext;
+use crate::http::registry::{ParsedSchemas, Work};
+use crate::runtime::Handle;
+use crate::schema::wire::{self, SchemaKey};
+use crate::schema::{Schema, SchemaError, SchemaType};
+use crate::state::registry::{Deleted, RegistryImage};
+
+/// Maximum number of schemas whose errors a request remembers.
+const FAILURES_MAX: usize = 64;
+/// Parsing a schema takes about as long as reading its estimated memory, divided by this.
+const PARSING_DIVISOR: u64 = 4;
+/// The size of the JSON with which decoding is tried first, in addition to a multiple of the record's size.
+const FIRST_ATTEMPT_BYTES: usize = 64 * 1024;
+const FIRST_ATTEMPT_FACTOR: usize = 16;
+/// The work of a failed attempt to decode by schema.
+const FAILURE_WORK: usize = 4 * 1024;
+/// After this much work a request decodes no more records by schema, because a few bytes can decode to many MiB.
+const WORK_MAX: usize = 256 * 1024 * 1024;
+
+/// The registry, as a request for one topic sees it.
+pub(super) struct TopicSchemas {
+    image: Arc<RegistryImage>,
+    parsed: Arc<ParsedSchemas>,
+    /// Whether the subjects `TOPIC-key` and `TOPIC-value` exist.
+    pub(super) has_key_subject: bool,
+    pub(super) has_value_subject: bool,
+}
+
+impl TopicSchemas {
+    /// Returns `None` if the schema registry is off.
+    pub(super) fn of(context: &HttpContext, handle: &Handle, topic: &str) -> Option<Self> {
+        handle.config().schema_registry_listen.as_ref()?;
+        let image = handle.registry();
+        let exists = |subject: &str| image.versions(subject, Deleted::Included).next().is_some();
+        let has_key_subject = exists(&format!("{topic}-key"));
+        let has_value_subject = exists(&format!("{topic}-value"));
+        Some(Self { image, parsed: Arc::clone(&context.schemas), has_key_subject, has_value_subject })
+    }
+}
+
+/// Decodes the fields of one request that are framed with a schema id.
+pub(super) struct SchemaDecoder<'a> {
+    /// `None` if the schema registry is off.
+    registry: Option<&'a TopicSchemas>,
+    /// The memory for the readable form of one field.
+    bytes_max: usize,
+    /// The schemas that cannot be parsed. The others stay only in the shared cache, which bounds their memory.
+    failures: BTreeMap<SchemaKey, SchemaError>,
+    /// The work done so far, in the unit of [`Reader::work`](super::reader::Reader::work).
+    pub(super) work: usize,
+}
+
+impl<'a> SchemaDecoder<'a> {
+    pub(super) fn new(registry: Option<&'a TopicSchemas>, bytes_max: usize) -> Self {
+        Self { registry, bytes_max, failures: BTreeMap::new(), work: 0 }
+    }
+
+    /// Returns `None` if neither the field nor the record's schema `header` has a schema id.
+    pub(super) fn decode<'c>(&mut self, raw: RawField<'c>, header: Option<&[u8]>) -> Option<Decoded<'c>> {
+        let (key, payload) = wire::split(raw.bytes, header)?;
+        if key == SchemaKey::Id(0) {
+            return None;
+        }
+        let Some(TopicSchemas { image, parsed, .. }) = self.registry else {
+            return Some(Decoded::failed(raw, "it may have a schema, but the schema registry is off"));
+        };
+        let Ok((id, stored)) = image.schema(key) else {
+            return Some(Decoded::failed(raw, format!("schema {key} is not registered")));
+        };
+
+        let format = match stored.schema_type {
+            SchemaType::Avro => "avro",
+            SchemaType::Protobuf => "protobuf",
+            SchemaType::Json => "json",
+        };
+        let decoded = if raw.is_truncated() {
+            Decoded::too_large(raw)
+        } else if self.work > WORK_MAX {
+            Decoded::failed(raw, "this page has too much data to decode; open the record")
+        } else {
+            match self.schema(image, parsed, key) {
+                Ok(schema) => self.decode_payload(raw, format, &schema, &payload),
+                Err(error) => Decoded::failed(raw, error.to_string()),
+            }
+        };
+        self.work += decoded.text.as_ref().map_or(FAILURE_WORK, |json| json.len());
+        Some(Decoded { schema: Some(id), ..decoded })
+    }
+
+    fn schema(
+        &mut self,
+        image: &RegistryImage,
+        schemas: &ParsedSchemas,
+        key: SchemaKey,
+    ) -> Result<Arc<Schema>, SchemaError> {
+        if let Some(error) = self.failures.get(&key) {
+            return Err(error.clone());
+        }
+        let parsing = Work::default();
+        let parsed = schemas.get(image, key, &parsing);
+        self.work += usize::try_from(parsing.done() / PARSING_DIVISOR).unwrap_or(WORK_MAX);
+        if let Err(error) = &parsed
+            && self.failures.len() < FAILURES_MAX
+        {
+            self.failures.insert(key, error.clone());
+        }
+        parsed.map(|parsed| parsed.schema)
+    }
+
+    /// A few bytes can decode to many MiB and then turn out to be invalid, which leaves no JSON to measure the work by.
+    /// So a small limit is tried first, and a failure beyond that counts as the full limit.
+    fn decode_payload<'c>(
+        &mut self,
+        raw: RawField<'c>,
+        format: &'static str,
+        schema: &Schema,
+        payload: &[u8],
+    ) -> Decoded<'c> {
+        let first_limit = (FIRST_ATTEMPT_BYTES + FIRST_ATTEMPT_FACTOR * payload.len()).min(self.bytes_max);
+        let mut record = schema.decode_within(payload, first_limit);
+        if first_limit < self.bytes_max && record.as_ref().is_ok_and(|record| record.is_truncated) {
+            record = schema.decode_within(payload, self.bytes_max);
+            let is_complete = record.as_ref().is_ok_and(|record| !record.is_truncated);
+            self.work += if is_complete { first_limit } else { self.bytes_max };
+        }
+        match record {
+            Ok(record) if record.json.is_empty() => Decoded::too_large(raw),
+            Ok(record) => Decoded { is_truncated: record.is_truncated, ..Decoded::readable(raw, format, record.json) },
+            Err(error) => Decoded::failed(raw, format!("it does not match its schema: {error}")),
+        }
+    }
+}
