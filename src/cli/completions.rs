@@ -5,7 +5,7 @@ use std::io;
 use clap::{Arg, Args, Command, ValueHint};
 use clap_complete::Shell;
 
-use crate::tools::{Actions, with_tools};
+use super::command_tree::{Actions, with_tools};
 
 #[derive(Debug, Args)]
 pub(super) struct CompletionsArguments {

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::fmt::Write;
 use std::time::Duration;
 
 use clap::Args;
@@ -60,17 +59,16 @@ fn registry(url: &str, file: Option<&str>) -> Result<RegistryConfig, Box<dyn Err
 
 fn summary(report: &Report) -> String {
     let Report { subjects, versions, changed, mode, .. } = report;
-    let pruned = report.pruned.iter().map(|name| format!("Deleted {}.", describe(name)));
-    let replaced = report.replaced_configs.iter().map(|name| format!("Replaced {name}."));
-    let extra = report.extra.iter().map(|name| format!("Only the target has {}; --prune deletes it.", describe(name)));
-    let failures = report.failures.iter().map(|reason| format!("Not copied: {reason}"));
-    let total = format!("Subjects: {subjects}. Versions: {versions}, of which {changed} were new or changed.");
-    let mode = (mode != "READWRITE").then(|| format!("The target is now in {mode} mode, like the source."));
-    pruned.chain(replaced).chain(extra).chain(failures).chain([total]).chain(mode).fold(
-        String::new(),
-        |mut text, line| {
-            let _ = writeln!(text, "{}", printable(&line));
-            text
-        },
-    )
+    let mut lines = Vec::new();
+    lines.extend(report.pruned.iter().map(|name| format!("Deleted {}.", describe(name))));
+    lines.extend(report.replaced_configs.iter().map(|name| format!("Replaced {name}.")));
+    for name in &report.extra {
+        lines.push(format!("Only the target has {}; --prune deletes it.", describe(name)));
+    }
+    lines.extend(report.failures.iter().map(|reason| format!("Not copied: {reason}")));
+    lines.push(format!("Subjects: {subjects}. Versions: {versions}, of which {changed} were new or changed."));
+    if mode != "READWRITE" {
+        lines.push(format!("The target is now in {mode} mode, like the source."));
+    }
+    lines.iter().map(|line| printable(line) + "\n").collect()
 }

@@ -46,15 +46,17 @@ pub(super) struct ExplainArguments {
 
 /// Parses a duration such as `500ms`, `30s` or `2m`.
 pub(super) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
+    const EXPECTED: &str = "expected a duration such as 500ms, 30s or 2m";
+
     let digits = text.trim_end_matches(|letter: char| letter.is_ascii_alphabetic());
     let unit_ms = match text.get(digits.len()..) {
-        Some("ms") => Some(1),
-        Some("s") => Some(1_000),
-        Some("m") => Some(60_000),
-        _ => None,
+        Some("ms") => 1,
+        Some("s") => 1_000,
+        Some("m") => 60_000,
+        _ => return Err(EXPECTED),
     };
-    let ms = digits.parse().ok().zip(unit_ms).and_then(|(count, unit_ms): (u64, u64)| count.checked_mul(unit_ms));
-    ms.map(Duration::from_millis).ok_or("expected a duration such as 500ms, 30s or 2m")
+    let count: u64 = digits.parse().map_err(|_| EXPECTED)?;
+    count.checked_mul(unit_ms).map(Duration::from_millis).ok_or(EXPECTED)
 }
 
 /// An error of the `explain` or `top` command.
@@ -108,7 +110,8 @@ fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {
                 let hint = with_suggestion(format!("group {group} does not exist"), nearest.as_deref());
                 let _ = writeln!(io::stderr(), "streamkeeper: warning: {hint}");
             }
-            Ok(print(format!("{group} is {state} and has {members} member{}\n", if members == 1 { "" } else { "s" }))?)
+            let noun = if members == 1 { "member" } else { "members" };
+            Ok(print(format!("{group} is {state} and has {members} {noun}\n"))?)
         }
         WaitResponse { reason, error, .. } => Err(ExplainError::Server(reason.or(error).unwrap_or_default())),
     }

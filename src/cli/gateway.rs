@@ -80,35 +80,57 @@ pub(super) struct GatewayArguments {
 
 fn parse_watchdog_timeout(text: &str) -> Result<Duration, String> {
     let (min, max) = WATCHDOG_TIMEOUT_MS.into_inner();
-    let ms = text.parse().ok().filter(|ms| *ms == 0 || WATCHDOG_TIMEOUT_MS.contains(ms));
-    ms.map(Duration::from_millis).ok_or_else(|| format!("expected {min} to {max} milliseconds, or 0 for no watchdog"))
+    match text.parse() {
+        Ok(ms) if ms == 0 || WATCHDOG_TIMEOUT_MS.contains(&ms) => Ok(Duration::from_millis(ms)),
+        _ => Err(format!("expected {min} to {max} milliseconds, or 0 for no watchdog")),
+    }
 }
 
 fn parse_name(text: &str) -> Result<String, String> {
     let has_legal_chars = text.chars().all(|char| char.is_ascii_alphanumeric() || "._-".contains(char));
-    let is_valid = has_legal_chars && (1..=NAME_CHARS_MAX).contains(&text.len());
-    is_valid
-        .then(|| text.to_owned())
-        .ok_or_else(|| format!("expected 1 to {NAME_CHARS_MAX} characters from a-z, A-Z, 0-9, '.', '_' and '-'"))
+    if !has_legal_chars || !(1..=NAME_CHARS_MAX).contains(&text.len()) {
+        return Err(format!("expected 1 to {NAME_CHARS_MAX} characters from a-z, A-Z, 0-9, '.', '_' and '-'"));
+    }
+    Ok(text.to_owned())
 }
 
 /// Parses an entry of `bootstrap.servers`, which may have surrounding spaces and a protocol prefix.
 fn parse_broker(text: &str) -> Result<String, &'static str> {
-    parse_host_port(text.split_once("://").map_or(text, |(_, rest)| rest).trim()).map(|address| address.to_string())
+    let without_protocol = text.split_once("://").map_or(text, |(_, rest)| rest);
+    Ok(parse_host_port(without_protocol.trim())?.to_string())
 }
 
 fn parse_host(text: &str) -> Result<String, &'static str> {
     let bare = text.trim_start_matches('[').trim_end_matches(']');
     let is_host_only = !bare.contains([':', '/', ' ', ',']) || bare.parse::<std::net::IpAddr>().is_ok();
     let is_specific = !Address { host: bare.to_owned(), port: 0 }.is_everywhere();
-    (is_host_only && is_specific)
-        .then(|| bare.to_owned())
-        .ok_or("expected the name or IP address of one host, without a port")
+    if !is_host_only || !is_specific {
+        return Err("expected the name or IP address of one host, without a port");
+    }
+    Ok(bare.to_owned())
 }
 
 fn parse_broker_port(text: &str) -> Result<(i32, u16), &'static str> {
-    let parsed = text.split_once('=').and_then(|(id, port)| id.trim().parse().ok().zip(port.trim().parse().ok()));
-    parsed.filter(|(id, port)| *id >= 0 && *port > 0).ok_or("expected ID=PORT, such as 1001=19093")
+    const EXPECTED: &str = "expected ID=PORT, such as 1001=19093";
+
+    let (id, port) = text.split_once('=').ok_or(EXPECTED)?;
+    match (id.trim().parse(), port.trim().parse()) {
+        (Ok(id @ 0..), Ok(port @ 1..)) => Ok((id, port)),
+        _ => Err(EXPECTED),
+    }
+}
+
+fn check_broker_ports(arguments: &GatewayArguments) -> Result<(), String> {
+    let mut ids = BTreeSet::new();
+    let mut ports = BTreeSet::from([arguments.listen.port]);
+    for &(id, port) in &arguments.broker_port {
+        let is_new_id = ids.insert(id);
+        let is_new_port = ports.insert(port);
+        if !is_new_id || !is_new_port {
+            return Err(format!("--broker-port {id}={port}: duplicate broker id or port"));
+        }
+    }
+    Ok(())
 }
 
 /// Runs the gateway, active or on standby, until it receives a stop signal.
@@ -116,11 +138,10 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
     if arguments.run_watchdog {
         return watchdog::run().map_err(|error| format!("the gateway's watchdog failed: {error}").into());
     }
-    let (mut ids, mut ports) = (BTreeSet::new(), BTreeSet::from([arguments.listen.port]));
-    if let Some((id, port)) = arguments.broker_port.iter().find(|(id, port)| !ids.insert(*id) || !ports.insert(*port)) {
-        return Err(format!("--broker-port {id}={port}: duplicate broker id or port").into());
-    }
-    let (settings, mut overrides) = (read_settings(arguments.config.as_deref())?, arguments.overrides.clone());
+    check_broker_ports(&arguments)?;
+
+    let settings = read_settings(arguments.config.as_deref())?;
+    let mut overrides = arguments.overrides.clone();
     let (config, _) = Config::from_sources(&settings, &overrides)?;
     if config.has_authorizer() || config.has_secured_listener() {
         return Err(
@@ -131,9 +152,13 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
     if config.schema_registry_listen.as_ref().is_some_and(|address| !address.is_empty()) {
         return Err("a gateway has no schema registry: remove schema.registry.listen".into());
     }
+
     // With `--tls`, declare a TLS listener so that the `ssl.*` settings are not reported as unused.
-    overrides.extend(arguments.tls.then(|| ("listeners".to_owned(), format!("SSL://{}", arguments.listen))));
-    for warning in Config::from_sources(&settings, &overrides)?.1 {
+    if arguments.tls {
+        overrides.push(("listeners".to_owned(), format!("SSL://{}", arguments.listen)));
+    }
+    let (_, warnings) = Config::from_sources(&settings, &overrides)?;
+    for warning in warnings {
         tracing::warn!("{warning}");
     }
     if config.memory_budget_bytes.is_some() || config.queued_max_request_bytes > 0 {
@@ -187,6 +212,7 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
         state: state_sender,
         on_role_change: Box::new(move |role| report_role(&role, &http)),
     };
+
     tokio::spawn(async move { system_host.reload_certificates().await });
     let gateway = Box::pin(gateway::run(options, stop.clone()));
     let gateway_task = tokio::spawn(async move {
@@ -221,8 +247,10 @@ fn watchdog_command(instructions: &watchdog::Instructions) -> Option<Command> {
 fn security_settings(settings: &[Setting]) -> Result<(Security, Security), String> {
     let entries = settings.iter().map(|setting| (&setting.key, &setting.value));
     let without_keystore = entries.clone().filter(|(key, _)| !key.starts_with("ssl.keystore."));
-    let result = Security::from_settings(entries).and_then(|own| Ok((own, Security::from_settings(without_keystore)?)));
-    result.map_err(|error| format!("--upstream-config: {error}"))
+    let in_context = |error| format!("--upstream-config: {error}");
+    let own = Security::from_settings(entries).map_err(in_context)?;
+    let proxied = Security::from_settings(without_keystore).map_err(in_context)?;
+    Ok((own, proxied))
 }
 
 async fn serve_http(
@@ -236,7 +264,8 @@ async fn serve_http(
     let listener = platform::net::listen(host, address.port).await;
     let listener = listener
         .map_err(|error| format!("cannot listen on {address} for HTTP: {error}; choose another address with --http"))?;
-    let (bound, auth) = (listener.local_addr()?, HttpAuth::new(config)?);
+    let bound = listener.local_addr()?;
+    let auth = HttpAuth::new(config)?;
     auth.warn_if_open(bound, "metrics and groups");
     let access =
         UiAccess::new(config, bound, auth.requires_auth(), &[], [address.to_string(), own_host.to_owned()].iter());

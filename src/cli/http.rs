@@ -97,15 +97,17 @@ impl AuthArguments {
     }
 
     pub(super) fn read(&self) -> Result<Credentials, ConfigError> {
-        let read = |path: &PathBuf| {
-            parse_properties(&path.display().to_string(), &Settings::default().read_text("--command-config", path)?)
-        };
-        let settings = http_settings(self.command_config.as_ref().map(read).transpose()?.unwrap_or_default());
+        let mut properties = Vec::new();
+        if let Some(path) = &self.command_config {
+            let text = Settings::default().read_text("--command-config", path)?;
+            properties = parse_properties(&path.display().to_string(), &text)?;
+        }
+        let settings = http_settings(properties);
         let token = match settings.text("http.token.file") {
             Some(path) => Some(settings.read_text("http.token.file", path)?),
             None => settings.text("http.token").map(str::to_owned).or_else(|| std::env::var(TOKEN_VARIABLE).ok()),
         };
-        let tls = settings.is_on("http.ssl.enable")?.then(|| tls::client_config(&settings)).transpose()?;
+        let tls = if settings.is_on("http.ssl.enable")? { Some(tls::client_config(&settings)?) } else { None };
         Ok(Credentials { token, tls, settings })
     }
 }
@@ -114,11 +116,9 @@ impl Credentials {
     /// Builds the credentials for a health probe from the broker's own settings. A probe needs no token.
     pub(super) fn for_probe(broker_settings: Vec<Setting>) -> Result<Self, ConfigError> {
         let settings = http_settings(broker_settings);
-        Ok(Self {
-            token: None,
-            tls: settings.is_on("http.ssl.enable")?.then(|| tls::client_from_server_settings(&settings)).transpose()?,
-            settings,
-        })
+        let tls =
+            if settings.is_on("http.ssl.enable")? { Some(tls::client_from_server_settings(&settings)?) } else { None };
+        Ok(Self { token: None, tls, settings })
     }
 
     pub(super) fn with_token(self, token: String) -> Self {
@@ -208,6 +208,7 @@ impl Connection {
         }
         let exchange = async { inner.request(request.body(Bytes::new())?).await };
         let result = runtime.block_on(async { tokio::time::timeout(timeout, exchange).await });
+
         let failed = |reason: String| RequestFailed::new(address, &reason);
         let reason = match result.map_err(|_| failed("timed out".to_owned()))? {
             Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => "the token is invalid".to_owned(),

@@ -6,7 +6,7 @@ use std::io;
 use clap::{Arg, Command};
 use roff::{Inline, Roff, bold, italic, roman};
 
-use crate::tools::{Actions, with_tools};
+use super::command_tree::{Actions, with_tools};
 
 const DESCRIPTION: &str = "The serve command runs a broker. The commands for topics, records and groups work with any \
 Kafka cluster, and connect to 127.0.0.1:9092 by default.
@@ -25,6 +25,7 @@ pub(super) fn run(root: Command) -> io::Result<()> {
     page.control("nh", []).control("ad", ["l"]);
     // The fallback for an ellipsis on an ASCII terminal.
     page.control("fchar", ["\\[u2026]", "..."]);
+
     let about = root.get_about().map(ToString::to_string).unwrap_or_default();
     page.control("SH", ["NAME"]).text([roman(format!("streamkeeper - {about}"))]);
     page.control("SH", ["SYNOPSIS"]).text([bold("streamkeeper"), roman(" "), italic("COMMAND"), roman(" [OPTIONS]")]);
@@ -50,7 +51,9 @@ fn subcommands(page: &mut Roff, parent: &Command, parent_path: &str) {
         let mut heading = None;
         for argument in command.get_arguments().filter(|argument| !argument.is_hide_set()) {
             let Some(help) = argument.get_long_help().or(argument.get_help()) else { continue };
-            if let Some(title) = argument.get_help_heading().filter(|title| heading != Some(*title)) {
+            if let Some(title) = argument.get_help_heading()
+                && heading != Some(title)
+            {
                 page.control("PP", []).text([roman(format!("{title}:"))]);
                 heading = Some(title);
             }
@@ -85,11 +88,17 @@ fn values(argument: &Arg) -> String {
     if !argument.get_action().takes_values() {
         return String::new();
     }
-    let possible = argument.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect();
-    let defaults = argument.get_default_values().iter().map(|value| value.to_string_lossy().into_owned()).collect();
-    let lists: [(&str, Vec<String>); 2] = [("possible values", possible), ("default", defaults)];
-    let lists = lists.into_iter().filter(|(_, list)| !list.is_empty());
-    lists.map(|(label, list)| format!(" [{label}: {}]", list.join(", "))).collect::<Vec<_>>().concat()
+
+    let mut text = String::new();
+    let possible: Vec<_> = argument.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect();
+    if !possible.is_empty() {
+        let _ = write!(text, " [possible values: {}]", possible.join(", "));
+    }
+    let defaults: Vec<_> = argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
+    if !defaults.is_empty() {
+        let _ = write!(text, " [default: {}]", defaults.join(", "));
+    }
+    text
 }
 
 /// Adds help text, with the macro `separator` between paragraphs. Indented lines keep their layout.

@@ -4,13 +4,13 @@
 //! to fix it. The exit code is 1 for a failure and 2 for a usage error.
 
 mod backup;
+mod command_tree;
 mod completions;
 mod copy_schemas;
 mod explain;
 mod gateway;
 mod health;
 mod http;
-mod listeners;
 mod logging;
 mod man;
 mod notify;
@@ -19,9 +19,7 @@ mod serve;
 mod signals;
 mod small_memory;
 mod top;
-mod topics;
 mod torture;
-mod users;
 
 use std::ffi::OsString;
 use std::io::{self, Write};
@@ -35,66 +33,19 @@ use crate::tools;
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable};
 
 /// A durable single-node Kafka broker in one binary, with no JVM, for tests, development and small deployments.
-#[derive(Debug, Parser)]
+#[derive(Parser)]
 #[command(name = "streamkeeper", version, infer_long_args = true)]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
 }
 
-#[derive(Debug, Subcommand)]
+#[derive(Subcommand)]
 enum Command {
     /// Run a Kafka-compatible broker on one data directory.
     Serve(serve::ServeArguments),
-    /// List, create, describe, alter or delete topics on any Kafka cluster.
-    #[command(disable_help_flag = true)]
-    Topics {
-        /// The action, topic names and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
-    /// Produce each line of stdin as a record to a topic on any Kafka cluster.
-    #[command(disable_help_flag = true)]
-    Produce {
-        /// The topic name and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
-    /// Consume topics on any Kafka cluster and print one record per line.
-    #[command(disable_help_flag = true)]
-    Consume {
-        /// The topic names and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
-    /// List groups, or manage consumer, share and streams groups with the options of Kafka's tools.
-    #[command(disable_help_flag = true)]
-    Groups {
-        /// The group type and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
-    /// Describe or alter configs and client quotas on any Kafka cluster.
-    #[command(disable_help_flag = true)]
-    Configs {
-        /// The action and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
-    /// List, add or remove ACLs on any Kafka cluster.
-    #[command(disable_help_flag = true)]
-    Acls {
-        /// The action and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
-    /// List, create, alter or delete SCRAM users on any Kafka cluster.
-    #[command(disable_help_flag = true)]
-    Users {
-        /// The action and options.
-        #[arg(trailing_var_arg = true, allow_hyphen_values = true, value_name = "ARGUMENTS")]
-        arguments: Vec<String>,
-    },
+    #[command(flatten)]
+    Tool(command_tree::ToolCommand),
     /// Copy a schema registry with its ids, configs and modes. Repeat the command to catch up.
     CopySchemas(copy_schemas::CopySchemasArguments),
     /// Run a proxy that adds streams groups to a Kafka cluster that does not support them.
@@ -125,10 +76,12 @@ pub fn main() -> ExitCode {
 
 fn run() -> ExitCode {
     let mut args = std::env::args_os().map(|arg| arg.to_string_lossy().into_owned());
-    let (invoked_as, rest) = (args.next().unwrap_or_default(), args.collect::<Vec<_>>());
+    let invoked_as = args.next().unwrap_or_default();
+    let rest: Vec<String> = args.collect();
     if let Some(code) = tools::run_as(&invoked_as, &rest) {
         return code;
     }
+
     let arguments = match Arguments::try_parse() {
         Ok(arguments) => arguments,
         Err(usage) if usage.use_stderr() => usage.exit(),
@@ -136,8 +89,7 @@ fn run() -> ExitCode {
         Err(help) => return exit_code(stdout::flush_after(help.print()).map(drop).map_err(|error| error.to_string())),
     };
     logging::start();
-    // The tools parse their own arguments. Clap's copy of them lacks a leading `--`.
-    let tool_arguments = rest.get(1..).unwrap_or_default();
+
     let outcome = match arguments.command {
         Command::Serve(arguments) => serve::run(arguments).map_err(|error| error.to_string()),
         Command::CopySchemas(arguments) => copy_schemas::run(&arguments).map_err(|error| error.to_string()),
@@ -152,13 +104,8 @@ fn run() -> ExitCode {
             completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())
         }
         Command::Man => man::run(Arguments::command()).map_err(|error| error.to_string()),
-        Command::Topics { .. } => return tools::run_topics(tool_arguments),
-        Command::Configs { .. } => return tools::run_configs(tool_arguments),
-        Command::Acls { .. } => return tools::run_acls(tool_arguments),
-        Command::Users { .. } => return tools::run_users(tool_arguments),
-        Command::Produce { .. } => return tools::run_produce(tool_arguments),
-        Command::Consume { .. } => return tools::run_consume(tool_arguments),
-        Command::Groups { .. } => return tools::run_groups(tool_arguments),
+        // The tools parse their own arguments. Clap's copy of them lacks a leading `--`.
+        Command::Tool(command_tree::ToolCommand(tool)) => return tool.run(rest.get(1..).unwrap_or_default()),
     };
     exit_code(outcome)
 }

@@ -114,6 +114,7 @@ pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
         | OfflineCommand::Compact { dir }
         | OfflineCommand::Repair { dir, .. } => dir,
     };
+
     let owner = OwnerKeeper::new(dir);
     let outcome = match run_on_backup(command, dir) {
         Ok(true) => Ok(()),
@@ -136,14 +137,17 @@ fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupErr
     let rejected = |reason: String| Err(BackupError::Rejected(reason));
     match command {
         OfflineCommand::Verify { .. } => {
-            StoredBackup::open(dir)?.map_or(Ok(false), |stored| backup::verify(stored, dir).map(|()| true))
+            let Some(stored) = StoredBackup::open(dir)? else { return Ok(false) };
+            backup::verify(stored, dir)?;
+            Ok(true)
         }
         OfflineCommand::Restore { file, number, give_up, config, overrides, .. } => match StoredBackup::open(file)? {
             Some(_) if config.is_some() || !overrides.is_empty() => rejected(
                 "--config and --override apply only to a dump; a backup keeps its segments as they are".to_owned(),
             ),
             Some(stored) => {
-                backup::restore(stored, RestoreOptions { number: *number, gives_up: *give_up }, dir).map(|()| true)
+                backup::restore(stored, RestoreOptions { number: *number, gives_up: *give_up }, dir)?;
+                Ok(true)
             }
             // Opening it reports why the directory is not a backup directory.
             None if file.is_dir() => BackupDir::open(file).map(|_| false),

@@ -18,8 +18,9 @@ pub(super) struct StopSignals {
 
 impl StopSignals {
     pub(super) fn new() -> std::io::Result<Self> {
+        let hangup = if is_hangup_ignored() == Some(false) { Some(signal(SignalKind::hangup())?) } else { None };
         Ok(Self {
-            hangup: (is_hangup_ignored() == Some(false)).then(|| signal(SignalKind::hangup())).transpose()?,
+            hangup,
             terminate: signal(SignalKind::terminate())?,
             interrupt: signal(SignalKind::interrupt())?,
             stdin: None,

@@ -79,7 +79,8 @@ pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
     let plan = plan(arguments);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let report = runtime.block_on(async {
-        let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let mut interrupt = signal(SignalKind::interrupt())?;
+        let mut terminate = signal(SignalKind::terminate())?;
         // A signal drops the run's future, which cleans up its processes and files.
         tokio::select! {
             report = run_with(&plan, &roles, scenario, progress(plan.rounds)) => Ok(report?),

@@ -10,15 +10,19 @@ use crate::storage::store::{DataDir, StoreError};
 /// Rewrites the KV store and deletes obsolete journal files. Returns a report of the sizes before and after.
 pub(crate) fn compact(path: &Path) -> Result<String, OfflineError> {
     let dir = DataDir::open_existing(path)?;
-    let dirs = [("KV store", dir.store_dir()), ("journal", dir.journal_dir())];
+    let store_dir = dir.store_dir();
+    let journal_dir = dir.journal_dir();
     drop(dir);
-    let size = |dir: &Path| bytes_under(dir).map_err(StoreError::io("list", dir));
-    let measure = || dirs.iter().map(|(_, dir)| size(dir)).collect::<Result<Vec<_>, _>>();
-    let before = measure()?;
+
+    let store_before = size_kib(&store_dir)?;
+    let journal_before = size_kib(&journal_dir)?;
     rewrite(path)?;
-    let after = measure()?;
-    let lines = dirs.iter().zip(before.iter().zip(&after)).map(|((name, _), (before, after))| {
-        format!("{name}: {} KiB, was {} KiB", after.div_ceil(1024), before.div_ceil(1024))
-    });
-    Ok(lines.collect::<Vec<_>>().join("\n"))
+    let store = size_kib(&store_dir)?;
+    let journal = size_kib(&journal_dir)?;
+    Ok(format!("KV store: {store} KiB, was {store_before} KiB\njournal: {journal} KiB, was {journal_before} KiB"))
+}
+
+fn size_kib(dir: &Path) -> Result<u64, StoreError> {
+    let bytes = bytes_under(dir).map_err(StoreError::io("list", dir))?;
+    Ok(bytes.div_ceil(1024))
 }

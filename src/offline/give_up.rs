@@ -13,8 +13,7 @@ use crate::types::{Offset, TopicPartition};
 pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineError> {
     let data = ReadOnlyDataDir::open(path)?;
     let reject = |reason: &str| OfflineError::Rejected(format!("{reason}. Nothing has been changed"));
-    let Some((topic, index)) = partition.rsplit_once('-').and_then(|(topic, index)| Some((topic, index.parse().ok()?)))
-    else {
+    let Some((topic, index)) = parse_partition(partition) else {
         return Err(reject(&format!(
             "{partition:?} is not a valid partition name; use TOPIC-PARTITION, for example orders-0"
         )));
@@ -23,18 +22,27 @@ pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineErr
     let Some(topic) = topic else {
         return Err(reject(&format!("there is no partition {partition} in {}", path.display())));
     };
+
     let SalvageSummary { lost, quarantine_dir } =
         data.salvage(TopicPartition { topic_id: topic.id, partition: index })?;
     if lost.is_empty() {
         return Err(reject(&format!("{partition} is intact: all of its records are readable")));
     }
     let lost = format_offsets(&lost);
-    let quarantine_note = quarantine_dir.map_or("No segment files were left to keep".to_owned(), |dir| {
-        format!("The corrupt segments are kept in {}, which can be removed when no longer needed", dir.display())
-    });
+    let quarantine_note = match quarantine_dir {
+        Some(dir) => {
+            format!("The corrupt segments are kept in {}, which can be removed when no longer needed", dir.display())
+        }
+        None => "No segment files were left to keep".to_owned(),
+    };
     Ok(format!(
         "discarded the unreadable records of {partition} at offsets {lost}; all other data is unchanged. {quarantine_note}"
     ))
+}
+
+fn parse_partition(name: &str) -> Option<(&str, i32)> {
+    let (topic, index) = name.rsplit_once('-')?;
+    Some((topic, index.parse().ok()?))
 }
 
 /// Formats ranges of offsets as in "3, 7 to 9".

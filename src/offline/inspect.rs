@@ -34,12 +34,7 @@ pub(crate) fn inspect(dir: &Path, options: &InspectOptions, out: &mut dyn Write)
         if hide_secrets(&mut record) {
             line = Value::Object(record.clone()).to_string();
         }
-        let has_field = |name: &str, expected: &str| record.get(name).is_some_and(|value| value == expected);
-        let matches_group = options.group.as_ref().is_none_or(|group| has_field("group", group));
-        let matches_topic = options.topic.as_ref().is_none_or(|topic| {
-            has_field("topic", topic) || topic_id.as_ref().is_some_and(|id| has_field("topicId", id))
-        });
-        if !matches_group || !matches_topic {
+        if !is_selected(&record, options, topic_id.as_deref()) {
             return Ok(());
         }
         is_empty = false;
@@ -48,26 +43,38 @@ pub(crate) fn inspect(dir: &Path, options: &InspectOptions, out: &mut dyn Write)
         }
         let record_group = record.get("group").cloned();
         if record_group != current_group {
-            writeln!(out, "group {}", printable_json(&record_group.as_ref().unwrap_or(&Value::Null).to_string()))
-                .map_err(visitor_error)?;
+            let name = record_group.as_ref().unwrap_or(&Value::Null).to_string();
+            writeln!(out, "group {}", printable_json(&name)).map_err(visitor_error)?;
             current_group = record_group;
         }
         write_record(out, &record).map_err(visitor_error)
     });
     result?;
-    if is_empty && (options.group.is_some() || options.topic.is_some()) {
-        let describe = |kind, name: &Option<String>| name.as_ref().map(|name| format!("{kind} \"{name}\""));
-        let filters = [describe("group", &options.group), describe("topic", &options.topic)]
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>();
-        return Err(OfflineError::Rejected(format!(
-            "{} has no stored state for {}",
-            dir.display(),
-            filters.join(" and ")
-        )));
+
+    let mut filters = Vec::new();
+    if let Some(group) = &options.group {
+        filters.push(format!("group \"{group}\""));
+    }
+    if let Some(topic) = &options.topic {
+        filters.push(format!("topic \"{topic}\""));
+    }
+    if is_empty && !filters.is_empty() {
+        let filters = filters.join(" and ");
+        return Err(OfflineError::Rejected(format!("{} has no stored state for {filters}", dir.display())));
     }
     Ok(())
+}
+
+/// Whether a record passes the filters. `topic_id` is that of the selected topic, which some records name by its id.
+fn is_selected(record: &Map<String, Value>, options: &InspectOptions, topic_id: Option<&str>) -> bool {
+    let has_field = |name: &str, expected: &str| record.get(name).is_some_and(|value| value == expected);
+    if let Some(group) = &options.group
+        && !has_field("group", group)
+    {
+        return false;
+    }
+    let Some(topic) = &options.topic else { return true };
+    has_field("topic", topic) || topic_id.is_some_and(|id| has_field("topicId", id))
 }
 
 /// Removes the SCRAM fields that would allow password guessing. Returns whether the record was a SCRAM credential.
@@ -113,22 +120,26 @@ fn fits_on_one_line(value: &Value) -> bool {
 
 fn write_fields(out: &mut dyn Write, value: &Value, indent: usize) -> io::Result<()> {
     match value {
-        Value::Object(fields) => fields.iter().try_for_each(|(name, value)| {
-            let name = printable(name);
-            if fits_on_one_line(value) {
-                return writeln!(out, "{:indent$}{name}: {}", "", display_value(value));
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                write_field(out, &printable(name), value, indent)?;
             }
-            writeln!(out, "{:indent$}{name}:", "")?;
-            write_fields(out, value, indent + 2)
-        }),
-        Value::Array(items) => items.iter().enumerate().try_for_each(|(index, item)| {
-            if fits_on_one_line(item) {
-                return writeln!(out, "{:indent$}{index}: {}", "", display_value(item));
+        }
+        Value::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                write_field(out, &index.to_string(), item, indent)?;
             }
-            writeln!(out, "{:indent$}{index}:", "")?;
-            write_fields(out, item, indent + 2)
-        }),
-        Value::Null => Ok(()),
-        value => writeln!(out, "{:indent$}{}", "", display_value(value)),
+        }
+        Value::Null => {}
+        value => writeln!(out, "{:indent$}{}", "", display_value(value))?,
     }
+    Ok(())
+}
+
+fn write_field(out: &mut dyn Write, name: &str, value: &Value, indent: usize) -> io::Result<()> {
+    if fits_on_one_line(value) {
+        return writeln!(out, "{:indent$}{name}: {}", "", display_value(value));
+    }
+    writeln!(out, "{:indent$}{name}:", "")?;
+    write_fields(out, value, indent + 2)
 }

@@ -15,7 +15,8 @@ use crate::types::Lsn;
 /// Rebuilds the KV store from the dump `from`, or else from the broker's newest usable dump. Returns the dump's path
 /// and LSN.
 pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn), OfflineError> {
-    let (disk, dir) = (RealDisk::new(), DataDir::open_existing(path)?);
+    let disk = RealDisk::new();
+    let dir = DataDir::open_existing(path)?;
     let dumps = match from {
         Some(file) => vec![file.to_owned()],
         None => dumps_in(&disk, &dir.dumps_dir())?.into_iter().rev().map(|(_, file)| file).collect(),
@@ -43,7 +44,8 @@ pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn),
 /// Checks that the dump is intact and belongs to this cluster, and that the journal has every later change.
 fn check_dump(disk: &dyn Disk, dir: &DataDir, path: &Path, file: &Path) -> Result<DumpHeader, OfflineError> {
     let (header, _) = read_dump(disk, file, &mut |_, _| Ok(()))?;
-    let (dump, path) = (file.display(), path.display());
+    let dump = file.display();
+    let path = path.display();
     if header.cluster_id != *dir.cluster_id() {
         return Err(OfflineError::Rejected(format!(
             "{dump} belongs to a different cluster than {path}; use a dump of this data directory"

@@ -6,19 +6,17 @@ use std::process::ExitCode;
 
 use serde_json::{Value, json};
 
-use super::command::{Runner, Session, no_positional};
-use super::{ToolError, specs};
+use super::ToolError;
+use super::command::{Invocation, Runner, Session, no_positional};
 use crate::protocol::ApiKey;
 
-const NAME: &str = "kafka-broker-api-versions";
 /// The APIs that Kafka's tool knows and the API table lacks. Each has only version 0.
 const TELEMETRY_APIS: [(i16, &str); 2] = [(71, "GetTelemetrySubscriptions"), (72, "PushTelemetry")];
 
-/// Runs the tool with the given arguments.
-pub(super) fn run(arguments: &[String]) -> ExitCode {
-    let spec = &specs::API_VERSIONS;
-    let runner = Runner { name: NAME, spec, bootstrap: None, timeout_option: "timeout", positional: no_positional };
-    runner.run(arguments, |options, output| {
+/// Runs the tool.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let runner = Runner::new(invocation, "kafka-broker-api-versions", no_positional);
+    runner.run(|options, output| {
         let (mut output, result) = runner.with_admin((), options, output, async |session| show(session).await)?;
         if let Err(error) = result {
             output.stderr_error(error);
@@ -42,11 +40,12 @@ pub(super) async fn show(session: &mut Session<()>) -> Result<(), ToolError> {
             lines.join(",\n\t")
         );
         session.output.data(&text);
-        let apis = supported.iter().map(|(code, (min, max))| {
+
+        let mut apis: Vec<Value> = Vec::new();
+        for (code, (min, max)) in &supported {
             let name = known_api(*code).map(|(name, _)| name);
-            json!({ "key": code, "name": name, "min_version": min, "max_version": max })
-        });
-        let apis: Vec<Value> = apis.collect();
+            apis.push(json!({ "key": code, "name": name, "min_version": min, "max_version": max }));
+        }
         session.output.object(json!({ "broker": node.id, "address": node.address(), "apis": apis }));
     }
     Ok(())
@@ -74,10 +73,12 @@ fn format_lines(supported: &VersionRanges) -> BTreeMap<i16, String> {
         let line = match known_api(*code) {
             None => format!("UNKNOWN({code}): {versions}"),
             Some((name, (oldest, newest))) => {
-                let usability = match newest.min(*max) {
-                    _ if newest < *min => "unusable: node too new".to_owned(),
-                    _ if *max < oldest => "unusable: node too old".to_owned(),
-                    usable => format!("usable: {usable}"),
+                let usability = if newest < *min {
+                    "unusable: node too new".to_owned()
+                } else if *max < oldest {
+                    "unusable: node too old".to_owned()
+                } else {
+                    format!("usable: {}", newest.min(*max))
                 };
                 format!("{name}({code}): {versions} [{usability}]")
             }

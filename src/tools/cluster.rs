@@ -2,14 +2,14 @@
 
 use std::process::ExitCode;
 
-use super::command::{Runner, Session};
+use super::command::{Invocation, Runner, Session};
 use super::options::Options;
 use super::spec::{Arity, CommandSpec, OptionSpec, Section};
 use super::{ToolError, api_versions};
 use crate::protocol::message;
 use crate::protocol::messages::MetadataRequest;
 
-const SPEC: CommandSpec = CommandSpec {
+pub(super) const SPEC: CommandSpec = CommandSpec {
     command: "kafka-cluster",
     about: "Print the cluster ID (cluster-id), the brokers (list-endpoints) or their API versions (api-versions).",
     sections: &[&Section {
@@ -27,6 +27,8 @@ const SPEC: CommandSpec = CommandSpec {
             OptionSpec::unsupported("bootstrap-controller", "controllers are not supported; use --bootstrap-server"),
         ]],
     }],
+    rules: &[],
+    shares_code_with: &[],
     examples: &[("Print the cluster ID", "cluster-id"), ("Check that every broker responds", "api-versions")],
 };
 
@@ -37,16 +39,16 @@ enum Action {
     ApiVersions,
 }
 
-/// Runs the tool with the given arguments.
-pub(super) fn run(arguments: &[String]) -> ExitCode {
-    let arguments: Vec<String> = arguments.iter().map(String::as_str).map(long_form).collect();
+/// Runs the tool.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let mut arguments: Vec<String> = invocation.arguments.iter().map(String::as_str).map(long_form).collect();
     // Kafka's tool has these actions too. Their options would otherwise be reported first, as unknown.
-    let unsupported =
-        arguments.first().filter(|first| ["unregister", "unregister-controller"].contains(&first.as_str()));
-    let arguments = unsupported.map_or(arguments.as_slice(), std::slice::from_ref);
-    let runner =
-        Runner { name: SPEC.command, spec: &SPEC, bootstrap: None, timeout_option: "timeout", positional: |_| Ok(()) };
-    runner.run(arguments, |options, output| {
+    if let Some("unregister" | "unregister-controller") = arguments.first().map(String::as_str) {
+        arguments.truncate(1);
+    }
+
+    let runner = Runner::new(Invocation { arguments: &arguments, ..invocation }, SPEC.command, |_| Ok(()));
+    runner.run(|options, output| {
         let action = check_action(&options)?;
         let (mut output, result) = runner.with_admin((), options, output, async |session| match action {
             Action::ClusterId => print_id(session).await,
@@ -66,9 +68,10 @@ fn long_form(argument: &str) -> String {
         "-b" => "--bootstrap-server".to_owned(),
         "-C" => "--bootstrap-controller".to_owned(),
         "-c" | "--config" => "--command-config".to_owned(),
-        _ => argument
-            .strip_prefix("--config=")
-            .map_or_else(|| argument.to_owned(), |file| format!("--command-config={file}")),
+        _ => match argument.strip_prefix("--config=") {
+            Some(file) => format!("--command-config={file}"),
+            None => argument.to_owned(),
+        },
     }
 }
 
@@ -91,7 +94,7 @@ fn check_action(options: &Options) -> Result<Action, ToolError> {
 
 async fn print_id(session: &mut Session<()>) -> Result<(), ToolError> {
     let response = session.admin.send_to_any(&message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
-    let id = response.cluster_id.ok_or_else(|| ToolError::Failed("The cluster has no id.".to_owned()))?;
+    let id = response.cluster_id.ok_or_else(|| ToolError::failed("The cluster has no id.".to_owned()))?;
     session.output.data(&format!("Cluster ID: {}\n", id.escape_debug()));
     Ok(())
 }

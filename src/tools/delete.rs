@@ -3,12 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::command::Session;
-use super::exceptions::exception;
-use super::{Tool, ToolError, internal_topics};
+use super::error::Failure;
+use super::exceptions::{GROUP_ID_NOT_FOUND, GROUP_NOT_EMPTY, ILLEGAL_ARGUMENT};
+use super::{GroupTool, ToolError, internal_topics};
 use crate::client::admin::{GroupDetails, GroupState};
-
-const NOT_FOUND: &str = "org.apache.kafka.common.errors.GroupIdNotFoundException";
-const NOT_EMPTY: &str = "org.apache.kafka.common.errors.GroupNotEmptyException";
 
 /// The deleted groups, each with its last description.
 type Deleted = BTreeMap<String, Option<GroupDetails>>;
@@ -19,20 +17,24 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut failed: BTreeMap<String, String> = BTreeMap::new();
     let mut deleted = Deleted::new();
     for (group_id, described) in session.describe_each(&group_ids).await? {
-        let checked = described.map_err(|error| error.to_string()).and_then(|details| {
+        let checked = described.and_then(|details| {
             check_deletable(session.tool, &group_id, details.as_ref())?;
             Ok(details)
         });
         match checked {
-            Ok(details) => drop(deleted.insert(group_id, details)),
-            Err(message) => drop(failed.insert(group_id, message)),
+            Ok(details) => {
+                deleted.insert(group_id, details);
+            }
+            Err(failure) => {
+                failed.insert(group_id, session.output.describe(failure));
+            }
         }
     }
     let ids: Vec<&str> = deleted.keys().map(String::as_str).collect();
     for (group_id, result) in session.admin.delete_groups(&ids).await? {
         if let Err(error) = result {
             deleted.remove(&group_id);
-            failed.insert(group_id, exception(&error));
+            failed.insert(group_id, session.output.describe(&error));
         }
     }
     report(session, &failed, &deleted);
@@ -43,18 +45,20 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
 }
 
 /// The client-side checks that Kafka's share and streams group tools make before deleting, with the same messages.
-fn check_deletable(tool: Tool, group_id: &str, details: Option<&GroupDetails>) -> Result<(), String> {
+fn check_deletable(tool: GroupTool, group_id: &str, details: Option<&GroupDetails>) -> Result<(), Failure> {
     let is_empty = details.is_none_or(|details| details.group.state == GroupState::Empty);
-    match tool {
-        Tool::Share if details.is_none() => Err(format!("{NOT_FOUND}: Group '{group_id}' is not a share group.")),
-        Tool::Streams if details.is_none() => {
-            let message = format!("Group '{group_id}' does not exist or is not a streams group.");
-            Err(format!("java.lang.IllegalArgumentException: {message}"))
+    let (class, message) = match tool {
+        GroupTool::Share if details.is_none() => {
+            (GROUP_ID_NOT_FOUND, format!("Group '{group_id}' is not a share group."))
         }
-        Tool::Share if !is_empty => Err(format!("{NOT_EMPTY}: Share group '{group_id}' is not EMPTY.")),
-        Tool::Streams if !is_empty => Err(format!("{NOT_EMPTY}: Streams group '{group_id}' is not EMPTY.")),
-        _ => Ok(()),
-    }
+        GroupTool::Streams if details.is_none() => {
+            (ILLEGAL_ARGUMENT, format!("Group '{group_id}' does not exist or is not a streams group."))
+        }
+        GroupTool::Share if !is_empty => (GROUP_NOT_EMPTY, format!("Share group '{group_id}' is not EMPTY.")),
+        GroupTool::Streams if !is_empty => (GROUP_NOT_EMPTY, format!("Streams group '{group_id}' is not EMPTY.")),
+        _ => return Ok(()),
+    };
+    Err(Failure::exception(class, message))
 }
 
 fn report(session: &mut Session, failed: &BTreeMap<String, String>, deleted: &Deleted) {

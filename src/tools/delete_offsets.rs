@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use super::command::Session;
-use super::exceptions::{exception, message};
-use super::group_command::not_found;
+use super::exceptions::message;
+use super::group_lookup::not_found;
 use super::scope::parse_topics;
 use super::table::{Cell, Table, Width};
-use super::{Tool, ToolError};
+use super::{GroupTool, ToolError};
 use crate::client::admin::{AdminError, TopicPartition};
 
 /// The result for each topic and partition. The partition is `None` if the topic could not be described.
@@ -15,33 +15,35 @@ type Results = BTreeMap<(String, Option<i32>), Result<(), AdminError>>;
 
 /// Deletes the offsets of one group.
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
-    let [topic_option, all_topics_option] = session.tool.topic_options();
-    let topics = parse_topics(session.options.values(topic_option))?;
+    let topics = parse_topics(session.options.values(session.tool.topic_option()))?;
     let group_ids = session.group_ids().await?;
     let Some((group_id, details)) = session.describe(&group_ids).await?.into_iter().next() else { return Ok(()) };
-    if session.tool == Tool::Share {
-        let names: Vec<&str> = topics.iter().map(|topic| topic.topic.as_str()).collect();
+    let names: Vec<&str> = topics.iter().map(|topic| topic.topic.as_str()).collect();
+    if session.tool == GroupTool::Share {
         return delete_share_offsets(session, &group_id, &names).await;
     }
+
     let mut partitions = Vec::new();
-    if session.options.has(all_topics_option) {
+    if session.options.has(session.tool.all_topics_option()) {
         let details = details.ok_or_else(|| not_found(&group_id))?;
         let current = session.current_offsets_of(&group_id).await?;
         partitions.extend(session.all_partitions(Some(&details), &current));
     }
-    let names: Vec<&str> = topics.iter().map(|topic| topic.topic.as_str()).collect();
     let described = session.admin.describe_topics(&names).await?;
     let mut results = Results::new();
     for topic in &topics {
         let name = topic.topic.as_str();
         match described.get(name) {
-            Some(Err(error)) => drop(results.insert((name.to_owned(), None), Err(error.clone()))),
+            Some(Err(error)) => {
+                results.insert((name.to_owned(), None), Err(error.clone()));
+            }
             Some(Ok(described)) if topic.partitions.is_empty() => {
                 partitions.extend(described.partitions.keys().map(|index| TopicPartition::new(name, *index)));
             }
             _ => partitions.extend(topic.partitions.iter().map(|index| TopicPartition::new(name, *index))),
         }
     }
+
     let mut request_error = None;
     if !partitions.is_empty() {
         match session.admin.delete_offsets(&group_id, &partitions).await {
@@ -52,6 +54,7 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
             }
         }
     }
+
     match request_error {
         Some(error) => session.output.failure(message(&error)),
         None if results.values().any(Result::is_err) => {
@@ -62,11 +65,8 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let columns = [("TOPIC", Width::Longest(15)), ("PARTITION", Width::Fixed(10)), ("STATUS", Width::Fixed(15))];
     let mut table = Table::new(&columns);
     for ((topic, partition), result) in results {
-        table.row([
-            topic.into(),
-            partition.into(),
-            status(result.err().map(|error| session.output.format_message(exception(&error)))),
-        ]);
+        let reason = result.err().map(|error| session.output.describe(&error));
+        table.row([topic.into(), partition.into(), status(reason)]);
     }
     session.output.table_after_blank(&table);
     Ok(())

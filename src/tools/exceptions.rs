@@ -1,21 +1,31 @@
 //! Formats errors as Kafka's Java client does, because scripts match on its exception names and messages.
 
-use regex::Regex;
-
+use super::error::{Failure, ToolError};
 use crate::client::admin::AdminError;
 use crate::types::ErrorCode;
 
-/// Formats an error as Kafka's tools print it: the exception class, then the message.
-pub(super) fn exception(error: &AdminError) -> String {
-    match error {
-        AdminError::Refused { code, .. } => {
-            format!("org.apache.kafka.common.errors.{}: {}", class(*code), message(error))
-        }
-        AdminError::TimedOut { .. } => format!("org.apache.kafka.common.errors.TimeoutException: {error}"),
-        AdminError::UnsupportedVersion { .. } => {
-            format!("org.apache.kafka.common.errors.UnsupportedVersionException: {error}")
-        }
-        _ => error.to_string(),
+pub(super) const GROUP_ID_NOT_FOUND: &str = "org.apache.kafka.common.errors.GroupIdNotFoundException";
+pub(super) const GROUP_NOT_EMPTY: &str = "org.apache.kafka.common.errors.GroupNotEmptyException";
+pub(super) const TOPIC_AUTHORIZATION: &str = "org.apache.kafka.common.errors.TopicAuthorizationException";
+pub(super) const ILLEGAL_ARGUMENT: &str = "java.lang.IllegalArgumentException";
+pub(super) const ILLEGAL_STATE: &str = "java.lang.IllegalStateException";
+pub(super) const PARSE: &str = "java.text.ParseException";
+
+impl From<&AdminError> for Failure {
+    fn from(error: &AdminError) -> Self {
+        let class = match error {
+            AdminError::Refused { code, .. } => class(*code),
+            AdminError::TimedOut { .. } => "TimeoutException".to_owned(),
+            AdminError::UnsupportedVersion { .. } => "UnsupportedVersionException".to_owned(),
+            _ => return Self::new(message(error)),
+        };
+        Self::exception(format!("org.apache.kafka.common.errors.{class}"), message(error))
+    }
+}
+
+impl From<AdminError> for ToolError {
+    fn from(error: AdminError) -> Self {
+        Self::Failed(Failure::from(&error))
     }
 }
 
@@ -26,15 +36,6 @@ pub(super) fn message(error: &AdminError) -> String {
         AdminError::Refused { code, .. } => default_message(*code).map_or_else(|| error.to_string(), str::to_owned),
         _ => error.to_string(),
     }
-}
-
-/// Removes the names of Java exceptions, which mean nothing to users of `streamkeeper` commands.
-pub(super) fn without_java_classes(text: &str) -> String {
-    if !text.contains("Exception: ") {
-        return text.to_owned();
-    }
-    let class = Regex::new(r"(?:org\.apache\.kafka\.common\.errors|java\.[a-z]+)\.[A-Za-z]+Exception: ");
-    class.expect("the pattern is valid").replace_all(text, "").into_owned()
 }
 
 fn class(code: ErrorCode) -> String {
@@ -75,6 +76,7 @@ const fn default_message(code: ErrorCode) -> Option<&'static str> {
 mod tests {
     use super::*;
     use crate::client::admin::Subject;
+    use crate::tools::style::Style;
 
     #[test]
     fn error_is_formatted_as_a_java_exception() {
@@ -93,7 +95,7 @@ mod tests {
             ),
         ] {
             let expected = format!("org.apache.kafka.common.errors.{suffix}");
-            assert_eq!(exception(&rejected(code, message)), expected);
+            assert_eq!(Failure::from(&rejected(code, message)).text(Style::Kafka), expected);
         }
     }
 }

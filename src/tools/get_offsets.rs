@@ -7,14 +7,12 @@ use std::process::ExitCode;
 use regex::Regex;
 use serde_json::json;
 
-use super::command::{Runner, Session, no_positional};
-use super::exceptions::exception;
+use super::ToolError;
+use super::command::{Invocation, Runner, Session, no_positional};
 use super::options::Options;
 use super::output::{Format, Output};
 use super::scope::whole_name_regex;
-use super::specs::log_offsets as specs;
-use super::topics::Style;
-use super::{DEFAULT_BOOTSTRAP, ToolError};
+use super::style::Style;
 use crate::client::admin::{Isolation, OffsetSpec, TopicPartition};
 
 /// The values of `--time` other than timestamps. Each has a number and a name.
@@ -40,20 +38,23 @@ impl Filter {
     }
 }
 
-/// Runs the command with the given arguments.
-pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
-    let (name, spec, bootstrap, positional): (_, _, _, fn(&mut Options) -> _) = match style {
-        Style::Kafka => ("GetOffsetShell", &specs::GET_OFFSETS, None, no_positional),
-        Style::Native => ("streamkeeper-topics", &specs::NATIVE_OFFSETS, Some(DEFAULT_BOOTSTRAP), topic_list),
-    };
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let Invocation { style, spec, arguments } = invocation;
     // Unlike Kafka's other tools, this one prefixes the errors of the option parser too.
-    if let (Style::Kafka, Err(error)) = (style, Options::parse(spec, arguments)) {
-        let mut output = Output::new(Format::Text, true);
+    if style == Style::Kafka
+        && let Err(error) = spec.parse(arguments)
+    {
+        let mut output = Output::new(Format::Text, style);
         output.stderr_error(format_args!("Error occurred: {error}"));
         return output.finish();
     }
-    let runner = Runner { name, spec, bootstrap, timeout_option: "timeout", positional };
-    runner.run(arguments, |options, output| {
+
+    let runner = match style {
+        Style::Kafka => Runner::new(invocation, "GetOffsetShell", no_positional),
+        Style::Native => Runner::new(invocation, "streamkeeper-topics", topic_list),
+    };
+    runner.run(|options, output| {
         let usage = |message| ToolError::Usage(format!("Error occurred: {message}"));
         let filters = filters(&options).map_err(usage)?;
         let time = parse_time(options.value("time").unwrap_or("latest")).map_err(usage)?;
@@ -79,15 +80,19 @@ async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpe
     let excludes_internal = session.options.has("exclude-internal-topics");
     let mut specs = BTreeMap::new();
     for (name, topic) in session.admin.list_topics().await? {
-        if !(topic.is_internal && excludes_internal) {
-            let is_selected = |index: &i32| filters.iter().any(|filter| filter.selects(&name, *index));
-            let indexes = topic.partitions.into_keys().filter(is_selected);
-            specs.extend(indexes.map(|index| (TopicPartition::new(&name, index), time)));
+        if topic.is_internal && excludes_internal {
+            continue;
+        }
+        for index in topic.partitions.into_keys() {
+            if filters.iter().any(|filter| filter.selects(&name, index)) {
+                specs.insert(TopicPartition::new(&name, index), time);
+            }
         }
     }
     if specs.is_empty() {
-        return Err(ToolError::Failed("Could not match any topic-partitions with the specified filters".to_owned()));
+        return Err(ToolError::failed("Could not match any topic-partitions with the specified filters".to_owned()));
     }
+
     let mut listed = Vec::from_iter(session.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?);
     if session.tool == Style::Kafka {
         // Kafka's tool sorts by text, so partition 10 comes before partition 2.
@@ -101,10 +106,11 @@ async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpe
                 session.output.data(&format!("{topic}:{partition}:{offset}\n"));
                 session.output.object(json!({ "topic": topic, "partition": partition, "offset": offset }));
             }
-            Err(error) => session.output.stderr_error(format_args!(
-                "Skip getting offsets for topic-partition {partition} due to error: {}",
-                exception(&error)
-            )),
+            Err(error) => {
+                let reason = session.output.describe(&error);
+                let message = format!("Skip getting offsets for topic-partition {partition} due to error: {reason}");
+                session.output.stderr_error(message);
+            }
         }
     }
     Ok(())
@@ -112,19 +118,21 @@ async fn print(session: &mut Session<Style>, filters: &[Filter], time: OffsetSpe
 
 fn parse_time(text: &str) -> Result<OffsetSpec, String> {
     let number = text.parse::<i64>().ok();
-    let named = TIMES.iter().find(|(code, name, _)| number == Some(*code) || text == *name);
-    let timestamp = number.filter(|ms| *ms >= 0).map(OffsetSpec::ForTimestamp);
-    named.map(|(_, _, spec)| *spec).or(timestamp).ok_or_else(|| {
-        let valid = TIMES.map(|(code, name, _)| format!("{code} or {name}")).join(" / ");
-        format!("Malformed time argument {text}. Please use {valid}, or a specified long format timestamp")
-    })
+    for (code, name, spec) in TIMES {
+        if number == Some(code) || text == name {
+            return Ok(spec);
+        }
+    }
+    if let Some(ms @ 0..) = number {
+        return Ok(OffsetSpec::ForTimestamp(ms));
+    }
+
+    let valid = TIMES.map(|(code, name, _)| format!("{code} or {name}")).join(" / ");
+    Err(format!("Malformed time argument {text}. Please use {valid}, or a specified long format timestamp"))
 }
 
 fn filters(options: &Options) -> Result<Vec<Filter>, String> {
     if let Some(patterns) = options.value("topic-partitions") {
-        if options.has("topic") || options.has("partitions") {
-            return Err("--topic-partitions cannot be used with --topic or --partitions".to_owned());
-        }
         return patterns.split_terminator(',').map(parse_pattern).collect();
     }
     let list = options.value("partitions").unwrap_or_default();
@@ -142,15 +150,26 @@ fn filters(options: &Options) -> Result<Vec<Filter>, String> {
 /// Parses one `TOPIC[:PARTITIONS]` of `--topic-partitions`.
 fn parse_pattern(pattern: &str) -> Result<Filter, String> {
     let (topic, partitions) = pattern.split_once(':').unwrap_or((pattern, ""));
-    let bound =
-        |text: &str, default| if text.is_empty() { Some(default) } else { text.parse::<u32>().ok().map(i64::from) };
     let range = match partitions.split_once('-') {
-        Some((start, end)) => bound(start, 0).zip(bound(end, i64::MAX)).map(|(start, end)| start..end),
+        Some((start, end)) => partition_range(start, end),
         None if partitions.is_empty() => Some(ALL_PARTITIONS),
         None => single_partition(partitions),
     };
     let range = range.ok_or_else(|| format!("Invalid rule specification: {pattern}"))?;
-    Ok(Filter { topic: topic_regex(if topic.is_empty() { ".*" } else { topic })?, partitions: vec![range] })
+    let topic = if topic.is_empty() { ".*" } else { topic };
+    Ok(Filter { topic: topic_regex(topic)?, partitions: vec![range] })
+}
+
+/// Parses the bounds of a range, either of which may be empty.
+fn partition_range(start: &str, end: &str) -> Option<Range<i64>> {
+    let mut range = ALL_PARTITIONS;
+    if !start.is_empty() {
+        range.start = start.parse::<u32>().ok()?.into();
+    }
+    if !end.is_empty() {
+        range.end = end.parse::<u32>().ok()?.into();
+    }
+    Some(range)
 }
 
 fn single_partition(text: &str) -> Option<Range<i64>> {

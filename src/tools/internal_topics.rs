@@ -11,6 +11,7 @@ use super::command::Session;
 use super::exceptions::message;
 use super::reset_scope::input_topics;
 use crate::client::admin::{DescribeGroupsOptions, GroupDetails, ListGroupsOptions, TopologyDetails};
+use crate::types::ErrorCode;
 
 /// The endings of the names of changelog, repartition and foreign-key join topics.
 static INTERNAL_SUFFIX: LazyLock<Regex> = LazyLock::new(|| {
@@ -34,8 +35,8 @@ fn has_prefix(name: &str, application_id: &str) -> bool {
 /// Whether a topic has the name of an internal topic of this application. `app-store-changelog` does not belong to
 /// `app-store`, because a changelog's name includes the name of its store.
 fn belongs_to(topic: &str, application_id: &str) -> bool {
-    let rest = topic.strip_prefix(application_id).and_then(|rest| rest.strip_prefix('-'));
-    rest.is_some_and(|rest| INTERNAL_SUFFIX.is_match(rest) || rest.starts_with("KTABLE-FK-JOIN-"))
+    let Some(rest) = topic.strip_prefix(&format!("{application_id}-")) else { return false };
+    INTERNAL_SUFFIX.is_match(rest) || rest.starts_with("KTABLE-FK-JOIN-")
 }
 
 /// Whose topic it is, for a topic that has the name of one of an application's internal topics.
@@ -71,6 +72,7 @@ impl Application {
             let committed = session.current_offsets_of(id).await?.into_keys().map(|partition| partition.topic);
             inputs.extend(committed.filter(|topic| topic.ends_with("-changelog")));
         }
+
         let groups = session.admin.list_groups(&ListGroupsOptions::default()).await?;
         let group_ids = groups.iter().map(|group| group.group_id.as_str());
         let similar_ids: Vec<&str> = group_ids.filter(|other| has_prefix(other, id) || has_prefix(id, other)).collect();
@@ -112,7 +114,7 @@ pub(super) fn check(session: &Session, groups: &[(String, Option<GroupDetails>)]
         if !groups.iter().any(|(_, details)| of(details.as_ref()).contains(topic)) {
             let group_ids: Vec<&str> = groups.iter().map(|(group_id, _)| group_id.as_str()).collect();
             let reason = format!("'{topic}' is not an internal topic of the group '{}'", group_ids.join("', '"));
-            return Err(ToolError::Failed(reason));
+            return Err(ToolError::failed(reason));
         }
     }
     Ok(())
@@ -158,12 +160,14 @@ pub(super) async fn delete(session: &mut Session, topics: &[String]) -> Result<R
     }
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
     let deleted = session.admin.delete_topics(&names).await?;
-    let failed = deleted.into_iter().filter_map(|(topic, result)| match result {
-        Err(error) if error.code() != Some(crate::types::ErrorCode::UnknownTopicOrPartition) => {
-            Some(format!("{topic}: {}", message(&error)))
+
+    let mut failed = Vec::new();
+    for (topic, result) in deleted {
+        if let Err(error) = result
+            && error.code() != Some(ErrorCode::UnknownTopicOrPartition)
+        {
+            failed.push(format!("{topic}: {}", message(&error)));
         }
-        _ => None,
-    });
-    let failed: Vec<String> = failed.collect();
+    }
     Ok(if failed.is_empty() { Ok(()) } else { Err(failed.join("; ")) })
 }

@@ -99,15 +99,27 @@ fn write_part<M: SerializeMap>(
         Part::Value => ["value", "value_schema_id", "value_message"],
     };
     let Some(Decoded { json, key, message }) = decoded.and_then(|parts| parts.get(part).as_ref()) else {
-        if part == Part::Key { write_key(map, bytes) } else { write_value(map, bytes) }?;
-        return if decoded.is_some() && bytes.is_some() { map.serialize_entry(id_name, &()) } else { Ok(()) };
+        match part {
+            Part::Key => write_key(map, bytes)?,
+            Part::Value => write_value(map, bytes)?,
+        }
+        // With a registry, a schema id of `null` marks data without a schema.
+        if decoded.is_some() && bytes.is_some() {
+            map.serialize_entry(id_name, &())?;
+        }
+        return Ok(());
     };
-    map.serialize_entry(name, serde_json::from_str::<&RawValue>(json).map_err(M::Error::custom)?)?;
+
+    let json: &RawValue = serde_json::from_str(json).map_err(M::Error::custom)?;
+    map.serialize_entry(name, json)?;
     match key {
         SchemaKey::Id(id) => map.serialize_entry(id_name, id)?,
         SchemaKey::Guid(guid) => map.serialize_entry(id_name, &guid.to_string())?,
     }
-    message.as_ref().map_or(Ok(()), |message| map.serialize_entry(message_name, message))
+    if let Some(message) = message {
+        map.serialize_entry(message_name, message)?;
+    }
+    Ok(())
 }
 
 struct HeaderOutput<'a>(&'a [u8], Option<&'a [u8]>);
@@ -131,10 +143,10 @@ fn write_value<M: SerializeMap>(map: &mut M, bytes: Option<&[u8]>) -> Result<(),
 
 fn write_bytes<M: SerializeMap>(map: &mut M, names: [&str; 2], bytes: Option<&[u8]>) -> Result<(), M::Error> {
     let [text_field, base64_field] = names;
-    match bytes.map(|bytes| str::from_utf8(bytes).map_err(|_| bytes)) {
-        Some(Ok(value)) => map.serialize_entry(text_field, value),
-        Some(Err(bytes)) => map.serialize_entry(base64_field, &to_base64(bytes)),
-        None => map.serialize_entry(text_field, &()),
+    let Some(bytes) = bytes else { return map.serialize_entry(text_field, &()) };
+    match str::from_utf8(bytes) {
+        Ok(text) => map.serialize_entry(text_field, text),
+        Err(_) => map.serialize_entry(base64_field, &to_base64(bytes)),
     }
 }
 
@@ -181,32 +193,45 @@ fn as_written<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<&'de 
 
 /// Parses one line. A record without a timestamp gets `now`.
 pub(super) fn read(line: &[u8], now: TimestampMs) -> Result<InputRecord, String> {
-    let input: JsonInput<'_> = serde_json::from_slice(line).map_err(|error| {
-        // The input is a single line, so report only the column.
-        let message = abbreviated(&error.to_string(), 2 * EXCERPT_BYTES_MAX).into_owned();
-        message
-            .rsplit_once(" at line 1 column ")
-            .map_or(message.clone(), |(message, column)| format!("column {column}: {message}"))
-    })?;
+    let input: JsonInput<'_> = serde_json::from_slice(line).map_err(|error| describe_syntax_error(&error))?;
     if input.value.is_none() && input.value_base64.is_none() {
         return Err("missing value; use null for a tombstone".to_owned());
     }
+
     let forms = Parts {
         key: read_form(Part::Key, input.key, input.key_schema_id, input.key_message)?,
         value: read_form(Part::Value, input.value, input.value_schema_id, input.value_message)?,
     };
-    let headers = input.headers.into_iter().map(|header| {
-        let name = read_bytes("key", header.key, header.key_base64)?;
-        let name = name.ok_or_else(|| "a header has no key".to_owned())?;
-        Ok((name, read_bytes("value", header.value, header.value_base64)?))
-    });
     let record = Record {
         timestamp: input.timestamp.map_or(now, TimestampMs),
         key: read_bytes("key", input.key, input.key_base64)?,
         value: read_bytes("value", input.value, input.value_base64)?,
-        headers: headers.collect::<Result<_, String>>()?,
+        headers: input.headers.into_iter().map(read_header).collect::<Result<_, _>>()?,
     };
     Ok(InputRecord { topic: input.topic, partition: input.partition, record, forms })
+}
+
+/// The input is a single line, so this reports only the column.
+fn describe_syntax_error(error: &serde_json::Error) -> String {
+    let message = abbreviated(&error.to_string(), 2 * EXCERPT_BYTES_MAX).into_owned();
+    match message.rsplit_once(" at line 1 column ") {
+        Some((reason, column)) => format!("column {column}: {reason}"),
+        None => message,
+    }
+}
+
+fn read_header(header: HeaderInput<'_>) -> Result<(Bytes, Option<Bytes>), String> {
+    let name = read_bytes("key", header.key, header.key_base64)?.ok_or("a header has no key")?;
+    let value = read_bytes("value", header.value, header.value_base64)?;
+    Ok((name, value))
+}
+
+/// Parses a schema id or a GUID.
+fn read_schema_key(id: &RawValue) -> Option<SchemaKey> {
+    match serde_json::from_str::<Value>(id.get()).ok()? {
+        Value::String(guid) => guid.parse().ok().map(SchemaKey::Guid),
+        number => number.as_i64()?.try_into().ok().map(SchemaKey::Id),
+    }
 }
 
 fn read_form(
@@ -215,18 +240,15 @@ fn read_form(
     schema_id: Option<&RawValue>,
     message: Option<String>,
 ) -> Result<InputForm, String> {
-    let key = |id: &RawValue| match serde_json::from_str::<Value>(id.get()).ok()? {
-        Value::String(guid) => guid.parse().ok().map(SchemaKey::Guid),
-        number => number.as_i64()?.try_into().ok().map(SchemaKey::Id),
-    };
     let schema = match (json, schema_id) {
         (None, Some(id)) if id.get() != "null" => return Err(format!("{part}_schema_id requires the field {part}")),
         (None, _) => InputSchema::Raw,
         (Some(_), None) => InputSchema::Unspecified,
         (Some(_), Some(id)) if id.get() == "null" => InputSchema::None,
-        (Some(_), Some(id)) => {
-            InputSchema::Named(key(id).ok_or_else(|| format!("{part}_schema_id is not an id, a GUID or null"))?)
-        }
+        (Some(_), Some(id)) => match read_schema_key(id) {
+            Some(key) => InputSchema::Named(key),
+            None => return Err(format!("{part}_schema_id is not an id, a GUID or null")),
+        },
     };
     Ok(InputForm { is_string: json.is_some_and(|json| json.get().starts_with('"')), schema, message })
 }
@@ -240,9 +262,10 @@ fn read_bytes(name: &str, text: Option<&RawValue>, encoded: Option<String>) -> R
             Ok(Some(text.into()))
         }
         (Some(raw), None) => Ok(Some(Bytes::copy_from_slice(raw.as_bytes()))),
-        (None, Some(text)) => from_base64(&text)
-            .map(|bytes| Some(bytes.into()))
-            .ok_or_else(|| format!("{name}_base64 is not valid base64")),
+        (None, Some(text)) => match from_base64(&text) {
+            Some(bytes) => Ok(Some(bytes.into())),
+            None => Err(format!("{name}_base64 is not valid base64")),
+        },
         (Some(_), Some(_)) => Err(format!("{name} and {name}_base64 are mutually exclusive")),
     }
 }

@@ -1,14 +1,37 @@
-//! Command-line parsing that is compatible with Kafka's tools.
+//! The options of a parsed command line.
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use super::ToolError;
-use super::client_properties::ClientProperties;
-use super::spec::{Arity, CommandSpec, OptionSpec};
+use super::client_properties::{self, ClientProperties};
+use crate::config::Setting;
+use crate::types::IS_CHECKED_BUILD;
+
+/// The options that are looked up for every command, whether or not it has them.
+pub(super) const COMMON_NAMES: [&str; 15] = [
+    "bootstrap-server",
+    "command-config",
+    "command-property",
+    "consumer-property",
+    "consumer.config",
+    "export",
+    "export-offsets",
+    "help",
+    "output",
+    "producer-property",
+    "producer.config",
+    "request-timeout-ms",
+    "retry-backoff-ms",
+    "timeout",
+    "version",
+];
 
 /// A parsed command line.
+///
+/// In tests and unoptimized builds, using the name of an option that the command's spec lacks is a panic, because a
+/// misspelled name would look like an option that was not given.
 #[derive(Debug)]
 pub(super) struct Options {
     /// The values of each option on the command line. A flag has an empty list.
@@ -17,70 +40,90 @@ pub(super) struct Options {
     pub(super) positional: Vec<String>,
     /// The name of each option on the command line, in order.
     pub(super) order: Vec<&'static str>,
+    /// The names that may be used, in addition to [`COMMON_NAMES`].
+    known_names: BTreeSet<&'static str>,
     client: OnceCell<ClientProperties>,
 }
 
 impl Options {
-    /// Parses a command line. As in Kafka, an option may have one or two dashes, and its value may follow an `=`.
-    /// Most Kafka tools also accept unambiguous abbreviations, but native commands do not. `--` ends the options.
-    pub(super) fn parse(spec: &CommandSpec, arguments: &[String]) -> Result<Self, ToolError> {
-        let mut by_name: BTreeMap<&'static str, Vec<String>> = BTreeMap::new();
-        let (mut positional, mut order) = (Vec::new(), Vec::new());
-        let mut rest = arguments.iter().peekable();
-        while let Some(argument) = rest.next() {
-            if argument == "--" {
-                positional.extend(rest.cloned());
-                break;
-            }
-            let Some(option) = argument.strip_prefix("--").or_else(|| argument.strip_prefix('-')) else {
-                positional.push(argument.clone());
-                continue;
-            };
-            let (name, inline) = split(option, !argument.starts_with("--"));
-            let OptionSpec { name, arity, help } = *find(spec, name)?;
-            let value = match (arity, inline) {
-                (Arity::Unsupported, _) => {
-                    return Err(ToolError::Usage(format!("Option {name} is not supported: {help}")));
-                }
-                (Arity::Flag, None) => None,
-                (Arity::Flag, Some(_)) => return Err(ToolError::Usage(format!("Option {name} takes no argument"))),
-                (_, Some(value)) => Some(value.to_owned()),
-                // The next argument is the value even if it starts with a dash, so that `--shift-by -2` works.
-                (Arity::One(_) | Arity::Repeated(_), None) => Some(
-                    rest.next()
-                        .cloned()
-                        .ok_or_else(|| ToolError::Usage(format!("Option {name} requires an argument")))?,
-                ),
-                (Arity::Optional(_), None) => rest.next_if(|next| !next.starts_with('-')).cloned(),
-            };
-            let values = by_name.entry(name).or_default();
-            if !values.is_empty() && !matches!(arity, Arity::Repeated(_)) {
-                let text = format!("Found multiple arguments for option {name}, but you asked for only one");
-                return Err(ToolError::Usage(text));
-            }
-            values.extend(value);
-            order.push(name);
+    /// Creates an empty command line.
+    pub(super) fn new(known_names: BTreeSet<&'static str>) -> Self {
+        Self {
+            by_name: BTreeMap::new(),
+            positional: Vec::new(),
+            order: Vec::new(),
+            known_names,
+            client: OnceCell::new(),
         }
-        Ok(Self { by_name, positional, order, client: OnceCell::new() })
     }
 
+    /// Creates an empty command line that can take only the options for connecting to a cluster.
+    pub(super) fn for_connection() -> Self {
+        Self::new(BTreeSet::new())
+    }
+
+    /// Creates an empty command line for the same command.
+    pub(super) fn for_same_command(&self) -> Self {
+        Self::new(self.known_names.clone())
+    }
     /// Returns the client properties. Their files are read only once, because they may be pipes.
     pub(super) fn client(&self) -> Result<&ClientProperties, ToolError> {
         if let Some(client) = self.client.get() {
             return Ok(client);
         }
-        let client = ClientProperties::read(self)?;
-        Ok(self.client.get_or_init(|| client))
+
+        let mut settings = Vec::new();
+        for option in ["producer.config", "consumer.config", "command-config"] {
+            settings.extend(self.settings_in_file(option)?);
+        }
+        for option in ["producer-property", "consumer-property", "command-property"] {
+            settings.extend(client_properties::from_arguments(option, self.values(option))?);
+        }
+        Ok(self.client.get_or_init(|| ClientProperties::new(settings)))
+    }
+
+    /// Reads the properties file that an option names, if it was given.
+    pub(super) fn settings_in_file(&self, option: &str) -> Result<Vec<Setting>, ToolError> {
+        match self.value(option) {
+            Some(path) => client_properties::from_file(path),
+            None => Ok(Vec::new()),
+        }
+    }
+
+    /// Reads the properties file named by `file_option`, then the `name=value` arguments of `property_options`. The
+    /// last value of a key wins.
+    pub(super) fn properties(
+        &self,
+        file_option: &str,
+        property_options: &[&str],
+    ) -> Result<BTreeMap<String, String>, ToolError> {
+        let mut settings = self.settings_in_file(file_option)?;
+        for option in property_options {
+            settings.extend(client_properties::from_arguments(option, self.values(option))?);
+        }
+        Ok(settings.into_iter().map(|setting| (setting.key, setting.value)).collect())
     }
 
     /// Marks an option as given and appends these values to it.
     pub(super) fn add(&mut self, name: &'static str, values: impl IntoIterator<Item = String>) {
+        self.assert_known(name);
         self.by_name.entry(name).or_default().extend(values);
     }
 
     /// Whether the option was given.
     pub(super) fn has(&self, name: &str) -> bool {
+        self.assert_known(name);
         self.by_name.contains_key(name)
+    }
+
+    /// Whether at least one of the options was given.
+    pub(super) fn has_any(&self, names: &[&str]) -> bool {
+        !self.given(names).is_empty()
+    }
+
+    /// Returns those of the options that were given, in the order of `names`.
+    pub(super) fn given<'a>(&self, names: &[&'a str]) -> Vec<&'a str> {
+        names.iter().copied().filter(|name| self.has(name)).collect()
     }
 
     /// Returns the option's first value.
@@ -90,89 +133,23 @@ impl Options {
 
     /// Returns all values of the option, in order.
     pub(super) fn values(&self, name: &str) -> &[String] {
+        self.assert_known(name);
         self.by_name.get(name).map(Vec::as_slice).unwrap_or_default()
     }
 
     /// Parses the option's value as a number.
     pub(super) fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, ToolError> {
-        let parse = |value: &str| {
-            value.parse().map_err(|_| ToolError::Usage(format!("Cannot parse argument '{value}' of option {name}")))
-        };
-        self.value(name).map(parse).transpose()
-    }
-}
-
-/// Separates an option's name from an attached value: `--group=a`, or after a short option `-K:` and `-p0`.
-fn split(option: &str, has_one_dash: bool) -> (&str, Option<&str>) {
-    let is_value =
-        |rest: &str| rest.starts_with(|char: char| !char.is_alphabetic()) && (rest == "=" || !rest.starts_with('='));
-    match option.split_at_checked(1) {
-        Some((name, value)) if has_one_dash && is_value(value) => (name, Some(value)),
-        _ => option.split_once('=').map_or((option, None), |(name, value)| (name, Some(value))),
-    }
-}
-
-fn find(spec: &CommandSpec, name: &str) -> Result<&'static OptionSpec, ToolError> {
-    if let Some(option) = spec.options().find(|exact| exact.name == name).or_else(|| spec.alias(name)) {
-        return Ok(option);
-    }
-    let mut candidates = spec.options().filter(|option| !name.is_empty() && option.name.starts_with(name));
-    match (candidates.next(), candidates.next()) {
-        (Some(option), None) if spec.accepts_abbreviations() => Ok(option),
-        // Do not guess: treating `--time` as `--timeout`, for example, could silently change the result.
-        (Some(option), None) => {
-            Err(ToolError::Usage(format!("{name} is not a recognized option. Did you mean --{}?", option.name)))
+        let Some(value) = self.value(name) else { return Ok(None) };
+        match value.parse() {
+            Ok(number) => Ok(Some(number)),
+            Err(_) => Err(ToolError::Usage(format!("Cannot parse argument '{value}' of option {name}"))),
         }
-        _ => Err(ToolError::Usage(format!("{name} is not a recognized option"))),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tools::Tool;
-
-    fn read(line: &str) -> Result<Options, String> {
-        let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-        Options::parse(Tool::Consumer.spec(), &arguments).map_err(|error| error.to_string())
     }
 
-    #[test]
-    fn kafka_option_syntax_is_accepted() {
-        let options = read("-reset-offsets -group a --group=b --shift-by -2 --all-t --state --type classic").unwrap();
-        assert_eq!(options.values("group"), ["a", "b"]);
-        assert_eq!(options.number::<i64>("shift-by").unwrap(), Some(-2));
-        assert!(options.has("all-topics") && options.has("state") && !options.has("list"));
-        assert_eq!((options.value("state"), options.value("type")), (None, Some("classic")));
-    }
-
-    #[test]
-    fn native_commands_have_short_options_and_no_abbreviations() {
-        let read = |line: &str| {
-            let arguments: Vec<String> = line.split(' ').map(str::to_owned).collect();
-            Options::parse(&crate::tools::specs::records::PRODUCE, &arguments).map_err(|error| error.to_string())
-        };
-        let options = read("-b=host -t orders -p0 -K= -k 42 -H a=1 -Z").unwrap();
-        let values = ["bootstrap-server", "topic", "partition", "key-separator", "key", "header"];
-        assert_eq!(values.map(|name| options.value(name).unwrap()), ["host", "orders", "0", "=", "42", "a=1"]);
-        assert!(options.has("tombstone"));
-        assert_eq!(read("--time 5").unwrap_err(), "time is not a recognized option. Did you mean --timeout?");
-    }
-
-    #[test]
-    fn invalid_options_are_rejected() {
-        for (line, expected) in [
-            ("--bogus", "bogus is not a recognized option"),
-            ("--to 3", "to is not a recognized option"),
-            ("--to-offset", "Option to-offset requires an argument"),
-            (
-                "--list --timeout 1 --timeout 2",
-                "Found multiple arguments for option timeout, but you asked for only one",
-            ),
-        ] {
-            assert_eq!(read(line).unwrap_err(), expected);
+    fn assert_known(&self, name: &str) {
+        if IS_CHECKED_BUILD {
+            let is_known = self.known_names.contains(name) || COMMON_NAMES.contains(&name);
+            assert!(is_known, "the command's spec has no option {name}");
         }
-        let error = read("--to-offset x").unwrap().number::<i64>("to-offset").unwrap_err();
-        assert_eq!(error.to_string(), "Cannot parse argument 'x' of option to-offset");
     }
 }

@@ -11,7 +11,8 @@ use std::process::ExitCode;
 
 use serde_json::Value;
 
-use super::exceptions::without_java_classes;
+use super::error::Failure;
+use super::style::Style;
 use super::table::Table;
 use crate::stdout;
 use crate::types::printable::{MESSAGE_BYTES_MAX, abbreviated, printable, printable_json, printable_lines};
@@ -43,8 +44,7 @@ pub(super) enum Format {
 #[derive(Debug)]
 pub(super) struct Output {
     format: Format,
-    /// Whether errors include Java exception names, which scripts written for Kafka's tools expect.
-    includes_java_classes: bool,
+    style: Style,
     out: String,
     err: String,
     rows: Vec<Value>,
@@ -54,10 +54,10 @@ pub(super) struct Output {
 }
 
 impl Output {
-    pub(super) fn new(format: Format, includes_java_classes: bool) -> Self {
+    pub(super) fn new(format: Format, style: Style) -> Self {
         Self {
             format,
-            includes_java_classes,
+            style,
             out: String::new(),
             err: String::new(),
             rows: Vec::new(),
@@ -110,22 +110,21 @@ impl Output {
         }
     }
 
-    /// Formats a message for this command. Native commands omit Java exception names.
-    pub(super) fn format_message(&self, text: impl Display) -> String {
-        let text = text.to_string();
-        if self.includes_java_classes { text } else { without_java_classes(&text) }
+    /// Formats a failure for this command. Native commands omit the Java exception.
+    pub(super) fn describe(&self, failure: impl Into<Failure>) -> String {
+        failure.into().text(self.style)
     }
 
     /// Prints a message to stdout in text format, and to stderr otherwise.
     pub(super) fn notice(&mut self, text: impl Display) {
-        let line = line(&self.format_message(text));
+        let line = line(&text.to_string());
         let stream = if self.format == Format::Text { &mut self.out } else { &mut self.err };
         stream.push_str(&line);
     }
 
     /// Prints a message to stderr.
     pub(super) fn warning(&mut self, text: impl Display) {
-        let line = line(&abbreviated(&self.format_message(text), MESSAGE_BYTES_MAX));
+        let line = line(&abbreviated(&text.to_string(), MESSAGE_BYTES_MAX));
         self.err += &line;
     }
 
@@ -158,7 +157,8 @@ impl Output {
 
     /// Writes the buffered output and returns the exit code.
     pub(super) fn finish(mut self) -> ExitCode {
-        if self.format == Format::Json && !(self.has_failed && self.rows.is_empty()) {
+        let has_only_errors = self.has_failed && self.rows.is_empty();
+        if self.format == Format::Json && !has_only_errors {
             self.out = printable_json(&format!("{:#}\n", Value::Array(std::mem::take(&mut self.rows))));
         }
         if let Err(error) = stdout::print(&self.out) {
@@ -167,7 +167,10 @@ impl Output {
         }
         // A failure to write to stderr cannot be reported.
         let _ = std::io::stderr().write_all(self.err.as_bytes());
-        self.signal_exit_code
-            .map_or(if self.has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }, ExitCode::from)
+        match self.signal_exit_code {
+            Some(code) => ExitCode::from(code),
+            None if self.has_failed => ExitCode::FAILURE,
+            None => ExitCode::SUCCESS,
+        }
     }
 }

@@ -12,12 +12,18 @@ use crate::schema::{SchemaType, wire};
 /// The default of Confluent's console tools. It applies only if one of their names or classes is used.
 const CONSOLE_URL: &str = "http://localhost:8081";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-/// Each schema language, as it is spelled in the names of Confluent's console tools and of their classes.
-const CONSOLE_NAMES: [(SchemaType, &str, &str); 3] = [
-    (SchemaType::Avro, "avro", "Avro"),
-    (SchemaType::Protobuf, "protobuf", "Protobuf"),
-    (SchemaType::Json, "json-schema", "JsonSchema"),
+const LANGUAGES: [Language; 3] = [
+    Language { schema_type: SchemaType::Avro, in_tool_name: "avro", in_class_name: "Avro" },
+    Language { schema_type: SchemaType::Protobuf, in_tool_name: "protobuf", in_class_name: "Protobuf" },
+    Language { schema_type: SchemaType::Json, in_tool_name: "json-schema", in_class_name: "JsonSchema" },
 ];
+
+/// A schema language, as it is spelled in the names of Confluent's console tools and of their classes.
+struct Language {
+    schema_type: SchemaType,
+    in_tool_name: &'static str,
+    in_class_name: &'static str,
+}
 
 /// A part of a record that can have a schema.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -67,7 +73,8 @@ impl<T> Parts<T> {
 /// The registry of a native command. An application's properties file must not change what a command reads or writes,
 /// so `schema.registry.url` applies only if an option that needs a registry is given.
 pub(super) fn native_config(options: &Options, needed_by: Option<&str>) -> Result<Option<RegistryConfig>, ToolError> {
-    let property = options.client()?.text(RegistryConfig::URL).filter(|_| needed_by.is_some());
+    let client = options.client()?;
+    let property = if needed_by.is_some() { client.text(RegistryConfig::URL) } else { None };
     match (options.value("schema-registry").or(property), needed_by) {
         (Some(urls), _) => config(options, urls, BTreeMap::new()).map(Some),
         (None, Some(option)) => Err(ToolError::Usage(format!("{option} requires --schema-registry"))),
@@ -82,12 +89,16 @@ pub(super) fn console_config(
     is_needed: bool,
 ) -> Result<Option<RegistryConfig>, ToolError> {
     let own: BTreeMap<_, _> = properties.extract_if(.., |key, _| RegistryConfig::is_property(key)).collect();
-    let fallback = is_needed.then_some(options.client()?.text(RegistryConfig::URL).unwrap_or(CONSOLE_URL));
-    match (own.get(RegistryConfig::URL).map(String::as_str).or(fallback), own.keys().next()) {
-        (Some(urls), _) => config(options, urls, own.clone()).map(Some),
-        (None, Some(key)) => Err(missing_url(key)),
-        (None, None) => Ok(None),
-    }
+    let client = options.client()?;
+    let urls = match own.get(RegistryConfig::URL) {
+        Some(urls) => urls.as_str(),
+        None if is_needed => client.text(RegistryConfig::URL).unwrap_or(CONSOLE_URL),
+        None => match own.keys().next() {
+            Some(key) => return Err(missing_url(key)),
+            None => return Ok(None),
+        },
+    };
+    config(options, urls, own.clone()).map(Some)
 }
 
 pub(super) fn missing_url(property: &str) -> ToolError {
@@ -99,25 +110,30 @@ fn config(options: &Options, urls: &str, overrides: BTreeMap<String, String>) ->
     let timeout = client.millis("request.timeout.ms")?.unwrap_or(REQUEST_TIMEOUT);
     let mut properties = client.to_map();
     properties.extend(overrides);
-    RegistryConfig::new(urls, properties, timeout).map_err(|error| ToolError::Failed(error.to_string()))
+    RegistryConfig::new(urls, properties, timeout).map_err(|error| ToolError::failed(error.to_string()))
 }
 
 /// The schema language of a Java class whose name, without its package, is `prefix`, the language and `suffix`.
 pub(super) fn language_of_class(class: &str, prefix: &str, suffix: &str) -> Option<SchemaType> {
-    let language = class.trim().rsplit('.').next()?.strip_prefix(prefix)?.strip_suffix(suffix)?;
-    CONSOLE_NAMES.iter().find(|(_, _, name)| *name == language).map(|(schema_type, _, _)| *schema_type)
+    let simple_name = class.trim().rsplit('.').next()?;
+    let name = simple_name.strip_prefix(prefix)?.strip_suffix(suffix)?;
+    let language = LANGUAGES.iter().find(|language| language.in_class_name == name)?;
+    Some(language.schema_type)
 }
 
 /// Translates a call of a tool such as `kafka-avro-console-consumer` to the name and arguments of Kafka's tool.
 pub(super) fn as_kafka_tool(program: &str, arguments: &[String]) -> Option<(&'static str, Vec<String>)> {
-    let (language, role) = program.strip_prefix("kafka-")?.split_once("-console-")?;
-    let (_, _, language) = CONSOLE_NAMES.iter().find(|(_, name, _)| *name == language)?;
+    let (name, role) = program.strip_prefix("kafka-")?.split_once("-console-")?;
+    let language = LANGUAGES.iter().find(|language| language.in_tool_name == name)?;
     let (tool, option, suffix) = match role {
         "consumer" => ("kafka-console-consumer", "--formatter", "MessageFormatter"),
         "producer" => ("kafka-console-producer", "--line-reader", "MessageReader"),
         _ => return None,
     };
     let has_class = arguments.iter().any(|argument| argument.split('=').next() == Some(option));
-    let class = (!has_class).then(|| format!("{option}={language}{suffix}"));
-    Some((tool, class.into_iter().chain(arguments.iter().cloned()).collect()))
+    let mut arguments = arguments.to_vec();
+    if !has_class {
+        arguments.insert(0, format!("{option}={}{suffix}", language.in_class_name));
+    }
+    Some((tool, arguments))
 }

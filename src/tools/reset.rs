@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, formulas, read_offsets, write_offsets};
-use super::group_command::not_found;
+use super::group_lookup::not_found;
 use super::output::Format;
 use super::reset_plan::{Notice, PartitionOffsets, PlannedOffset, ResetTarget, clamp_to_log, plan};
 use super::reset_scope::{CurrentOffsets, input_topics};
 use super::scope::{TopicArgument, parse_topics};
 use super::table::{Cell, Table, Width};
 use super::usage::Action;
-use super::{Tool, ToolError, internal_topics};
+use super::{GroupTool, ToolError, internal_topics};
 use crate::client::admin::{ByGroup, ByPartition, CommittedOffset, GroupDetails, GroupState, TopicPartition};
 use crate::config::{read_bounded, unicode_text};
 use crate::memory::process_limit;
@@ -38,13 +38,20 @@ impl ResetSpec {
     }
 }
 
+/// A group, with the partitions to reset and its offsets before the reset.
+struct SelectedGroup<'a> {
+    group_id: &'a str,
+    partitions: BTreeSet<TopicPartition>,
+    current: CurrentOffsets,
+}
+
 /// Computes the new offsets, applies them if `--execute` is given, and prints them.
 pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), ToolError> {
     let is_export = action == Action::ExportOffsets;
     let options = &session.options;
     let is_execute = options.has("execute");
     // With `--from-file`, the file determines the partitions.
-    let topics = if options.has("from-file") { &[] } else { options.values(session.tool.topic_options()[0]) };
+    let topics = if options.has("from-file") { &[] } else { options.values(session.tool.topic_option()) };
     let topics = parse_topics(topics)?;
     let target = ResetTarget::read(options, session.clock.wall())?;
     if options.has("export") {
@@ -53,17 +60,19 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
     if !is_export && !is_execute && !options.has("dry-run") {
         session.output.warning(NOT_EXECUTED);
     }
+
     let group_ids = session.group_ids().await?;
     let file = match session.options.value("from-file") {
         Some(path) => Some((path.to_owned(), read_offsets(path, &read_file(path)?, &group_ids)?)),
         None => None,
     };
     let spec = ResetSpec { topics, target, file };
+
     let groups = session.describe(&group_ids).await?;
     let mut eligible = Vec::new();
     for (group_id, details) in &groups {
         if !is_export && !check_inactive(session, group_id, details.as_ref()) {
-            if session.tool == Tool::Share {
+            if session.tool == GroupTool::Share {
                 return Ok(());
             }
             continue;
@@ -71,6 +80,7 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
         eligible.push((group_id.as_str(), details.as_ref()));
     }
     let planned = plan_groups(session, &eligible, &spec).await?;
+
     if is_execute {
         internal_topics::check(session, &groups)?;
         for (group, (_, details)) in planned.iter().zip(&eligible) {
@@ -85,6 +95,7 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
             }
         }
     }
+
     if is_export || session.options.has("export") {
         let with_group = session.options.has("all-groups") || group_ids.len() > 1;
         session.output.data(&write_offsets(&planned, with_group));
@@ -107,15 +118,17 @@ pub(super) fn read_file(path: &str) -> Result<String, ToolError> {
 
     let memory = process_limit().unwrap_or(usize::MAX);
     let bytes = read_bounded(path, FILE_BYTES_MAX.min(memory / 8))
-        .map_err(|error| ToolError::Failed(format!("Unable to read file {path}: {error}")))?;
-    if bytes.iter().filter(|byte| b",;\t\r\n".contains(byte)).count() > memory / FIELD_BYTES {
+        .map_err(|error| ToolError::failed(format!("Unable to read file {path}: {error}")))?;
+    let separator_count = bytes.iter().filter(|byte| b",;\t\r\n".contains(byte)).count();
+    if separator_count > memory / FIELD_BYTES {
         let message = format!("{path} has too many rows or columns for {} MiB of memory; split it", memory >> 20);
-        return Err(ToolError::Failed(message));
+        return Err(ToolError::failed(message));
     }
     // Do not guess a legacy encoding: a wrongly decoded group ID could name a different group.
     unicode_text(&bytes).ok_or_else(|| {
-        let line = 1 + bytes.utf8_chunks().next().map_or(0, |chunk| chunk.valid().matches('\n').count());
-        ToolError::Failed(format!("{path}, line {line}: not valid UTF-8 or UTF-16; save the file as \"CSV UTF-8\""))
+        let valid_start = bytes.utf8_chunks().next().map_or("", |chunk| chunk.valid());
+        let line = 1 + valid_start.matches('\n').count();
+        ToolError::failed(format!("{path}, line {line}: not valid UTF-8 or UTF-16; save the file as \"CSV UTF-8\""))
     })
 }
 
@@ -125,7 +138,7 @@ fn check_inactive(session: &mut Session, group_id: &str, details: Option<&GroupD
     if state == GroupState::Empty {
         return true;
     }
-    if session.tool == Tool::Share {
+    if session.tool == GroupTool::Share {
         session.output.stderr_error(format_args!("Share group '{group_id}' is not empty."));
     } else {
         let message = format!("if the group '{group_id}' is inactive, but the current state is {state}.");
@@ -143,35 +156,38 @@ async fn plan_groups(
     let group_ids: Vec<&str> = groups.iter().map(|(group_id, _)| *group_id).collect();
     let is_relative = matches!(spec.target, Some(ResetTarget::Current | ResetTarget::ShiftBy(_)));
     // Committed offsets are needed to resolve `--all-topics` and to validate the topics of a streams group.
-    let needs_committed = spec.file.is_none() && (spec.topics.is_empty() || session.tool == Tool::Streams);
+    let needs_committed = spec.file.is_none() && (spec.topics.is_empty() || session.tool == GroupTool::Streams);
     let mut current =
         if is_relative || needs_committed { session.current_offsets(&group_ids).await? } else { ByGroup::new() };
     let named_partitions = session.partitions_of(&spec.topics).await?;
     let is_export = session.output.format() == Format::Csv && !session.options.has("execute");
     // Named topics can initialize a new group. But a group that does not exist has no topics and no offsets to export.
     let needs_group = spec.selects_all_topics() || (is_export && is_relative);
-    let mut selected: Vec<(&str, BTreeSet<TopicPartition>, CurrentOffsets)> = Vec::new();
+
+    let mut selected = Vec::new();
     for (group_id, details) in groups {
         let current = current.remove(*group_id).transpose()?.unwrap_or_default();
+        let exists = details.is_some() || !current.is_empty();
         // With `--all-groups`, the group was deleted after it was listed.
-        if needs_group && details.is_none() && current.is_empty() && !session.options.has("all-groups") {
+        if needs_group && !exists && !session.options.has("all-groups") {
             return Err(not_found(group_id));
         }
         let partitions = match &spec.file {
             Some((_, rows)) => rows.get(*group_id).into_iter().flat_map(BTreeMap::keys).cloned().collect(),
             None if spec.topics.is_empty() => session.all_partitions(*details, &current),
-            None if session.tool == Tool::Streams && !has_all_topics(*details, &current, &spec.topics) => {
+            None if session.tool == GroupTool::Streams && !has_all_topics(*details, &current, &spec.topics) => {
                 session.output.failure(format_args!("One or more topics are not part of the group '{group_id}'."));
                 BTreeSet::new()
             }
             None => named_partitions.clone(),
         };
-        selected.push((group_id, partitions, current));
+        selected.push(SelectedGroup { group_id, partitions, current });
     }
-    let all_partitions = selected.iter().flat_map(|(_, partitions, _)| partitions).cloned().collect();
+
+    let all_partitions = selected.iter().flat_map(|group| &group.partitions).cloned().collect();
     let log_offsets = session.partition_offsets(&all_partitions, spec.target).await?;
     let mut planned = Vec::new();
-    for (group_id, partitions, current) in selected {
+    for SelectedGroup { group_id, partitions, current } in selected {
         let mut offsets = BTreeMap::new();
         for partition in partitions {
             let partition_offsets = log_offsets.get(&partition).map(|position| PartitionOffsets {
@@ -208,7 +224,7 @@ fn plan_offset(
         (Some(partition_offsets), None, Some(target)) => self::plan(target, partition, partition_offsets)?,
         (None, Some((file, row)), _) => {
             let message = format!("{file}, line {}: partition {partition} does not exist", row.line);
-            return Err(ToolError::Failed(message));
+            return Err(ToolError::failed(message));
         }
         _ => {
             session.output.warning(format_args!("WARN Skipping {partition}, which no longer exists."));
@@ -231,7 +247,7 @@ fn report_notice(session: &mut Session, planned: PlannedOffset) -> i64 {
 /// Alters the offsets of a group that has no members.
 pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> Result<(), ToolError> {
     let GroupOffsets { group_id, offsets } = group;
-    let results: ByPartition<()> = if session.tool == Tool::Share {
+    let results: ByPartition<()> = if session.tool == GroupTool::Share {
         session.admin.alter_share_group_offsets(group_id, offsets).await?
     } else {
         let committed = offsets.iter().map(|(partition, offset)| (partition.clone(), CommittedOffset::new(*offset)));
@@ -242,18 +258,17 @@ pub(super) async fn set_offsets(session: &mut Session, group: &GroupOffsets) -> 
 
 /// Fails if any offset could not be altered.
 pub(super) fn check_altered(results: &ByPartition<()>) -> Result<(), ToolError> {
-    let failed = results.iter().filter_map(|(partition, result)| result.as_ref().err().map(|error| (partition, error)));
-    let failed: Vec<_> = failed.collect();
-    let Some((_, error)) = failed.first() else { return Ok(()) };
-    let partitions: Vec<String> = failed.iter().map(|(partition, _)| partition.to_string()).collect();
+    let Some(error) = results.values().find_map(|result| result.as_ref().err()) else { return Ok(()) };
+    let failed = results.iter().filter(|(_, result)| result.is_err());
+    let partitions: Vec<String> = failed.map(|(partition, _)| partition.to_string()).collect();
     let message = format!("Failed altering group offsets for the following partitions: [{}]", partitions.join(", "));
-    Err(ToolError::Failed(format!("{} {message}", super::exceptions::message(error))))
+    Err(ToolError::failed(format!("{} {message}", super::exceptions::message(error))))
 }
 
 /// Prints the new offsets as a table.
 pub(super) fn print(session: &mut Session, groups: &[GroupOffsets]) {
     let widths = match session.tool {
-        Tool::Streams => [Width::Fixed(30), Width::Fixed(30), Width::Fixed(10), Width::Fixed(15)],
+        GroupTool::Streams => [Width::Fixed(30), Width::Fixed(30), Width::Fixed(10), Width::Fixed(15)],
         _ => [Width::Longest(15), Width::Longest(15), Width::Fixed(10), Width::Unpadded],
     };
     let [group, topic, partition, new_offset] = widths;

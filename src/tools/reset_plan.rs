@@ -23,10 +23,10 @@ impl ResetTarget {
     /// Parses the target from the options. Returns `None` if no target option was given.
     pub(super) fn read(options: &Options, now: TimestampMs) -> Result<Option<Self>, ToolError> {
         if let Some(text) = options.value("to-datetime") {
-            return parse_datetime(text).map(|ms| Some(Self::Time(ms))).map_err(ToolError::Failed);
+            return Ok(Some(Self::Time(parse_datetime(text)?)));
         }
         if let Some(text) = options.value("by-duration") {
-            let ms = parse_duration(text).map_err(ToolError::Failed)?;
+            let ms = parse_duration(text).map_err(ToolError::failed)?;
             return Ok(Some(Self::Time(now.0.saturating_sub(ms))));
         }
         if let Some(offset) = options.number("to-offset")? {
@@ -79,10 +79,12 @@ pub(super) fn plan(
         ResetTarget::Earliest => plain(earliest),
         ResetTarget::Latest => plain(latest),
         ResetTarget::Current => {
+            if let Some(offset) = committed {
+                return plain(offset);
+            }
             let message =
                 format!("No offset is committed for topic partition {partition}. Value will be set to {latest}.");
-            let notice = committed.is_none().then_some(Notice::Adjusted(message));
-            Ok(PlannedOffset { offset: committed.unwrap_or(latest), notice })
+            Ok(PlannedOffset { offset: latest, notice: Some(Notice::Adjusted(message)) })
         }
         ResetTarget::Offset(offset) => Ok(clamp_to_log(offset, partition, offsets)),
         ResetTarget::ShiftBy(shift) => {
@@ -93,11 +95,13 @@ pub(super) fn plan(
             Ok(clamp_to_log(committed.saturating_add(shift), partition, offsets))
         }
         ResetTarget::Time(_) => {
+            if let Some(offset) = at_time {
+                return plain(offset);
+            }
             let TopicPartition { topic, partition } = partition;
             let text = format!("Warn: Partition {partition} from topic {topic} is empty.");
             let message = format!("{text} Falling back to latest known offset.");
-            let notice = at_time.is_none().then_some(Notice::NoRecordAtTime(message));
-            Ok(PlannedOffset { offset: at_time.unwrap_or(latest), notice })
+            Ok(PlannedOffset { offset: latest, notice: Some(Notice::NoRecordAtTime(message)) })
         }
     }
 }

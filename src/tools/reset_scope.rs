@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::command::Session;
 use super::reset_plan::{PartitionOffsets, ResetTarget};
 use super::scope::TopicArgument;
-use super::{Tool, ToolError};
+use super::{GroupTool, ToolError};
 use crate::client::admin::{
     AdminError, ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, OffsetSpec, ShareOffset,
     TopicPartition, TopologyDetails, all,
@@ -26,7 +26,7 @@ impl Session {
     ) -> Result<BTreeSet<TopicPartition>, ToolError> {
         let names: BTreeSet<&str> = topics.iter().map(|topic| topic.topic.as_str()).collect();
         let described = self.admin.describe_topics(&Vec::from_iter(names)).await?;
-        let described = all(described).map_err(|error| ToolError::Failed(super::exceptions::message(&error)))?;
+        let described = all(described).map_err(|error| ToolError::failed(super::exceptions::message(&error)))?;
         let mut partitions = BTreeSet::new();
         let mut missing = BTreeSet::new();
         for TopicArgument { topic, partitions: indexes } in topics {
@@ -41,7 +41,7 @@ impl Session {
             return Ok(partitions);
         }
         let missing: Vec<String> = missing.iter().map(ToString::to_string).collect();
-        Err(ToolError::Failed(format!("The partitions \"{}\" do not exist", missing.join(","))))
+        Err(ToolError::failed(format!("The partitions \"{}\" do not exist", missing.join(","))))
     }
 
     /// Returns the partitions that `--all-topics` or `--all-input-topics` selects, based on the group's current
@@ -51,7 +51,7 @@ impl Session {
         details: Option<&GroupDetails>,
         current: &CurrentOffsets,
     ) -> BTreeSet<TopicPartition> {
-        if self.tool != Tool::Streams {
+        if self.tool != GroupTool::Streams {
             return current.keys().cloned().collect();
         }
         // Exclude repartition topics and topics that the application no longer reads.
@@ -61,19 +61,21 @@ impl Session {
 
     /// Fetches the current offsets of several groups.
     pub(super) async fn current_offsets(&mut self, group_ids: &[&str]) -> Result<ByGroup<CurrentOffsets>, ToolError> {
-        if self.tool != Tool::Share {
-            let offsets = self.admin.committed_offsets(group_ids, None).await?.into_iter();
-            let current = |committed: BTreeMap<TopicPartition, CommittedOffset>| {
-                committed.into_iter().map(|(partition, committed)| (partition, Some(committed.offset))).collect()
-            };
-            return Ok(offsets.map(|(group_id, committed)| (group_id, committed.map(current))).collect());
+        let mut by_group = ByGroup::new();
+        if self.tool == GroupTool::Share {
+            for (group_id, offsets) in self.admin.share_group_offsets(group_ids, None).await? {
+                let current = match offsets {
+                    Err(error) if error.is_group_not_found() => Ok(CurrentOffsets::new()),
+                    offsets => offsets.map(from_share_offsets),
+                };
+                by_group.insert(group_id, current);
+            }
+        } else {
+            for (group_id, offsets) in self.admin.committed_offsets(group_ids, None).await? {
+                by_group.insert(group_id, offsets.map(from_committed_offsets));
+            }
         }
-        let offsets = self.admin.share_group_offsets(group_ids, None).await?.into_iter();
-        let current = |offsets: Result<BTreeMap<TopicPartition, ShareOffset>, AdminError>| match offsets {
-            Err(error) if error.is_group_not_found() => Ok(CurrentOffsets::new()),
-            offsets => Ok(offsets?.into_iter().map(|(partition, offset)| (partition, offset.start_offset)).collect()),
-        };
-        Ok(offsets.map(|(group_id, offsets)| (group_id, current(offsets))).collect())
+        Ok(by_group)
     }
 
     /// Fetches the current offsets of one group.
@@ -97,16 +99,14 @@ impl Session {
             Some(ResetTarget::Time(ms)) => self.log_offsets(partitions, OffsetSpec::ForTimestamp(ms.max(0))).await?,
             _ => BTreeMap::new(),
         };
-        let entry = |partition: &TopicPartition| {
-            let offsets = PartitionOffsets {
-                earliest: *earliest.get(partition)?,
-                latest: *latest.get(partition)?,
-                committed: None,
-                at_time: at_time.get(partition).copied(),
-            };
-            Some((partition.clone(), offsets))
-        };
-        Ok(partitions.iter().filter_map(entry).collect())
+
+        let mut by_partition = OffsetsByPartition::new();
+        for partition in partitions {
+            let (Some(&earliest), Some(&latest)) = (earliest.get(partition), latest.get(partition)) else { continue };
+            let at_time = at_time.get(partition).copied();
+            by_partition.insert(partition.clone(), PartitionOffsets { earliest, latest, committed: None, at_time });
+        }
+        Ok(by_partition)
     }
 
     async fn log_offsets(
@@ -126,6 +126,14 @@ impl Session {
 pub(super) fn input_topics(details: Option<&GroupDetails>) -> Vec<String> {
     let topology = details.and_then(|details| details.topology.as_ref());
     topology.map(TopologyDetails::input_topics).unwrap_or_default()
+}
+
+fn from_committed_offsets(offsets: BTreeMap<TopicPartition, CommittedOffset>) -> CurrentOffsets {
+    offsets.into_iter().map(|(partition, committed)| (partition, Some(committed.offset))).collect()
+}
+
+fn from_share_offsets(offsets: BTreeMap<TopicPartition, ShareOffset>) -> CurrentOffsets {
+    offsets.into_iter().map(|(partition, offset)| (partition, offset.start_offset)).collect()
 }
 
 fn is_missing(error: &AdminError) -> bool {

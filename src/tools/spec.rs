@@ -1,6 +1,9 @@
 //! Command and option specifications, used both to parse a command line and to render `--help`.
 
+use std::collections::BTreeSet;
 use std::fmt;
+
+use super::rules::Rule;
 
 /// Maximum line width of the option descriptions in `--help`.
 const LINE_WIDTH: usize = 100;
@@ -37,7 +40,7 @@ const SHORT_OPTIONS: [(&str, &str); 14] = [
 
 /// How many values an option takes. The string is the value's placeholder in `--help`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Arity {
+pub(crate) enum Arity {
     Flag,
     Optional(&'static str),
     One(&'static str),
@@ -45,15 +48,17 @@ pub(super) enum Arity {
     Repeated(&'static str),
     /// A Kafka option that is rejected. Its help text gives the reason.
     Unsupported,
+    /// Not an option, but a positional action that the handler records like a flag.
+    Positional,
 }
 
 /// The specification of one command-line option.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct OptionSpec {
+pub(crate) struct OptionSpec {
     /// The long name, without leading dashes.
-    pub(super) name: &'static str,
-    pub(super) arity: Arity,
-    pub(super) help: &'static str,
+    pub(crate) name: &'static str,
+    pub(crate) arity: Arity,
+    pub(crate) help: &'static str,
 }
 
 impl OptionSpec {
@@ -72,37 +77,66 @@ impl OptionSpec {
         Self { name, arity: Arity::Unsupported, help: reason }
     }
 
+    /// Defines a positional action that has no option.
+    pub(super) const fn positional(name: &'static str) -> Self {
+        Self { name, arity: Arity::Positional, help: "" }
+    }
+
     fn is_visible(&self) -> bool {
-        self.arity != Arity::Unsupported
+        !matches!(self.arity, Arity::Unsupported | Arity::Positional)
     }
 }
 
 /// A titled group of options in `--help`.
 #[derive(Debug)]
-pub(super) struct Section {
-    pub(super) title: &'static str,
+pub(crate) struct Section {
+    pub(crate) title: &'static str,
     pub(super) options: &'static [&'static [OptionSpec]],
 }
 
-/// The options, description and examples of a command.
-#[derive(Debug)]
-pub(super) struct CommandSpec {
+impl Section {
+    /// Iterates over the options that `--help` shows.
+    pub(crate) fn visible_options(&self) -> impl Iterator<Item = &'static OptionSpec> {
+        self.entries().filter(|option| option.is_visible())
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &'static OptionSpec> {
+        self.options.iter().copied().flatten()
+    }
+}
+
+/// The options, rules, description and examples of a command.
+pub(crate) struct CommandSpec {
     /// The command as the user types it.
     pub(super) command: &'static str,
-    pub(super) about: &'static str,
-    pub(super) sections: &'static [&'static Section],
+    pub(crate) about: &'static str,
+    pub(crate) sections: &'static [&'static Section],
+    /// The conflicts and requirements between the options, in the order in which they are checked.
+    pub(super) rules: &'static [Rule],
+    /// Other commands whose options this command's code may look up.
+    pub(super) shares_code_with: &'static [&'static CommandSpec],
     /// Pairs of a description and the arguments, without `--bootstrap-server`.
-    pub(super) examples: &'static [(&'static str, &'static str)],
+    pub(crate) examples: &'static [(&'static str, &'static str)],
 }
 
 impl CommandSpec {
     /// Iterates over the options of all sections.
-    pub(super) fn options(&self) -> impl Iterator<Item = &'static OptionSpec> {
-        self.sections.iter().flat_map(|section| section.options).flat_map(|options| *options)
+    pub(crate) fn options(&self) -> impl Iterator<Item = &'static OptionSpec> {
+        self.entries().filter(|option| option.arity != Arity::Positional)
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &'static OptionSpec> {
+        self.sections.iter().flat_map(|section| section.entries())
+    }
+
+    /// The names that this command's code may look up.
+    pub(super) fn known_names(&self) -> BTreeSet<&'static str> {
+        let shared = self.shares_code_with.iter().flat_map(|spec| spec.entries());
+        self.entries().chain(shared).map(|option| option.name).collect()
     }
 
     /// Whether this is a native `streamkeeper` command, as opposed to a Kafka tool.
-    pub(super) fn is_native(&self) -> bool {
+    fn is_native(&self) -> bool {
         !self.command.starts_with("kafka-")
     }
 
@@ -113,8 +147,15 @@ impl CommandSpec {
     }
 
     /// Iterates over the pairs of an alias and the name of its option.
-    pub(super) fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        ALIASES.into_iter().chain(self.is_native().then_some(SHORT_OPTIONS).into_iter().flatten())
+    fn aliases(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+        let short_options: &[_] = if self.is_native() { &SHORT_OPTIONS } else { &[] };
+        ALIASES.into_iter().chain(short_options.iter().copied())
+    }
+
+    /// Returns the one-letter alias of an option.
+    pub(crate) fn short_name(&self, option: &OptionSpec) -> Option<char> {
+        let (alias, _) = self.aliases().find(|(alias, name)| alias.len() == 1 && *name == option.name)?;
+        alias.chars().next()
     }
 
     /// Finds an option by its short name or alias.
@@ -127,28 +168,28 @@ impl fmt::Display for CommandSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{}", self.about)?;
         for section in self.sections {
-            let mut options = section.options.iter().flat_map(|group| *group).filter(|option| option.is_visible());
-            if let Some(first) = options.next() {
+            if section.visible_options().next().is_some() {
                 writeln!(f, "\n{}:", section.title)?;
-                for option in std::iter::once(first).chain(options) {
-                    let short = self.aliases().find(|(alias, name)| alias.len() == 1 && *name == option.name);
-                    option.write_help(f, short.map(|(alias, _)| alias))?;
-                }
+            }
+            for option in section.visible_options() {
+                option.write_help(f, self.short_name(option))?;
             }
         }
+
         writeln!(f, "\nExamples:")?;
         // Kafka's tools have no default address.
         let server = if self.is_native() { "" } else { " --bootstrap-server localhost:9092 \\\n   " };
-        self.examples.iter().try_for_each(|(description, arguments)| {
-            writeln!(f, "  # {description}\n  {}{server} {arguments}", self.command)
-        })
+        for (description, arguments) in self.examples {
+            writeln!(f, "  # {description}\n  {}{server} {arguments}", self.command)?;
+        }
+        Ok(())
     }
 }
 
 impl OptionSpec {
-    fn write_help(&self, f: &mut fmt::Formatter<'_>, short: Option<&str>) -> fmt::Result {
+    fn write_help(&self, f: &mut fmt::Formatter<'_>, short: Option<char>) -> fmt::Result {
         let value = match self.arity {
-            Arity::Flag | Arity::Unsupported => String::new(),
+            Arity::Flag | Arity::Unsupported | Arity::Positional => String::new(),
             Arity::Optional(value) => format!(" [{value}]"),
             Arity::One(value) | Arity::Repeated(value) => format!(" <{value}>"),
         };

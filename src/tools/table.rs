@@ -100,34 +100,40 @@ impl Table {
     }
 
     fn widths(&self) -> Vec<usize> {
-        let longest = |index: usize| {
-            let cells = self.rows.iter().filter_map(|row| row.get(index));
-            cells.map(|cell| cell.to_string().chars().count()).max().unwrap_or(0)
-        };
-        let columns = self.columns.iter().enumerate();
-        columns
-            .map(|(index, (_, width))| match width {
+        let mut widths = Vec::new();
+        for (index, (_, width)) in self.columns.iter().enumerate() {
+            widths.push(match width {
                 Width::Fixed(width) => *width,
-                Width::Longest(min) => longest(index).max(*min),
+                Width::Longest(min) => self.longest_in_column(index).max(*min),
                 Width::Unpadded => 0,
-            })
-            .collect()
+            });
+        }
+        widths
+    }
+
+    fn longest_in_column(&self, index: usize) -> usize {
+        let cells = self.rows.iter().filter_map(|row| row.get(index));
+        cells.map(|cell| cell.to_string().chars().count()).max().unwrap_or(0)
     }
 }
 
 impl fmt::Display for Table {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let widths = self.widths();
-        let mut line = |cells: &mut dyn Iterator<Item = String>| {
-            for (index, (cell, width)) in cells.zip(&widths).enumerate() {
-                let separator = if index == 0 { "" } else { " " };
-                write!(f, "{separator}{cell:<width$}")?;
-            }
-            f.write_char('\n')
-        };
-        line(&mut self.columns.iter().map(|(header, _)| (*header).to_owned()))?;
-        self.rows.iter().try_for_each(|row| line(&mut row.iter().map(Cell::to_string)))
+        write_row(f, self.columns.iter().map(|(header, _)| (*header).to_owned()), &widths)?;
+        for row in &self.rows {
+            write_row(f, row.iter().map(Cell::to_string), &widths)?;
+        }
+        Ok(())
     }
+}
+
+fn write_row(f: &mut fmt::Formatter<'_>, cells: impl Iterator<Item = String>, widths: &[usize]) -> fmt::Result {
+    for (index, (cell, width)) in cells.zip(widths).enumerate() {
+        let separator = if index == 0 { "" } else { " " };
+        write!(f, "{separator}{cell:<width$}")?;
+    }
+    f.write_char('\n')
 }
 
 fn json_name(header: &str) -> String {

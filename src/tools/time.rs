@@ -6,40 +6,45 @@ use std::sync::LazyLock;
 use regex::{Captures, Regex};
 use time::{Date, Month, UtcOffset};
 
+use super::error::Failure;
+use super::exceptions::PARSE;
 use crate::types::duration;
 
 /// Matches `2026-01-31T12:00:00.000` with an optional zone: `Z`, `+02`, `+0200` or `+02:00`. The default zone is UTC.
 static DATETIME: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(
-        r"(?x)^ (\d{4})-(\d\d?)-(\d\d?) T (\d\d?):(\d\d?):(\d\d?) (?:\.(\d{3}))?
-          (?: Z | ([-+])(\d\d):?(\d\d)? )? $",
+        r"(?x)^ (?<year>\d{4})-(?<month>\d\d?)-(?<day>\d\d?)
+          T (?<hour>\d\d?):(?<minute>\d\d?):(?<second>\d\d?) (?:\.(?<ms>\d{3}))?
+          (?: Z | (?<sign>[-+])(?<zone_hours>\d\d):?(?<zone_minutes>\d\d)? )? $",
     )
     .expect("the regex is valid")
 });
 
 /// Parses a date and time into milliseconds since the Unix epoch. The error messages match Kafka's.
-pub(super) fn parse_datetime(text: &str) -> Result<i64, String> {
+pub(super) fn parse_datetime(text: &str) -> Result<i64, Failure> {
     if !text.contains('T') {
         let reason = "Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
-        return Err(format!("java.text.ParseException: {reason}"));
+        return Err(Failure::exception(PARSE, reason));
     }
     let parsed = DATETIME.captures(text).and_then(|parts| datetime_ms(&parts));
-    parsed.ok_or_else(|| format!("java.text.ParseException: Unparseable date: \"{text}\""))
+    parsed.ok_or_else(|| Failure::exception(PARSE, format!("Unparseable date: \"{text}\"")))
 }
 
 fn datetime_ms(parts: &Captures<'_>) -> Option<i64> {
     /// A missing optional part is 0.
-    fn number<T: FromStr>(parts: &Captures<'_>, index: usize) -> Option<T> {
-        parts.get(index).map_or("0", |part| part.as_str()).parse().ok()
+    fn number<T: FromStr>(parts: &Captures<'_>, name: &str) -> Option<T> {
+        parts.name(name).map_or("0", |part| part.as_str()).parse().ok()
     }
-    let month = Month::try_from(number::<u8>(parts, 2)?).ok()?;
-    let date = Date::from_calendar_date(number(parts, 1)?, month, number(parts, 3)?).ok()?;
-    let local = date.with_hms(number(parts, 4)?, number(parts, 5)?, number(parts, 6)?).ok()?;
-    let zone_hours = number(parts, 9).filter(|hours| *hours < 24)?;
-    let zone = UtcOffset::from_hms(zone_hours, number(parts, 10)?, 0).ok()?;
-    let is_west = parts.get(8).is_some_and(|sign| sign.as_str() == "-");
+
+    let month = Month::try_from(number::<u8>(parts, "month")?).ok()?;
+    let date = Date::from_calendar_date(number(parts, "year")?, month, number(parts, "day")?).ok()?;
+    let local = date.with_hms(number(parts, "hour")?, number(parts, "minute")?, number(parts, "second")?).ok()?;
+
+    let zone_hours = number(parts, "zone_hours").filter(|hours| *hours < 24)?;
+    let zone = UtcOffset::from_hms(zone_hours, number(parts, "zone_minutes")?, 0).ok()?;
+    let is_west = parts.name("sign").is_some_and(|sign| sign.as_str() == "-");
     let seconds = local.assume_offset(if is_west { -zone } else { zone }).unix_timestamp();
-    Some(seconds * 1000 + number::<i64>(parts, 7)?)
+    Some(seconds * 1000 + number::<i64>(parts, "ms")?)
 }
 
 /// Parses an ISO 8601 duration into milliseconds. The error message matches Kafka's.
@@ -50,6 +55,7 @@ pub(super) fn parse_duration(text: &str) -> Result<i64, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tools::style::Style;
 
     #[test]
     fn datetime_without_a_zone_is_utc() {
@@ -70,6 +76,7 @@ mod tests {
 
     #[test]
     fn invalid_dates_are_rejected() {
+        let parse_datetime = |text| parse_datetime(text).map_err(|failure| failure.text(Style::Kafka));
         let expected =
             "java.text.ParseException: Error parsing timestamp. It does not contain a 'T' according to ISO8601 format";
         assert_eq!(parse_datetime("nonsense"), Err(expected.to_owned()));

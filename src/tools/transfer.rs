@@ -7,56 +7,34 @@ use std::collections::BTreeMap;
 
 use super::command::Session;
 use super::csv::{GroupOffsets, Rows, read_offsets};
-use super::group_command::not_found;
-use super::options::Options;
+use super::group_lookup::{check_inactive, not_found};
 use super::reset::{print, read_file, set_offsets};
 use super::reset_scope::OffsetsByPartition;
 use super::scope::parse_topics;
-use super::usage::Action;
-use super::{Tool, ToolError, mirror};
-use crate::client::admin::{GroupDetails, GroupState, TopicPartition};
+use super::{GroupTool, ToolError, mirror};
+use crate::client::admin::TopicPartition;
 
 /// The maximum number of new groups that a warning lists by name.
 const NEW_GROUPS_LISTED: usize = 10;
-
-/// Validates the options of `copy-offsets`.
-pub(super) fn check_copy(_: Tool, options: &Options) -> Result<Action, ToolError> {
-    mirror::options::check(options)?;
-    match (options.value("from"), options.value("to")) {
-        (Some(_), _) if mirror::options::has_target(options) => Ok(Action::CopyOffsets),
-        (None, _) if mirror::options::has_target(options) => {
-            Err(ToolError::Usage("Missing required option(s) [from]".to_owned()))
-        }
-        (Some(from), Some(to)) if from == to => {
-            Err(ToolError::Usage("--from and --to must be different groups".to_owned()))
-        }
-        (Some(_), Some(_)) => Ok(Action::CopyOffsets),
-        _ => Err(ToolError::Usage("Missing required option(s) [from], [to]".to_owned())),
-    }
-}
-
-/// Validates the options of `import-offsets`.
-pub(super) fn check_import(_: Tool, options: &Options) -> Result<Action, ToolError> {
-    let has_file = options.has("file");
-    has_file.then_some(Action::ImportOffsets).ok_or_else(|| ToolError::Usage("Missing required FILE".to_owned()))
-}
 
 /// Copies the offsets of one group to another.
 pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     if mirror::options::has_target(&session.options) {
         return mirror::copy(session).await;
     }
-    let group_id = |name| session.options.value(name).unwrap_or_default().to_owned();
-    let (from, to) = (group_id("from"), group_id("to"));
+
+    let from = session.options.value("from").expect("the rules require --from").to_owned();
+    let to = session.options.value("to").expect("the rules require --to without a target cluster").to_owned();
     let topics = parse_topics(session.options.values("topic"))?;
     let mut groups = session.describe(&[from.clone(), to.clone()]).await?.into_iter().map(|(_, details)| details);
     let source = groups.next().flatten().ok_or_else(|| not_found(&from))?;
     let target = groups.next().flatten();
-    session.tool = tool_for(&source);
+    session.tool = GroupTool::for_group(&source);
     if let Some(target) = &target {
         session.check_type(target)?;
     }
     check_inactive(&to, target.as_ref())?;
+
     let current = session.current_offsets_of(&from).await?;
     let started = current.into_iter().filter_map(|(partition, offset)| Some((partition, offset?)));
     let mut offsets: BTreeMap<TopicPartition, i64> = started.collect();
@@ -65,7 +43,7 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
         offsets.retain(|partition, _| selected.contains(partition));
     }
     if offsets.is_empty() {
-        return Err(ToolError::Failed(format!("Group {from} has no offsets to copy")));
+        return Err(ToolError::failed(format!("Group {from} has no offsets to copy")));
     }
     let log_offsets = session.partition_offsets(&offsets.keys().cloned().collect(), None).await?;
     check_offsets(&log_offsets, &offsets, |_| format!("group {from}"))?;
@@ -74,23 +52,27 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
 
 /// Imports offsets from a file.
 pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
-    let file = session.options.value("file").unwrap_or_default().to_owned();
+    let file = session.options.value("file").expect("the rules require the file").to_owned();
     let rows: Rows = read_offsets(&file, &read_file(&file)?, session.options.values("group"))?;
     if rows.is_empty() {
         session.output.warning(format_args!("WARN {file} contains no offsets; nothing was imported."));
     }
+
     let group_ids: Vec<String> = rows.keys().cloned().collect();
     let described = session.describe(&group_ids).await?;
-    let quoted_ids =
-        described.iter().filter(|(_, details)| details.is_none()).map(|(group_id, _)| format!("'{group_id}'"));
-    let new_groups: Vec<String> = quoted_ids.collect();
+
     let partitions = rows.values().flat_map(BTreeMap::keys).cloned().collect();
     let log_offsets = session.partition_offsets(&partitions, None).await?;
+
+    let mut new_groups = Vec::new();
     let mut planned = Vec::new();
     for ((group_id, rows), (_, details)) in rows.into_iter().zip(described) {
         check_inactive(&group_id, details.as_ref())?;
+        if details.is_none() {
+            new_groups.push(format!("'{group_id}'"));
+        }
         // Committing offsets for an unknown group creates a simple consumer group.
-        let tool = details.as_ref().map_or(Tool::Consumer, tool_for);
+        let tool = details.as_ref().map_or(GroupTool::Consumer, GroupTool::for_group);
         let offsets = rows.iter().map(|(partition, row)| (partition.clone(), row.offset)).collect();
         let line = |partition: &TopicPartition| rows.get(partition).map_or(0, |row| row.line);
         check_offsets(&log_offsets, &offsets, |partition| format!("{file}, line {}", line(partition)))?;
@@ -111,23 +93,6 @@ fn warn_new_groups(session: &mut Session, new_groups: &[String]) {
     }
 }
 
-/// Returns the tool that manages this group's type.
-pub(super) fn tool_for(details: &GroupDetails) -> Tool {
-    let tools = [Tool::Share, Tool::Streams];
-    tools.into_iter().find(|tool| tool.manages(details.group.group_type, &details.protocol)).unwrap_or(Tool::Consumer)
-}
-
-/// Rejects a group that has members.
-pub(super) fn check_inactive(group_id: &str, details: Option<&GroupDetails>) -> Result<(), ToolError> {
-    match details.map(|details| details.group.state) {
-        None | Some(GroupState::Empty) => Ok(()),
-        Some(state) => {
-            let reason = format!("if the group '{group_id}' is inactive, but the current state is {state}.");
-            Err(ToolError::Failed(format!("Assignments can only be reset {reason}")))
-        }
-    }
-}
-
 /// Rejects offsets that are outside the log. `location` describes an offset's origin for the error message.
 fn check_offsets(
     log_offsets: &OffsetsByPartition,
@@ -140,12 +105,12 @@ fn check_offsets(
             Some(bounds) if (bounds.earliest..=bounds.latest).contains(offset) => continue,
             Some(bounds) => format!("has offsets {} to {}, not {offset}", bounds.earliest, bounds.latest),
         };
-        return Err(ToolError::Failed(format!("{}: partition {partition} {reason}", location(partition))));
+        return Err(ToolError::failed(format!("{}: partition {partition} {reason}", location(partition))));
     }
     Ok(())
 }
 
-async fn apply(session: &mut Session, planned: Vec<(Tool, GroupOffsets)>) -> Result<(), ToolError> {
+async fn apply(session: &mut Session, planned: Vec<(GroupTool, GroupOffsets)>) -> Result<(), ToolError> {
     let mut groups = Vec::new();
     for (tool, group) in planned {
         session.tool = tool;

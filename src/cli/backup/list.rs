@@ -5,7 +5,7 @@ use std::io::{self, IsTerminal, Write};
 use super::progress::{ProgressBar, format_bytes};
 use super::{describe, format_time, print_text};
 use crate::backup::{BackupDir, BackupError};
-use crate::runtime::{StoredGroup, StoredTopic};
+use crate::runtime::StoredTopic;
 use crate::types::printable::printable;
 
 pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
@@ -34,28 +34,30 @@ pub(super) fn contents(dir: &BackupDir, number: u64) -> Result<(), BackupError> 
     let manifest = dir.select(Some(number), &mut ProgressBar::unlimited())?;
     let contents = dir.contents(&manifest, &|_, _| false, &mut ProgressBar::unlimited())?;
     let bytes = manifest.bytes_by_topic();
-    let topic_row = |topic: &StoredTopic| {
-        let ranges = topic.partitions.values().map(|partition| &partition.offsets);
-        let offset_count = ranges.fold(0, |sum, range| range.end.0.saturating_sub(range.start.0).saturating_add(sum));
-        let size = format_bytes(bytes.get(&topic.id).copied().unwrap_or(0));
-        [
-            topic.name.to_string(),
-            topic.id.to_string(),
-            topic.partition_count.to_string(),
-            offset_count.to_string(),
-            size,
-        ]
-    };
-    let group_rows = |(id, group): (&str, &StoredGroup)| -> Vec<_> {
-        let row = |(topic, count): (&str, &usize)| [id.to_owned(), topic.to_owned(), count.to_string()];
-        group.partition_counts.iter().map(|(topic, count)| row((topic, count))).collect()
-    };
     print_text(format_args!("backup {number} ({})\n", describe(&manifest)))?;
-    print_table(["TOPIC", "ID", "PARTITIONS", "OFFSETS", "SIZE"], contents.topics.values().map(topic_row))?;
-    print_table(
-        ["GROUP", "TOPIC", "PARTITIONS"],
-        contents.groups.iter().flat_map(|(id, group)| group_rows((id, group))),
-    )
+
+    let topic_rows = contents.topics.values().map(|topic| topic_row(topic, bytes.get(&topic.id).copied().unwrap_or(0)));
+    print_table(["TOPIC", "ID", "PARTITIONS", "OFFSETS", "SIZE"], topic_rows)?;
+
+    let mut group_rows = Vec::new();
+    for (id, group) in &contents.groups {
+        for (topic, count) in &group.partition_counts {
+            group_rows.push([id.to_string(), topic.to_string(), count.to_string()]);
+        }
+    }
+    print_table(["GROUP", "TOPIC", "PARTITIONS"], group_rows.into_iter())
+}
+
+fn topic_row(topic: &StoredTopic, bytes: u64) -> [String; 5] {
+    let ranges = topic.partitions.values().map(|partition| &partition.offsets);
+    let offset_count = ranges.map(|range| range.end.0.saturating_sub(range.start.0)).fold(0, i64::saturating_add);
+    [
+        topic.name.to_string(),
+        topic.id.to_string(),
+        topic.partition_count.to_string(),
+        offset_count.to_string(),
+        format_bytes(bytes),
+    ]
 }
 
 /// Prints a blank line and a table.

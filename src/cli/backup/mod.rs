@@ -99,13 +99,21 @@ pub(super) fn run(arguments: &BackupArguments) -> Result<(), BackupError> {
     let destination = &arguments.destination;
     if arguments.list {
         let dir = BackupDir::open(destination)?;
-        return arguments.number.map_or_else(|| list::backups(&dir), |number| list::contents(&dir, number));
+        return match arguments.number {
+            Some(number) => list::contents(&dir, number),
+            None => list::backups(&dir),
+        };
     }
     if arguments.number.is_some() {
         return Err(rejected(&"--number applies only with --list"));
     }
+
     let is_archive = destination == Path::new("-");
-    if is_archive { check_archive_options(arguments) } else { check_directory_name(destination) }?;
+    if is_archive {
+        check_archive_options(arguments)?;
+    } else {
+        check_directory_name(destination)?;
+    }
     let broker = find_broker(arguments)?;
     let mut progress = ProgressBar::new(arguments.max_rate);
     if is_archive { to_stdout(broker, &mut progress) } else { to_directory(arguments, broker, &mut progress) }
@@ -136,11 +144,12 @@ fn check_archive_options(arguments: &BackupArguments) -> Result<(), BackupError>
             &"stdout is a terminal; redirect the archive to a file or a pipe, or specify a directory",
         ));
     }
-    match [("--keep", arguments.keep.is_some()), ("--verify", arguments.verify)].into_iter().find(|(_, is_set)| *is_set)
-    {
-        Some((option, _)) => Err(rejected(&format!("{option} applies only to a backup directory, not to an archive"))),
-        None => Ok(()),
+    for (option, is_set) in [("--keep", arguments.keep.is_some()), ("--verify", arguments.verify)] {
+        if is_set {
+            return Err(rejected(&format!("{option} applies only to a backup directory, not to an archive")));
+        }
     }
+    Ok(())
 }
 
 fn check_directory_name(path: &Path) -> Result<(), BackupError> {
@@ -172,12 +181,17 @@ fn find_broker(arguments: &BackupArguments) -> Result<Broker, BackupError> {
     if arguments.access.is_set() {
         return Err(rejected(&"--command-config applies only with --http; for a broker on this host, use --config"));
     }
-    let image_config = || IMAGE_CONFIG_FILES.map(Path::new).into_iter().find(|file| arguments.env && file.is_file());
-    let mut settings =
-        read_settings(arguments.config.as_deref().or_else(image_config)).map_err(|error| rejected(&error))?;
+
+    let config_file = match &arguments.config {
+        Some(file) => Some(file.as_path()),
+        None if arguments.env => IMAGE_CONFIG_FILES.map(Path::new).into_iter().find(|file| file.is_file()),
+        None => None,
+    };
+    let mut settings = read_settings(config_file).map_err(|error| rejected(&error))?;
     if arguments.env {
         settings.extend(environment());
     }
+
     let data_dir = find_data_dir(arguments, &settings)?;
     let LocalAccess { url, secret } = LocalAccess::read(&data_dir)?;
     check_outside(&arguments.destination, &data_dir)?;
@@ -208,8 +222,13 @@ fn locate(dir: PathBuf, working_dirs: &[&Path]) -> PathBuf {
 }
 
 fn check_outside(destination: &Path, data_dir: &Path) -> Result<(), BackupError> {
-    let existing = existing_ancestor(destination).filter(|_| destination != Path::new("-"));
-    if existing.zip(data_dir.canonicalize().ok()).is_some_and(|(existing, data_dir)| existing.starts_with(data_dir)) {
+    if destination == Path::new("-") {
+        return Ok(());
+    }
+    if let Some(existing) = existing_ancestor(destination)
+        && let Ok(data_dir) = data_dir.canonicalize()
+        && existing.starts_with(&data_dir)
+    {
         let path = destination.display();
         return Err(rejected(&format!(
             "{path} is inside the data directory and would be lost with it; use a directory on another disk"
@@ -246,7 +265,8 @@ fn check_owner(destination: &Path, data_dir: &Path) -> Result<(), BackupError> {
 }
 
 fn to_directory(arguments: &BackupArguments, broker: Broker, progress: &mut ProgressBar) -> Result<(), BackupError> {
-    let (destination, keep) = (&arguments.destination, arguments.keep.map(usize::from));
+    let destination = &arguments.destination;
+    let keep = arguments.keep.map(usize::from);
     let options = Options { keep, is_full: arguments.full, verifies: arguments.verify };
     let scrubbed = scrub_destination(destination, &broker, options, progress);
     // A failure shows in the broker's metrics only once the session has begun.
@@ -257,8 +277,11 @@ fn to_directory(arguments: &BackupArguments, broker: Broker, progress: &mut Prog
     };
     let summary = dir.add(&session.listing, &mut session.reader, options, &scrub, progress)?;
     complete(session, &summary, progress);
-    let (number, description) = (summary.manifest.number, describe(&summary.manifest));
-    let (path, copied) = (dir.path().display(), format_bytes(summary.copied_bytes));
+
+    let number = summary.manifest.number;
+    let description = describe(&summary.manifest);
+    let path = dir.path().display();
+    let copied = format_bytes(summary.copied_bytes);
     let printed = print_text(format_args!("wrote backup {number} ({description}) to {path}; copied {copied}\n"));
     if let Err(error) = dir.remove_oldest(progress) {
         progress.warn(&format!("the backup is complete, but older ones could not be deleted: {error}"));
@@ -330,8 +353,10 @@ mod tests {
         let config_dirs = IMAGE_CONFIG_FILES.map(|file| file.trim_end_matches("/server.properties"));
         assert!(script.contains(&format!("for directory in {}; do", config_dirs.join(" "))));
 
-        let (unused, volume) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (name, working_dirs) = (PathBuf::from("no such data"), [unused.path(), volume.path()]);
+        let unused = tempfile::tempdir().unwrap();
+        let volume = tempfile::tempdir().unwrap();
+        let name = PathBuf::from("no such data");
+        let working_dirs = [unused.path(), volume.path()];
         assert_eq!(locate(name.clone(), &working_dirs), name);
         DataDir::open(&volume.path().join(&name), || ClusterId::from("test")).unwrap();
         assert_eq!(locate(name.clone(), &working_dirs), volume.path().join(name));

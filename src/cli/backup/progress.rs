@@ -37,7 +37,8 @@ impl ProgressBar {
 
     /// `rate_max` is in MiB per second, or 0 for no limit.
     pub(super) fn new(rate_max: u32) -> Self {
-        let (is_shown, began) = (io::stderr().is_terminal(), now());
+        let is_shown = io::stderr().is_terminal();
+        let began = now();
         if is_shown {
             crate::platform::terminal::enable_escape_sequences();
         }
@@ -73,8 +74,11 @@ impl ProgressBar {
 
 impl Progress for ProgressBar {
     fn begin(&mut self, phase: &'static str, total_bytes: Option<u64>) {
-        (self.phase, self.total_bytes, self.bytes) = (phase, total_bytes, 0);
-        (self.began, self.next_redraw) = (now(), now());
+        self.phase = phase;
+        self.total_bytes = total_bytes;
+        self.bytes = 0;
+        self.began = now();
+        self.next_redraw = self.began;
         self.draw();
     }
 
@@ -123,10 +127,12 @@ fn line(phase: &str, bytes: u64, total_bytes: Option<u64>, elapsed: Duration) ->
         (_, None) => phase.to_owned(),
         (None, Some(rate)) => format!("{phase} {done}, {}/s", format_bytes(rate)),
         (Some(total), Some(rate)) => {
-            let filled =
-                "#".repeat(usize::try_from(bytes.saturating_mul(BAR_WIDTH as u64) / total).unwrap_or(BAR_WIDTH));
-            let (left, total, rate) = ((total - bytes) / rate, format_bytes(total), format_bytes(rate));
-            format!("{phase} [{filled:<BAR_WIDTH$}] {done} of {total}, {rate}/s, {}:{:02}", left / 60, left % 60)
+            let filled_width = usize::try_from(bytes.saturating_mul(BAR_WIDTH as u64) / total).unwrap_or(BAR_WIDTH);
+            let filled = "#".repeat(filled_width);
+            let seconds_left = (total - bytes) / rate;
+            let time_left = format!("{}:{:02}", seconds_left / 60, seconds_left % 60);
+            let total = format_bytes(total);
+            format!("{phase} [{filled:<BAR_WIDTH$}] {done} of {total}, {}/s, {time_left}", format_bytes(rate))
         }
     }
 }

@@ -19,7 +19,8 @@ pub(in crate::cli) fn restore(backup: StoredBackup, options: RestoreOptions, dir
         1 => "; aborted 1 open transaction".to_owned(),
         count => format!("; aborted {count} open transactions"),
     };
-    let (number, description) = (restored.manifest.number, describe(&restored.manifest));
+    let number = restored.manifest.number;
+    let description = describe(&restored.manifest);
     print_text(format_args!("restored backup {number} ({description}) to {}{aborted}\n", dir.display()))?;
     note_retention_hold();
     Ok(())

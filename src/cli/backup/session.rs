@@ -54,12 +54,15 @@ impl BackupSession {
     ) -> Result<Self, BackupError> {
         let open =
             |credentials| Connection::new(endpoint, credentials, RESPONSE_BYTES_MAX).map_err(|error| rejected(&error));
-        let (mut renewer, mut connection) = (open(credentials.clone())?, open(credentials)?);
+        let mut renewer = open(credentials.clone())?;
+        let mut connection = open(credentials)?;
         let response = connection.request(&Method::POST, ROUTE, BEGIN_TIMEOUT).map_err(|error| rejected(&error))?;
         let listing: Listing = parse(&body_of(response)?)?;
         let path = format!("{ROUTE}/{}", listing.session);
+
         // The destination may block for a long time, for example while `ssh` asks for a password.
-        let (renew_path, (renewing, stopped)) = (format!("{path}/renew"), mpsc::sync_channel(0));
+        let renew_path = format!("{path}/renew");
+        let (renewing, stopped) = mpsc::sync_channel(0);
         let mut stalled = Duration::ZERO;
         let renew = move || {
             while stalled < STALL_TIMEOUT && stopped.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
@@ -95,7 +98,8 @@ impl Drop for BackupSession {
 impl Reader {
     #[allow(clippy::disallowed_methods, reason = "a back-off has no condition to wait for")]
     fn request(&mut self, method: &Method, route: &str) -> Result<Bytes, BackupError> {
-        let (path, mut pauses) = (format!("{}/{route}", self.path), self.retry_pauses.iter());
+        let path = format!("{}/{route}", self.path);
+        let mut pauses = self.retry_pauses.iter();
         loop {
             match (self.connection.request(method, &path, TIMEOUT), pauses.next()) {
                 (Ok(response), _) => return body_of(response),

@@ -35,12 +35,16 @@ pub(super) fn add_settings(
 /// Runs each command whose output is needed as a default or for a placeholder such as `_{HOSTNAME_COMMAND}`.
 fn run_commands(variables: &mut Variables) -> Result<(), ConfigError> {
     for (name, target_variable) in COMMAND_VARIABLES {
-        let Some(command) = variables.remove(name).filter(|command| !command.is_empty()) else { continue };
+        let command = variables.remove(name).unwrap_or_default();
+        if command.is_empty() {
+            continue;
+        }
         let placeholder = format!("_{{{name}}}");
         let is_unset = |variable: &str| variables.get(variable).is_none_or(String::is_empty);
         let is_superseded = name == "HOSTNAME_COMMAND" && !is_unset("KAFKA_ADVERTISED_LISTENERS");
         let variable_to_set = target_variable.filter(|variable| is_unset(variable) && !is_superseded);
-        if variable_to_set.is_none() && !variables.values().any(|value| value.contains(&placeholder)) {
+        let has_placeholder = variables.values().any(|value| value.contains(&placeholder));
+        if variable_to_set.is_none() && !has_placeholder {
             continue;
         }
         let output = run_shell_command(&command).map_err(|reason| {
@@ -49,7 +53,9 @@ fn run_commands(variables: &mut Variables) -> Result<(), ConfigError> {
         for value in variables.values_mut() {
             *value = value.replace(&placeholder, &output);
         }
-        variables.extend(variable_to_set.map(|variable| (variable.to_owned(), output)));
+        if let Some(variable) = variable_to_set {
+            variables.insert(variable.to_owned(), output);
+        }
     }
     Ok(())
 }

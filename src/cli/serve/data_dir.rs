@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use super::ServeArguments;
+use super::arguments::ServeArguments;
 use crate::config::{Config, ConfigError, Setting};
 use crate::platform::Os;
 
@@ -17,12 +17,16 @@ pub(super) fn check(arguments: &ServeArguments, config: &Config, settings: &[Set
         (Some(path), _) => (path.as_path(), "--data-dir"),
         (None, Some(path)) if !arguments.ephemeral => {
             let is_source = |setting: &&Setting| setting.key.starts_with("log.dir") && setting.value.contains(path);
-            (Path::new(path), settings.iter().rfind(is_source).map_or("--override", |setting| &setting.place))
+            let source = settings.iter().rfind(is_source).map_or("--override", |setting| &setting.place);
+            (Path::new(path), source)
         }
         (None, _) => return Ok(()),
     };
     let name = path.to_string_lossy();
-    let Some(advice) = advice_for(&name, Os::CURRENT).filter(|_| !path.exists()) else { return Ok(()) };
+    let Some(advice) = advice_for(&name, Os::CURRENT) else { return Ok(()) };
+    if path.exists() {
+        return Ok(());
+    }
     let text = format!(
         "the data directory '{name}' does not exist, and its name would be taken literally: {advice}. \
          If this name is intended, create the directory first"
@@ -34,7 +38,8 @@ pub(super) fn check(arguments: &ServeArguments, config: &Config, settings: &[Set
 fn advice_for(name: &str, os: Os) -> Option<&'static str> {
     let is_comment = |word: &str| word.starts_with(['#', ';', '!']) || word.starts_with("//");
     let is_variable = |part: &str| {
-        part.starts_with('$') || part.contains("${") || part.matches('%').count() == 2 && part.ends_with('%')
+        let is_windows_variable = part.matches('%').count() == 2 && part.ends_with('%');
+        part.starts_with('$') || part.contains("${") || is_windows_variable
     };
     let separators: &[char] = if os == Os::Windows { &['/', '\\'] } else { &['/'] };
     let after_drive =
@@ -48,7 +53,8 @@ fn advice_for(name: &str, os: Os) -> Option<&'static str> {
     } else if name.split(separators).any(is_variable) {
         Some("variables are not expanded, so write the full path")
     } else if os != Os::Windows {
-        (name.starts_with("file:") || after_drive.is_some()).then_some("write a Unix path, not a URL or a Windows path")
+        let is_foreign = name.starts_with("file:") || after_drive.is_some();
+        is_foreign.then_some("write a Unix path, not a URL or a Windows path")
     } else if name.starts_with("file:") {
         Some("write a path, not a URL")
     } else if after_drive.is_some_and(|rest| !rest.starts_with(separators)) || name.contains(char::is_control) {

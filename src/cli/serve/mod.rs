@@ -1,25 +1,30 @@
 //! `streamkeeper serve`: runs the broker.
 
+mod arguments;
 mod container;
 mod data_dir;
+mod error;
+mod listeners;
+mod topics;
+mod users;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use clap::Args;
 use serde::Serialize;
 
-use super::listeners::listeners;
+pub(super) use self::arguments::{ServeArguments, parse_host_port, parse_key_value};
+use self::error::ServeError;
+use self::listeners::listeners;
+use self::topics::topics;
+use self::users::users;
 use super::notify::{log_if_unoptimized, notify_started};
 use super::print;
 use super::signals::{StopSignals, stdin_closed};
-use super::topics::topics;
-use super::users::users;
 use crate::config::{
-    Address, Config, ConfigError, DEV_SETTINGS, NewTopic, PROPERTIES_BYTES_MAX, Setting, parse_address,
-    parse_properties, properties_text, read_bounded,
+    Config, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
 };
-use crate::embed::{Chaos, ChaosIntensity, ChaosKind, ChaosState, Server, ServerBuilder, ServerFailed, StartError};
+use crate::embed::{Chaos, ChaosKind, ChaosState, Server, ServerBuilder};
 use crate::http::base_url;
 use crate::platform::process::Parent;
 use crate::platform::signals::is_hangup_ignored;
@@ -29,103 +34,6 @@ use crate::runtime::Durability;
 
 /// How often to check whether the parent process has exited.
 const PARENT_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-
-const ENV_HELP: &str = "Read settings from KAFKA_* environment variables, as Kafka's container images do: KAFKA_NUM_PARTITIONS sets \
- num.partitions. They override --dev. Listens on all interfaces unless a listener is configured";
-
-/// Arguments of `serve`. Each option overrides the corresponding setting.
-#[derive(Args, Debug)]
-#[allow(clippy::struct_excessive_bools, reason = "a command line has switches")]
-pub(super) struct ServeArguments {
-    /// The data directory, created if it does not exist [default: log.dirs, else ./data].
-    #[arg(long, value_name = "DIR", conflicts_with = "ephemeral")]
-    data_dir: Option<PathBuf>,
-    /// Use a temporary data directory, without fsync, and delete it on exit. With --listen HOST:0 the broker also exits
-    /// when its parent process does, unless it was started with nohup.
-    #[arg(long)]
-    ephemeral: bool,
-    /// Exit when stdin is closed, and ignore Ctrl-C. If a parent process holds the other end of the pipe, the broker
-    /// stops when that process exits or crashes.
-    #[arg(long)]
-    until_stdin_ends: bool,
-    /// The address to listen on for clients. Replaces all configured listeners with a single one, which keeps the first
-    /// listener's protocol and advertised address. Port 0 picks a free port [default: listeners, else 127.0.0.1:9092].
-    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_port)]
-    pub(super) listen: Option<Address>,
-    /// The address that the first listener advertises to clients [default: advertised.listeners, else the listen
-    /// address].
-    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_port)]
-    pub(super) advertised_listener: Option<Address>,
-    /// The address for the web UI, /metrics, /healthz and /readyz. Port 0 picks a free port [default: http.listen, else
-    /// 127.0.0.1:9464, or a free port with --ephemeral and --listen HOST:0].
-    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_port)]
-    http: Option<Address>,
-    /// Serve a Confluent-compatible schema registry on this address, such as 127.0.0.1:8081. Port 0 picks a free port
-    /// [default: schema.registry.listen, else no registry].
-    #[arg(long, value_name = "HOST:PORT", value_parser = parse_host_port)]
-    schema_registry: Option<Address>,
-    /// Create a topic at startup if it does not exist. Examples: orders, orders:6 (six partitions),
-    /// orders:6:cleanup.policy=compact,retention.ms=-1. Can be repeated.
-    #[arg(long, value_name = "NAME[:PARTITIONS[:KEY=VALUE,...]]")]
-    pub(super) topic: Vec<NewTopic>,
-    /// Create the topics listed in a file, one per line in the format of --topic. Comments start with #.
-    #[arg(long, value_name = "FILE")]
-    pub(super) topics: Vec<PathBuf>,
-    /// Create a SCRAM user at startup if it does not exist (see docs/security.md). Can be repeated. Other users of this
-    /// host can read the command line, so prefer --users for real passwords.
-    #[arg(long, value_name = "NAME:PASSWORD")]
-    pub(super) user: Vec<String>,
-    /// Create the users listed in a file, one per line in the format of --user. Lines that start with # are comments.
-    #[arg(long, value_name = "FILE")]
-    pub(super) users: Vec<PathBuf>,
-    #[arg(long, help = dev_help())]
-    dev: bool,
-    /// Enable the test control API on the --http address: advance the clock, reset or crash the broker, inject faults
-    /// (see docs/test-control.md).
-    #[arg(long)]
-    test_control: bool,
-    /// Keep injecting the faults of a real cluster, to test an application. The seed fixes their schedule (see
-    /// docs/chaos.md).
-    #[arg(long, value_name = "SEED")]
-    chaos: Option<u64>,
-    /// How often --chaos injects faults: low, medium or high [default: medium].
-    #[arg(long, value_name = "LEVEL", requires = "chaos")]
-    chaos_intensity: Option<ChaosIntensity>,
-    #[arg(long, value_name = "KIND,...", requires = "chaos", value_delimiter = ',', help = chaos_kinds_help())]
-    chaos_kinds: Option<Vec<ChaosKind>>,
-    /// A configuration file with Kafka's setting names.
-    #[arg(long, value_name = "FILE.properties")]
-    config: Option<PathBuf>,
-    #[arg(long, help = ENV_HELP)]
-    env: bool,
-    /// Override a setting. Can be repeated. Precedence, highest first: --override, --env, --dev, --config.
-    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = parse_key_value)]
-    overrides: Vec<(String, String)>,
-}
-
-pub(super) fn parse_host_port(text: &str) -> Result<Address, &'static str> {
-    parse_address(text).ok_or("expected HOST:PORT")
-}
-
-pub(super) fn parse_key_value(text: &str) -> Result<(String, String), &'static str> {
-    let (key, value) = text.split_once('=').ok_or("expected KEY=VALUE")?;
-    Ok((key.to_owned(), value.to_owned()))
-}
-
-/// The reason the broker failed to start or had to exit.
-#[derive(Debug, thiserror::Error)]
-pub(super) enum ServeError {
-    #[error("cannot read {path}: {error}")]
-    File { path: String, error: std::io::Error },
-    #[error(transparent)]
-    Config(#[from] ConfigError),
-    #[error(transparent)]
-    Start(#[from] StartError),
-    #[error("cannot start: {0}")]
-    System(std::io::Error),
-    #[error("{0}. The server has stopped. {outlook}; restart the server", outlook = .1.after_failure())]
-    Failed(ServerFailed, Durability),
-}
 
 /// Runs the broker until it receives a stop signal or fails.
 pub(super) fn run(arguments: ServeArguments) -> Result<(), ServeError> {
@@ -137,7 +45,8 @@ pub(super) fn run(arguments: ServeArguments) -> Result<(), ServeError> {
 }
 
 async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeError> {
-    let (parent, exits_with_parent) = (Parent::find(), is_for_test_run(&arguments));
+    let parent = Parent::find();
+    let exits_with_parent = is_for_test_run(&arguments);
     // Install the handlers first, so that a signal during a long startup is not lost.
     let mut signals = StopSignals::new().map_err(ServeError::System)?;
     if arguments.until_stdin_ends {
@@ -149,6 +58,7 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
     if arguments.chaos.is_some() && !arguments.ephemeral {
         tracing::warn!("--chaos is not for production; it fails requests and crashes the broker on purpose");
     }
+
     let has_https = config.explicit_text("http.ssl.enable").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     let durability = if arguments.ephemeral { Durability::Ephemeral } else { Durability::configured(&config) };
     let server = tokio::select! {
@@ -164,6 +74,7 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
     if let Some(url) = server.schema_registry_url() {
         tracing::info!("the schema registry is at {url}");
     }
+
     let failure = tokio::select! {
         error = server.failed() => Some(error),
         () = signals.received() => None,
@@ -219,11 +130,6 @@ fn builder(arguments: &ServeArguments, config: Config) -> Result<ServerBuilder, 
     Ok(builder.config(config))
 }
 
-fn chaos_kinds_help() -> String {
-    let kinds: Vec<&str> = ChaosKind::ALL.iter().map(|kind| kind.name()).collect();
-    format!("The kinds of faults that --chaos injects: {} [default: all]", kinds.join(", "))
-}
-
 /// Whether this broker belongs to a single test run: it is ephemeral and `--listen` has port 0.
 fn is_for_test_run(arguments: &ServeArguments) -> bool {
     arguments.ephemeral && arguments.listen.as_ref().is_some_and(|address| address.port == 0)
@@ -273,7 +179,7 @@ fn print_ready_line(server: &Server) -> std::io::Result<()> {
     let line = ReadyLine {
         ready: true,
         bootstrap: server.bootstrap(),
-        listeners: Some(server.bootstraps()).filter(|addresses| addresses.len() > 1),
+        listeners: if server.bootstraps().len() > 1 { Some(server.bootstraps()) } else { None },
         http: &http,
         schema_registry: server.schema_registry_address().map(|address| address.to_string()),
         pid: std::process::id(),
@@ -305,6 +211,7 @@ fn load_config(arguments: &ServeArguments) -> Result<Config, ServeError> {
     if arguments.env {
         container::add_settings(&mut settings, &arguments.overrides, arguments.listen.as_ref())?;
     }
+
     let (config, warnings) = Config::from_sources(&settings, &arguments.overrides)?;
     data_dir::check(arguments, &config, &settings)?;
     for warning in warnings {
@@ -315,13 +222,4 @@ fn load_config(arguments: &ServeArguments) -> Result<Config, ServeError> {
         tracing::info!("these settings are accepted but have no effect: {}", ignored_keys.join(", "));
     }
     Ok(config)
-}
-
-fn dev_help() -> String {
-    let settings: Vec<String> = DEV_SETTINGS.iter().map(|(key, value)| format!("{key}={value}")).collect();
-    format!(
-        "Tune for development and tests, so that members get their assignment immediately and topics may request any \
-         replication factor. Sets {}",
-        settings.join(", ")
-    )
 }

@@ -55,7 +55,11 @@ pub(super) struct TopArguments {
 }
 
 fn parse_interval(text: &str) -> Result<Duration, &'static str> {
-    Some(parse_duration(text)?).filter(|time| *time >= Duration::from_millis(100)).ok_or("must be at least 100ms")
+    let interval = parse_duration(text)?;
+    if interval < Duration::from_millis(100) {
+        return Err("must be at least 100ms");
+    }
+    Ok(interval)
 }
 
 /// A view fetched from the broker.
@@ -68,14 +72,20 @@ enum View {
 
 pub(super) fn run(arguments: TopArguments) -> Result<(), ExplainError> {
     let is_terminal = io::stdout().is_terminal() && io::stdin().is_terminal();
-    if is_terminal && !arguments.once && !arguments.json && !std::env::var("TERM").is_ok_and(|kind| kind == "dumb") {
+    let is_dumb = std::env::var("TERM").is_ok_and(|kind| kind == "dumb");
+    let prints_once = arguments.once || arguments.json;
+    if is_terminal && !is_dumb && !prints_once {
         return screen::run(arguments);
     }
+
     let view = fetch_view(&arguments, usize::MAX)?;
-    if arguments.json {
-        return Ok(print(printable_json(&serde_json::to_string(&view).map_err(io::Error::from)?) + "\n")?);
-    }
-    Ok(print(text::lines(&view, false).into_iter().map(|line| line.text + "\n").collect::<String>())?)
+    let text = if arguments.json {
+        let json = serde_json::to_string(&view).map_err(io::Error::from)?;
+        printable_json(&json) + "\n"
+    } else {
+        text::lines(&view, text::LongCells::Shift).into_iter().map(|line| line.text + "\n").collect()
+    };
+    Ok(print(text)?)
 }
 
 /// Fetches the selected view with at most `row_count` rows.

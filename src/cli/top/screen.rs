@@ -50,7 +50,13 @@ impl Screen {
                     Some(key) => if self.handle_key(key) { next_fetch.set(self.fetch_after(Duration::ZERO)) },
                 },
                 result = &mut next_fetch => {
-                    self.failure = result.map(|view| self.view = view).err();
+                    match result {
+                        Ok(view) => {
+                            self.view = view;
+                            self.failure = None;
+                        }
+                        Err(error) => self.failure = Some(error),
+                    }
                     next_fetch.set(self.fetch_after(self.arguments.interval));
                 }
             }
@@ -58,7 +64,8 @@ impl Screen {
     }
 
     fn fetch_after(&self, delay: Duration) -> impl Future<Output = Result<View, String>> + use<> {
-        let (arguments, row_count) = (self.arguments.clone(), self.cursor + terminal::size().1 + ROWS_AHEAD);
+        let arguments = self.arguments.clone();
+        let row_count = self.cursor + terminal::size().1 + ROWS_AHEAD;
         async move {
             tokio::time::sleep(delay).await;
             let result = tokio::task::spawn_blocking(move || fetch_view(&arguments, row_count)).await;
@@ -90,22 +97,26 @@ impl Screen {
     fn render(&mut self) -> String {
         let (width, height) = terminal::size();
         let body_height = height.saturating_sub(1);
-        let mut lines = text::lines(&self.view, true);
+        let mut lines = text::lines(&self.view, text::LongCells::Truncate);
         let (scrolled_off, help) = if let View::Groups(list) = &self.view {
             self.cursor = self.cursor.min(list.groups.rows.len().saturating_sub(1));
             let first_row = lines.iter().position(|line| line.style == Style::Header).map_or(0, |header| header + 1);
             if let Some(line) = lines.get_mut(first_row + self.cursor) {
                 line.style = Style::Selected;
             }
-            let (total, sort) = (list.groups.total, &self.arguments.sort);
+            let total = list.groups.total;
+            let sort = &self.arguments.sort;
             let help = format!("{} of {total}   ↑↓ select   Enter open   s sort ({sort})", total.min(self.cursor + 1));
-            (first_row..first_row + (first_row + self.cursor + 1).saturating_sub(body_height), help)
+            let hidden_rows = (first_row + self.cursor + 1).saturating_sub(body_height);
+            (first_row..first_row + hidden_rows, help)
         } else {
             self.cursor = self.cursor.min(lines.len().saturating_sub(body_height));
             (0..self.cursor, "↑↓ scroll   Esc all groups".to_owned())
         };
+
         let mut frame = "\x1b[H".to_owned();
-        for (_, line) in lines.iter().enumerate().filter(|(index, _)| !scrolled_off.contains(index)).take(body_height) {
+        let visible = lines.iter().enumerate().filter(|(index, _)| !scrolled_off.contains(index));
+        for (_, line) in visible.take(body_height) {
             let _ = writeln!(frame, "\x1b[2K{}", styled(&line.text, line.style, width));
         }
         let status_line = match &self.failure {
@@ -117,11 +128,16 @@ impl Screen {
 }
 
 fn styled(text: &str, style: Style, width: usize) -> String {
+    const RESET: u8 = 0;
+    const BOLD: u8 = 1;
+    const REVERSE: u8 = 7;
+    const YELLOW: u8 = 33;
+
     let sgr_code = match style {
-        Style::Warning if std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) => 33,
-        Style::Plain | Style::Warning => 0,
-        Style::Header => 1,
-        Style::Selected => 7,
+        Style::Warning if std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) => YELLOW,
+        Style::Plain | Style::Warning => RESET,
+        Style::Header => BOLD,
+        Style::Selected => REVERSE,
     };
     format!("\x1b[{sgr_code}m{}\x1b[0m", text::truncate(text, width))
 }

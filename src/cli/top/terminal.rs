@@ -51,9 +51,10 @@ pub(super) fn size() -> (usize, usize) {
 pub(super) fn read_keys(sender: &mpsc::Sender<Key>) {
     let mut bytes = [0; 256];
     while let Ok(count @ 1..) = io::stdin().read(&mut bytes) {
-        if parse_keys(bytes.get(..count).unwrap_or_default()).into_iter().any(|key| sender.blocking_send(key).is_err())
-        {
-            return;
+        for key in parse_keys(bytes.get(..count).unwrap_or_default()) {
+            if sender.blocking_send(key).is_err() {
+                return;
+            }
         }
     }
 }

@@ -29,13 +29,21 @@ pub(super) struct Line {
     pub(super) style: Style,
 }
 
-struct Lines {
-    lines: Vec<Line>,
-    may_truncate: bool,
+/// What happens to a cell that is wider than its column.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum LongCells {
+    Truncate,
+    /// The cell shifts the rest of its row.
+    Shift,
 }
 
-pub(super) fn lines(view: &View, may_truncate: bool) -> Vec<Line> {
-    let mut out = Lines { lines: Vec::new(), may_truncate };
+struct Lines {
+    lines: Vec<Line>,
+    long_cells: LongCells,
+}
+
+pub(super) fn lines(view: &View, long_cells: LongCells) -> Vec<Line> {
+    let mut out = Lines { lines: Vec::new(), long_cells };
     match view {
         View::Groups(list) => push_group_list(&mut out, list),
         View::Group(details) => push_group(&mut out, details),
@@ -44,7 +52,8 @@ pub(super) fn lines(view: &View, may_truncate: bool) -> Vec<Line> {
 }
 
 fn push_group_list(out: &mut Lines, list: &GroupList) {
-    let (groups, members) = (pluralize(list.by_type.values().sum(), "group"), pluralize(list.members, "member"));
+    let groups = pluralize(list.by_type.values().sum(), "group");
+    let members = pluralize(list.members, "member");
     out.push(
         Style::Plain,
         &format!("{groups}, {} needing attention; {members}; lag {}", list.troubled, or_dash(list.lag)),
@@ -69,7 +78,7 @@ fn push_group_list(out: &mut Lines, list: &GroupList) {
             or_dash(row.rebalanced_ms_ago.map(|ms| format_span(TimestampMs(0), TimestampMs(ms)).replace(' ', ""))),
             row.why.clone(),
         ];
-        (row.is_troubled, cells)
+        (if row.is_troubled { Style::Warning } else { Style::Plain }, cells)
     });
     out.push_table(["GROUP", "TYPE", "STATE", ">MEMBERS", ">LAG", ">LAG/S", ">REBALANCED", "WHY"], rows);
     out.push_omitted_count(&list.groups);
@@ -87,10 +96,16 @@ fn push_group(out: &mut Lines, group: &GroupView) {
     }
     out.push(Style::Plain, &format!("{}; lag {}", pluralize(summary.members, "member"), or_dash(summary.lag)));
     let rows = partitions.rows.iter().map(|row| {
-        let consumers =
-            row.members.iter().map(|index| client_label(group, *index)).reduce(|all, next| all + "," + &next);
-        let (offset, end, lag) = (or_dash(row.offset), row.end.to_string(), or_dash(row.lag));
-        (false, [row.topic.to_string(), row.partition.to_string(), offset, end, lag, or_dash(consumers)])
+        let consumers = comma_separated(row.members.iter().map(|index| client_label(group, *index)));
+        let cells = [
+            row.topic.to_string(),
+            row.partition.to_string(),
+            or_dash(row.offset),
+            row.end.to_string(),
+            or_dash(row.lag),
+            consumers,
+        ];
+        (Style::Plain, cells)
     });
     if let Some(streams) = &group.streams {
         push_tasks(out, group, streams);
@@ -101,27 +116,29 @@ fn push_group(out: &mut Lines, group: &GroupView) {
 
 fn push_tasks(out: &mut Lines, group: &GroupView, streams: &StreamsView) {
     let prefix = format!("{}-", group.summary.id);
-    let rows = streams.subtopologies.iter().flat_map(|subtopology| {
-        let stores = subtopology.changelogs.iter().map(|topic| {
-            topic.strip_prefix(&prefix).and_then(|rest| rest.strip_suffix("-changelog")).unwrap_or(topic).to_owned()
-        });
-        let stores = or_dash(stores.reduce(|all, next| all + "," + &next));
-        subtopology.copies.iter().map(move |copy| {
+    let mut rows = Vec::new();
+    for subtopology in &streams.subtopologies {
+        let stores = comma_separated(subtopology.changelogs.iter().map(|topic| store_name(topic, &prefix).to_owned()));
+        for copy in &subtopology.copies {
             let task = format!("{}_{}", subtopology.id, copy.partition);
             let restored =
                 or_dash(copy.restore.map(|restore| format!("{}/{}", restore.end - restore.lag, restore.end)));
-            let cells = [
-                task,
-                stores.clone(),
-                copy.role.clone(),
-                copy.phase.clone(),
-                restored,
-                client_label(group, copy.member),
-            ];
-            (copy.phase != "assigned", cells)
-        })
-    });
-    out.push_table(["TASK", "STORES", "ROLE", "PHASE", ">RESTORED", "CLIENT"], rows);
+            let client = client_label(group, copy.member);
+            let style = if copy.phase == "assigned" { Style::Plain } else { Style::Warning };
+            rows.push((style, [task, stores.clone(), copy.role.clone(), copy.phase.clone(), restored, client]));
+        }
+    }
+    out.push_table(["TASK", "STORES", "ROLE", "PHASE", ">RESTORED", "CLIENT"], rows.into_iter());
+}
+
+/// Returns the store in the name of a changelog topic, or the whole name if it has another form.
+fn store_name<'a>(changelog: &'a str, prefix: &str) -> &'a str {
+    changelog.strip_prefix(prefix).and_then(|rest| rest.strip_suffix("-changelog")).unwrap_or(changelog)
+}
+
+fn comma_separated(items: impl Iterator<Item = String>) -> String {
+    let items: Vec<String> = items.collect();
+    if items.is_empty() { "-".to_owned() } else { items.join(",") }
 }
 
 fn client_label(group: &GroupView, index: usize) -> String {
@@ -133,13 +150,10 @@ impl Lines {
         self.lines.push(Line { text: printable(text), style });
     }
 
-    /// Appends a table. A title that starts with `>` marks a right-aligned column. A row whose flag is set is shown as
-    /// a warning.
-    fn push_table<const N: usize>(&mut self, titles: [&str; N], rows: impl Iterator<Item = (bool, [String; N])>) {
+    /// Appends a table. A title that starts with `>` marks a right-aligned column.
+    fn push_table<const N: usize>(&mut self, titles: [&str; N], rows: impl Iterator<Item = (Style, [String; N])>) {
         let header = (Style::Header, titles.map(|title| title.trim_start_matches('>').to_owned()));
-        let rows = rows.map(|(needs_attention, cells)| {
-            (if needs_attention { Style::Warning } else { Style::Plain }, cells.map(|cell| printable(&cell)))
-        });
+        let rows = rows.map(|(style, cells)| (style, cells.map(|cell| printable(&cell))));
         let rows: Vec<_> = std::iter::once(header).chain(rows).collect();
         let mut widths = [0; N];
         for (_, cells) in &rows {
@@ -147,10 +161,12 @@ impl Lines {
                 *width = cell.chars().count().clamp(*width, COLUMN_WIDTH_MAX);
             }
         }
+
         self.push(Style::Plain, "");
         for (style, cells) in rows {
             let cells = cells.into_iter().zip(widths).zip(titles).map(|((cell, width), title)| {
-                let cell = if self.may_truncate && width > 0 { truncate(&cell, width) } else { cell };
+                let cell =
+                    if self.long_cells == LongCells::Truncate && width > 0 { truncate(&cell, width) } else { cell };
                 if title.starts_with('>') { format!("{cell:>width$}") } else { format!("{cell:width$}") }
             });
             self.lines.push(Line { text: cells.collect::<Vec<_>>().join("  "), style });

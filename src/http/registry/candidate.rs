@@ -7,6 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::contract::{self, Metadata, RuleSet};
+use super::errors::INVALID_SCHEMA;
 use super::fingerprints::sorted;
 use super::limits::check_parsed_size;
 use super::request::{Call, NAME_BYTES_MAX, parse_subject, parse_version, reject_unsupported};
@@ -14,9 +15,11 @@ use super::{Context, Version};
 use crate::schema::wire::SchemaKey;
 use crate::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, Schema, SchemaType, memory, repair_wire_literals};
 use crate::state::registry::{
-    Contract, Deleted, Mode, Reference, RegistryError, RegistryImage, SchemaValue, Settings, Subject,
+    Contract, Deleted, Mode, Reference, Registration, RegistryError, RegistryImage, SchemaValue, Settings, Subject,
 };
 
+/// The `version` with which a request asks for the subject's next version.
+const NEXT_VERSION: i32 = -1;
 const UNSUPPORTED_FIELDS: [&str; 2] = ["schemaTagsToAdd", "schemaTagsToRemove"];
 const NO_TYPE_HINT: &str = " (the request has no schemaType, so it was read as Avro)";
 
@@ -44,6 +47,12 @@ struct ReferenceBody {
     version: Value,
 }
 
+/// What a registration turned out to be.
+pub(super) enum Checked {
+    Existing(Version),
+    New(Registration),
+}
+
 pub(super) struct Candidate<'a> {
     pub(super) context: &'a Context,
     pub(super) subject: &'a Subject,
@@ -59,7 +68,7 @@ pub(super) struct Candidate<'a> {
     pub(super) is_normalized: bool,
     /// The id that an import asks for.
     pub(super) id: Option<i32>,
-    /// The version that the request asks for, or -1 for the next one.
+    /// The version that the request asks for, or [`NEXT_VERSION`].
     pub(super) version: Option<i32>,
     /// Whether an import asks for a soft-deleted version.
     pub(super) deleted: bool,
@@ -68,7 +77,8 @@ pub(super) struct Candidate<'a> {
 impl<'a> Candidate<'a> {
     /// Parses the body of `call`.
     pub(super) fn parse(context: &'a Context, subject: &'a Subject, call: &Call) -> Result<Self, RegistryError> {
-        let (image, mut body) = (&*context.image, call.body::<SchemaBody>()?);
+        let image = &*context.image;
+        let mut body = call.body::<SchemaBody>()?;
         reject_unsupported(body.other.iter().filter(|(name, _)| UNSUPPORTED_FIELDS.contains(&name.as_str())))?;
         let requested = Contract {
             metadata: contract::read::<Metadata>("metadata", body.metadata.take())?,
@@ -76,20 +86,26 @@ impl<'a> Candidate<'a> {
         };
         // Clients send 0 or -1 for "no id", and 0 for "no version".
         let id = body.id.filter(|id| *id > 0);
+        let version = body.version.filter(|version| *version > 0 || *version == NEXT_VERSION);
         let is_import = image.mode(subject) == Mode::Import && id.is_some();
-        let has_contract = requested != Contract::default();
-        let base = latest(image, subject).filter(|_| has_contract && body.lacks_schema() && !is_import);
+
+        let has_only_contract = requested != Contract::default() && body.lacks_schema();
+        let base = if has_only_contract && !is_import { latest(image, subject) } else { None };
         let includes_deleted = is_import || call.includes_deleted_references();
+        let referable = if includes_deleted { Deleted::Included } else { Deleted::Excluded };
         let mut sent = match base {
             Some((_, latest)) => latest.clone(),
-            None => body.take_schema(image, if includes_deleted { Deleted::Included } else { Deleted::Excluded })?,
+            None => body.take_schema(image, referable)?,
         };
-        (sent.contract, sent.former_versions) = (requested.or(&Contract::default()), Vec::new());
-        sent.imported_guid = body.guid.filter(|guid| is_import && !guid.is_empty());
-        let schema = parse_schema(image, &sent, body.schema_type.is_some());
+        sent.contract = requested.or(&Contract::default());
+        sent.former_versions = Vec::new();
+        sent.imported_guid = if is_import { body.guid.filter(|guid| !guid.is_empty()) } else { None };
+
+        let hint = if body.schema_type.is_none() { no_type_hint(&sent) } else { "" };
+        let schema = parse_schema(image, &sent, hint);
         let settings = image.settings(subject);
-        let is_normalized = call.flag("normalize") || settings.normalize == Some(true) && !is_import;
-        let version = body.version.filter(|version| *version > 0 || *version == -1);
+        let is_normalized_by_config = settings.normalize == Some(true) && !is_import;
+        let is_normalized = call.flag("normalize") || is_normalized_by_config;
         let deleted = is_import && body.deleted == Some(true);
         let changes_only_contract = base.is_some();
         Ok(Self {
@@ -119,7 +135,7 @@ impl<'a> Candidate<'a> {
         let Self { mut sent, schema, .. } = self;
         drop(schema);
         sent.text = repaired;
-        let schema = parse_schema(&self.context.image, &sent, true);
+        let schema = parse_schema(&self.context.image, &sent, "");
         Some(Self { sent, schema, ..self })
     }
 
@@ -133,12 +149,9 @@ impl<'a> Candidate<'a> {
 
     /// The schema as the registry prints it.
     pub(super) fn printed(&self, contract: Contract, is_normalized: bool) -> Result<SchemaValue, RegistryError> {
-        let (schema, references) = (self.schema()?, &self.sent.references);
-        let (mut text, references) = if is_normalized {
-            (schema.normalized_text(), sorted(references))
-        } else {
-            (schema.text(), references.clone())
-        };
+        let schema = self.schema()?;
+        let references = if is_normalized { sorted(&self.sent.references) } else { self.sent.references.clone() };
+        let mut text = if is_normalized { schema.normalized_text() } else { schema.text() };
         check_size(&text)?;
         // Only the length counts toward the registry's limit.
         text.shrink_to_fit();
@@ -157,7 +170,7 @@ impl<'a> Candidate<'a> {
 
     /// Whether the request is meant to set the state of the latest version, so that no older version satisfies it.
     pub(super) fn targets_latest(&self) -> bool {
-        self.version == Some(-1) || self.changes_only_contract || self.clears_contract()
+        self.version == Some(NEXT_VERSION) || self.changes_only_contract || self.clears_contract()
     }
 
     /// Whether the request has an empty part where the latest version has content.
@@ -172,8 +185,9 @@ impl<'a> Candidate<'a> {
 
 /// The newest version that is not deleted, and its schema.
 pub(super) fn latest<'a>(image: &'a RegistryImage, subject: &str) -> Option<(Version, &'a SchemaValue)> {
-    let version = image.versions(subject, Deleted::Excluded).next_back()?;
-    Some((version, image.schema(SchemaKey::Id(version.1.id)).ok()?.1))
+    let (number, value) = image.versions(subject, Deleted::Excluded).next_back()?;
+    let (_, schema) = image.schema(SchemaKey::Id(value.id)).ok()?;
+    Some(((number, value), schema))
 }
 
 impl SchemaBody {
@@ -199,16 +213,20 @@ impl SchemaBody {
     }
 }
 
-fn parse_schema(image: &RegistryImage, sent: &SchemaValue, has_type: bool) -> Result<Schema, RegistryError> {
+/// `hint` is appended to the error of the parser.
+fn parse_schema(image: &RegistryImage, sent: &SchemaValue, hint: &str) -> Result<Schema, RegistryError> {
     let SchemaValue { schema_type, text, references, .. } = sent;
     let dependencies = image.dependencies(references).map_err(RegistryError::invalid_schema)?;
     check_parsed_size(memory::of_schema(*schema_type, text, &dependencies))
         .map_err(|error| RegistryError::too_large(format!("Schema is too large: {error}")))?;
-    Schema::parse(*schema_type, text, &dependencies).map_err(|error| {
-        let is_other_language = ["message ", "\"properties\""].iter().any(|keyword| text.contains(keyword));
-        let hint = if is_other_language && !has_type && *schema_type == SchemaType::Avro { NO_TYPE_HINT } else { "" };
-        RegistryError::invalid_schema(format!("{error}{hint}"))
-    })
+    Schema::parse(*schema_type, text, &dependencies)
+        .map_err(|error| RegistryError::invalid_schema(format!("{error}{hint}")))
+}
+
+/// The hint for a schema that was sent without a type, if it seems not to be Avro.
+fn no_type_hint(sent: &SchemaValue) -> &'static str {
+    let is_other_language = ["message ", "\"properties\""].iter().any(|keyword| sent.text.contains(keyword));
+    if is_other_language && sent.schema_type == SchemaType::Avro { NO_TYPE_HINT } else { "" }
 }
 
 fn parse_type(name: Option<&str>) -> Result<SchemaType, RegistryError> {
@@ -222,7 +240,7 @@ fn parse_type(name: Option<&str>) -> Result<SchemaType, RegistryError> {
 fn schema_text(field: Option<Value>, is_bare: bool) -> Result<String, RegistryError> {
     match field {
         Some(Value::String(text)) if !text.trim().is_empty() => check_size(&text).map(|()| text),
-        None | Some(Value::String(_)) if !is_bare => Err(RegistryError::new(42201, "Empty schema")),
+        None | Some(Value::String(_)) if !is_bare => Err(RegistryError::new(INVALID_SCHEMA, "Empty schema")),
         _ => Err(RegistryError::invalid_schema(
             "the field 'schema' must be a string; build the body with: jq -Rs '{schema: .}' FILE",
         )),
@@ -252,16 +270,24 @@ fn resolve(
         |reason: String| RegistryError::invalid_schema(format!("the reference '{name}' is invalid: {reason}"));
     let subject = parse_subject(&subject).map_err(|error| invalid(error.message))?;
     let version = version.as_str().map_or_else(|| version.to_string(), str::to_owned);
-    let found = parse_version(&version).ok().and_then(|selector| {
-        let registered = image.version(&subject, selector, referable).map(|(version, value)| (version, value.id));
-        registered.ok().or_else(|| image.inherited_version(&subject, selector))
-    });
-    let (version, id) = found.ok_or_else(|| {
-        invalid(format!("No schema reference found for subject \"{subject}\" and version {version}; register it first"))
-    })?;
-    let found_type = image.schema(SchemaKey::Id(id))?.1.schema_type;
-    if found_type != schema_type {
-        return Err(invalid(format!("its schemaType is {}, not {}", found_type.name(), schema_type.name())));
+    let Some((version, id)) = find_referenced(image, &subject, &version, referable) else {
+        let reason =
+            format!("No schema reference found for subject \"{subject}\" and version {version}; register it first");
+        return Err(invalid(reason));
+    };
+
+    let (_, found) = image.schema(SchemaKey::Id(id))?;
+    if found.schema_type != schema_type {
+        return Err(invalid(format!("its schemaType is {}, not {}", found.schema_type.name(), schema_type.name())));
     }
     Ok(Reference { name, subject, version, id })
+}
+
+/// The number and the schema id of the version that a reference names.
+fn find_referenced(image: &RegistryImage, subject: &Subject, version: &str, referable: Deleted) -> Option<(i32, i32)> {
+    let selector = parse_version(version).ok()?;
+    match image.version(subject, selector, referable) {
+        Ok((number, value)) => Some((number, value.id)),
+        Err(_) => image.inherited_version(subject, selector),
+    }
 }

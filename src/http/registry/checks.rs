@@ -39,9 +39,10 @@ impl Candidate<'_> {
         if !reasons.is_empty() || self.level() == CompatibilityLevel::None {
             return Ok(reasons);
         }
-        let versions = self.image().versions(self.subject, Deleted::Excluded).rev();
-        let versions = versions.filter(|version| self.is_in_group(&metadata, *version));
-        for version in versions.take(if self.level().is_transitive() { usize::MAX } else { 1 }) {
+
+        let versions_max = if self.level().is_transitive() { usize::MAX } else { 1 };
+        let newest_first = self.image().versions(self.subject, Deleted::Excluded).rev();
+        for version in newest_first.filter(|version| self.is_in_group(&metadata, *version)).take(versions_max) {
             if self.context.work.is_exhausted() {
                 return Ok(vec![TOO_MUCH_WORK.to_owned()]);
             }
@@ -71,26 +72,35 @@ impl Candidate<'_> {
     fn is_in_group(&self, metadata: &Metadata, (_, value): Version) -> bool {
         let Some(property) = &self.settings.compatibility_group else { return true };
         let Some(group) = metadata.property(property) else { return true };
-        let stored = self.image().schema(SchemaKey::Id(value.id));
-        stored.is_ok_and(|(_, stored)| Metadata::of(&stored.contract).property(property) == Some(group))
+        let Ok((_, stored)) = self.image().schema(SchemaKey::Id(value.id)) else { return false };
+        Metadata::of(&stored.contract).property(property) == Some(group)
     }
 
     fn reserved_field_conflicts(&self, metadata: &Metadata) -> Result<Vec<String>, RegistryError> {
         if self.settings.validate_fields != Some(true) {
             return Ok(Vec::new());
         }
-        let (schema, reserved) = (self.schema()?, metadata.reserved_fields());
-        let previous = latest(self.image(), self.subject).map(|(_, stored)| Metadata::of(&stored.contract));
-        let previous = previous.unwrap_or_default();
-        let removed = previous.reserved_fields().into_iter().find(|name| !reserved.contains(name));
-        let removed = removed.map(|name| format!("RESERVED_FIELD_REMOVED: confluent:reserved no longer lists {name}"));
-        let used = reserved.iter().find(|name| schema.has_field(name));
-        let used = used.map(|name| format!("FIELD_CONFLICTS_WITH_RESERVED_FIELD: confluent:reserved lists {name}"));
-        Ok(removed.into_iter().chain(used).collect())
+        let schema = self.schema()?;
+        let reserved = metadata.reserved_fields();
+        let previous = match latest(self.image(), self.subject) {
+            Some((_, stored)) => Metadata::of(&stored.contract),
+            None => Metadata::default(),
+        };
+
+        let mut conflicts = Vec::new();
+        if let Some(name) = previous.reserved_fields().difference(&reserved).next() {
+            conflicts.push(format!("RESERVED_FIELD_REMOVED: confluent:reserved no longer lists {name}"));
+        }
+        if let Some(name) = reserved.iter().find(|name| schema.has_field(name)) {
+            conflicts.push(format!("FIELD_CONFLICTS_WITH_RESERVED_FIELD: confluent:reserved lists {name}"));
+        }
+        Ok(conflicts)
     }
 
     fn compare_with(&self, (version, value): Version) -> Result<Vec<String>, RegistryError> {
-        let (schema, level, work) = (self.schema()?, self.level(), &self.context.work);
+        let schema = self.schema()?;
+        let level = self.level();
+        let work = &self.context.work;
         // The work is the same whether or not the version is in the cache, so that the verdict is too.
         let earlier = self.context.schemas.get(self.image(), SchemaKey::Id(value.id), &Work::default());
         let earlier = earlier.map_err(|error| {
@@ -99,6 +109,7 @@ impl Candidate<'_> {
             ))
         })?;
         work.add_parsing(earlier.bytes);
+
         let is_lenient = self.settings.compatibility_policy == Some(CompatibilityPolicy::Lenient);
         let mut comparison = Comparison { is_lenient, memory_bytes: comparison_bytes_max(), steps: 0 };
         let mut reasons = Vec::new();

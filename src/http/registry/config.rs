@@ -7,9 +7,9 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::contract::{self, Metadata, Part, RuleSet, raw};
+use super::errors::{INVALID_BODY, INVALID_COMPATIBILITY, INVALID_MODE, SUBJECT_CONFIG_NOT_SET, SUBJECT_MODE_NOT_SET};
 use super::limits::BodyMemory;
 use super::request::{Call, NAME_BYTES_MAX, parse_subject, reject_unsupported};
-use super::routes::method_not_allowed;
 use super::{Handled, Registry, ok, to_json};
 use crate::runtime::Unavailable;
 use crate::state::registry::{
@@ -79,37 +79,37 @@ async fn respond(registry: &Registry<'_>, level_name: &str, settings: &Settings)
     Ok(memory.respond(to_json(&present.collect::<BTreeMap<_, _>>())?))
 }
 
-pub(super) async fn config(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
-    let with_level = |level: Option<CompatibilityLevel>, settings| Settings {
-        compatibility: Some(level.unwrap_or(registry.default_level())),
-        ..settings
+/// `GET /config[/SUBJECT]`
+pub(super) async fn get_config(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
+    let image = registry.image();
+    let own = &image.own_config(&subject).settings;
+    let inherited = image.settings(&subject);
+    let mut settings = if falls_back(call, &subject) {
+        inherited
+    } else if own.is_empty() {
+        let message = format!("Subject '{subject}' does not have subject-level compatibility configured");
+        return Err(RegistryError::new(SUBJECT_CONFIG_NOT_SET, message));
+    } else {
+        Settings { normalize: inherited.normalize, ..own.clone() }
     };
-    match call.method.as_str() {
-        "GET" => {
-            let image = registry.image();
-            let (own, inherited) = (&image.own_config(&subject).settings, image.settings(&subject));
-            let settings = if falls_back(&call, &subject) {
-                inherited
-            } else if own.is_empty() {
-                let message = format!("Subject '{subject}' does not have subject-level compatibility configured");
-                return Err(RegistryError::new(40408, message));
-            } else {
-                Settings { normalize: inherited.normalize, ..own.clone() }
-            };
-            respond(registry, LEVEL, &with_level(image.compatibility(&subject), settings)).await
-        }
-        "PUT" => {
-            let settings = checked_config(registry, call.clone(), subject.clone()).await?;
-            registry.change(Change::SetConfig { subject, settings: Box::new(settings.clone()) }).await?;
-            call.release_body();
-            respond(registry, LEVEL_IN_UPDATE, &settings.or(&Settings::default())).await
-        }
-        "DELETE" => {
-            let (level, _) = previous_settings(&registry.change(Change::DeleteConfig { subject }).await?)?;
-            respond(registry, LEVEL, &with_level(level, Settings::default())).await
-        }
-        _ => Err(method_not_allowed()),
-    }
+    settings.compatibility = Some(image.compatibility(&subject).unwrap_or(registry.default_level()));
+    respond(registry, LEVEL, &settings).await
+}
+
+/// `PUT /config[/SUBJECT]`
+pub(super) async fn set_config(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
+    let settings = checked_config(registry, call.clone(), subject.clone()).await?;
+    registry.change(Change::SetConfig { subject, settings: Box::new(settings.clone()) }).await?;
+    call.release_body();
+    respond(registry, LEVEL_IN_UPDATE, &settings.or(&Settings::default())).await
+}
+
+/// `DELETE /config[/SUBJECT]`
+pub(super) async fn delete_config(registry: &Registry<'_>, subject: Subject) -> Handled {
+    let outcome = registry.change(Change::DeleteConfig { subject }).await?;
+    let (level, _) = previous_settings(&outcome)?;
+    let level = level.unwrap_or(registry.default_level());
+    respond(registry, LEVEL, &Settings { compatibility: Some(level), ..Settings::default() }).await
 }
 
 /// Parses an update on one of the workers, because its contracts can take as much memory as a schema.
@@ -130,27 +130,18 @@ fn parse_config(body: ConfigBody, subject: &str) -> Result<Settings, RegistryErr
     if let Some(alias) = body.alias.as_ref().filter(|alias| !alias.is_empty()) {
         parse_subject(alias)?;
         if subject.is_empty() {
-            return Err(RegistryError::new(422, "Only a subject can have an alias; use PUT /config/SUBJECT"));
+            return Err(RegistryError::new(INVALID_BODY, "Only a subject can have an alias; use PUT /config/SUBJECT"));
         }
     }
     if body.compatibility_group.as_ref().is_some_and(|property| property.len() > NAME_BYTES_MAX) {
-        return Err(RegistryError::new(422, format!("The compatibilityGroup is longer than {NAME_BYTES_MAX} bytes")));
+        let message = format!("The compatibilityGroup is longer than {NAME_BYTES_MAX} bytes");
+        return Err(RegistryError::new(INVALID_BODY, message));
     }
-    let level = body.compatibility.or(body.compatibility_level).map(|name| {
-        parse_name(&name).ok_or_else(|| {
-            let message = "Invalid compatibility level. Valid values are none, backward, forward, full, \
-                           backward_transitive, forward_transitive, and full_transitive";
-            RegistryError::new(42203, message)
-        })
-    });
-    let policy = body.compatibility_policy.map(|name| {
-        parse_name(&name).ok_or_else(|| {
-            RegistryError::new(42203, "Invalid compatibility policy. Valid values are strict and lenient")
-        })
-    });
+
+    let level = body.compatibility.or(body.compatibility_level);
     Ok(Settings {
-        compatibility: level.transpose()?,
-        compatibility_policy: policy.transpose()?,
+        compatibility: level.as_deref().map(parse_level).transpose()?,
+        compatibility_policy: body.compatibility_policy.as_deref().map(parse_policy).transpose()?,
         compatibility_group: body.compatibility_group,
         normalize: body.normalize,
         validate_fields: body.validate_fields,
@@ -168,35 +159,52 @@ fn parse_config(body: ConfigBody, subject: &str) -> Result<Settings, RegistryErr
     })
 }
 
+fn parse_level(name: &str) -> Result<CompatibilityLevel, RegistryError> {
+    let message = "Invalid compatibility level. Valid values are none, backward, forward, full, backward_transitive, \
+                   forward_transitive, and full_transitive";
+    parse_name(name).ok_or_else(|| RegistryError::new(INVALID_COMPATIBILITY, message))
+}
+
+fn parse_policy(name: &str) -> Result<CompatibilityPolicy, RegistryError> {
+    let message = "Invalid compatibility policy. Valid values are strict and lenient";
+    parse_name(name).ok_or_else(|| RegistryError::new(INVALID_COMPATIBILITY, message))
+}
+
 fn validate_rules(settings: &Settings) -> Result<(), RegistryError> {
     if settings.validate_rules == Some(false) {
         return Ok(());
     }
-    let contracts = [&settings.defaults, &settings.overrides];
-    contracts.into_iter().try_for_each(|contract| RuleSet::of_stored(contract.rule_set.as_deref()).validate())
+    for contract in [&settings.defaults, &settings.overrides] {
+        RuleSet::of_stored(contract.rule_set.as_deref()).validate()?;
+    }
+    Ok(())
 }
 
-pub(super) async fn mode(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
-    let mode = match call.method.as_str() {
-        "GET" => {
-            let image = registry.image();
-            if image.own_config(&subject).mode.is_none() && !falls_back(call, &subject) {
-                let message = format!("Subject '{subject}' does not have subject-level mode configured");
-                return Err(RegistryError::new(40409, message));
-            }
-            image.mode(&subject)
-        }
-        "PUT" => {
-            let mode = call.body::<ModeBody>()?.mode.and_then(|name| parse_name(&name)).ok_or_else(|| {
-                let message = "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT";
-                RegistryError::new(42204, message)
-            })?;
-            registry.change(Change::SetMode { subject, mode, force: call.flag("force") }).await?;
-            mode
-        }
-        "DELETE" => previous_settings(&registry.change(Change::DeleteMode { subject }).await?)?.1,
-        _ => return Err(method_not_allowed()),
+/// `GET /mode[/SUBJECT]`
+pub(super) fn get_mode(registry: &Registry<'_>, call: &Call, subject: &Subject) -> Handled {
+    let image = registry.image();
+    if image.own_config(subject).mode.is_none() && !falls_back(call, subject) {
+        let message = format!("Subject '{subject}' does not have subject-level mode configured");
+        return Err(RegistryError::new(SUBJECT_MODE_NOT_SET, message));
+    }
+    ok(&json!({"mode": image.mode(subject)}))
+}
+
+/// `PUT /mode[/SUBJECT]`
+pub(super) async fn set_mode(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
+    let name = call.body::<ModeBody>()?.mode;
+    let Some(mode) = name.as_deref().and_then(parse_name) else {
+        let message = "Invalid mode. Valid values are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT";
+        return Err(RegistryError::new(INVALID_MODE, message));
     };
+    registry.change(Change::SetMode { subject, mode, force: call.flag("force") }).await?;
+    ok(&json!({"mode": mode}))
+}
+
+/// `DELETE /mode[/SUBJECT]`
+pub(super) async fn delete_mode(registry: &Registry<'_>, subject: Subject) -> Handled {
+    let outcome = registry.change(Change::DeleteMode { subject }).await?;
+    let (_, mode) = previous_settings(&outcome)?;
     ok(&json!({"mode": mode}))
 }
 

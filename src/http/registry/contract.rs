@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
 
+use super::errors::{INVALID_RULE_SET, invalid_field};
 use super::request::is_empty;
 use crate::state::registry::{Contract, RegistryError};
 
@@ -112,10 +113,11 @@ impl Part for RuleSet {
     fn merge(&mut self, other: Self) {
         let lists = [other.migration_rules, other.domain_rules, other.encoding_rules];
         for (rules, others) in self.lists().into_iter().zip(lists) {
-            let name = |rule: &Rule| text(rule, "name").to_owned();
-            let positions: BTreeMap<_, _> = rules.iter().map(name).zip(0..).collect();
+            let names = rules.iter().map(|rule| text(rule, "name").to_owned());
+            let positions: BTreeMap<String, usize> = names.zip(0..).collect();
             for rule in others {
-                match positions.get(&name(&rule)).and_then(|position: &usize| rules.get_mut(*position)) {
+                let position = positions.get(text(&rule, "name"));
+                match position.and_then(|position| rules.get_mut(*position)) {
                     Some(replaced) => *replaced = rule,
                     None => rules.push(rule),
                 }
@@ -128,16 +130,16 @@ impl Part for RuleSet {
         self.other.retain(|_, value| !is_empty(value));
         for rule in self.lists().into_iter().flatten() {
             rule.retain(|name, value| {
-                !is_empty(value) || name == "params" && value.as_object().is_some_and(|params| !params.is_empty())
+                // A parameter counts even if its value is empty.
+                let has_params = name == "params" && value.as_object().is_some_and(|params| !params.is_empty());
+                has_params || !is_empty(value)
             });
             if let Some(Value::Array(tags)) = rule.get_mut("tags") {
                 tags.sort_by_cached_key(Value::to_string);
             }
-            for (name, default) in
-                [("kind", "TRANSFORM".into()), ("mode", "WRITEREAD".into()), ("disabled", Value::Bool(false))]
-            {
-                rule.entry(name).or_insert(default);
-            }
+            rule.entry("kind").or_insert("TRANSFORM".into());
+            rule.entry("mode").or_insert("WRITEREAD".into());
+            rule.entry("disabled").or_insert(Value::Bool(false));
         }
     }
 }
@@ -149,30 +151,31 @@ impl RuleSet {
 
     /// Checks what every client relies on: unique names, a type, and a kind and mode that suit the list.
     pub(super) fn validate(&self) -> Result<(), RegistryError> {
-        let lists = [
-            ("migrationRules", &self.migration_rules, MIGRATION_MODES),
-            ("domainRules", &self.domain_rules, RECORD_MODES),
-            ("encodingRules", &self.encoding_rules, RECORD_MODES),
-        ];
-        for (list, rules, modes) in lists {
-            let mut names = BTreeSet::new();
-            for (index, rule) in rules.iter().enumerate() {
-                let problem = if text(rule, "name").is_empty() || !names.insert(text(rule, "name")) {
-                    "needs a unique name".to_owned()
-                } else if text(rule, "type").is_empty() {
-                    "needs a type, such as CEL".to_owned()
-                } else if !["TRANSFORM", "CONDITION"].contains(&text(rule, "kind")) {
-                    "needs the kind TRANSFORM or CONDITION".to_owned()
-                } else if !modes.contains(&text(rule, "mode")) {
-                    format!("needs one of the modes {}", modes.join(", "))
-                } else {
-                    continue;
-                };
-                return Err(RegistryError::new(42210, format!("Invalid rule set: {list}[{index}] {problem}")));
-            }
-        }
-        Ok(())
+        validate_list("migrationRules", &self.migration_rules, MIGRATION_MODES)?;
+        validate_list("domainRules", &self.domain_rules, RECORD_MODES)?;
+        validate_list("encodingRules", &self.encoding_rules, RECORD_MODES)
     }
+}
+
+fn validate_list(list: &str, rules: &[Rule], modes: [&str; 3]) -> Result<(), RegistryError> {
+    let mut names = BTreeSet::new();
+    for (index, rule) in rules.iter().enumerate() {
+        let name = text(rule, "name");
+        let is_unique = names.insert(name);
+        let problem = if name.is_empty() || !is_unique {
+            "needs a unique name".to_owned()
+        } else if text(rule, "type").is_empty() {
+            "needs a type, such as CEL".to_owned()
+        } else if !["TRANSFORM", "CONDITION"].contains(&text(rule, "kind")) {
+            "needs the kind TRANSFORM or CONDITION".to_owned()
+        } else if !modes.contains(&text(rule, "mode")) {
+            format!("needs one of the modes {}", modes.join(", "))
+        } else {
+            continue;
+        };
+        return Err(RegistryError::new(INVALID_RULE_SET, format!("Invalid rule set: {list}[{index}] {problem}")));
+    }
+    Ok(())
 }
 
 fn text<'a>(rule: &'a Rule, field: &str) -> &'a str {
@@ -188,20 +191,18 @@ pub(crate) fn has_rules(contract: &Contract) -> bool {
 /// Reads the field `name` of a request. An absent field is `None`, and an empty one is an empty text.
 pub(super) fn read<T: Part>(name: &str, field: Option<Value>) -> Result<Option<String>, RegistryError> {
     let Some(value) = field else { return Ok(None) };
-    let invalid =
-        |error| RegistryError::new(422, format!("Invalid request body: the field '{name}' is invalid: {error}"));
-    let mut part: T = serde_json::from_value(value).map_err(invalid)?;
+    let mut part: T = serde_json::from_value(value).map_err(|error| invalid_field(name, error))?;
     part.canonicalize();
-    Ok(Some(checked(name, part.to_stored())?.unwrap_or_default()))
+    let json = checked(name, part.to_stored())?;
+    Ok(Some(json.unwrap_or_default()))
 }
 
 fn checked(name: &str, json: Option<String>) -> Result<Option<String>, RegistryError> {
-    match json.as_ref().map_or(0, String::len) {
-        0..=PART_BYTES_MAX => Ok(json),
-        bytes => {
-            Err(RegistryError::too_large(format!("'{name}' has {bytes} bytes, and the limit is {PART_BYTES_MAX}")))
-        }
+    let bytes = json.as_ref().map_or(0, String::len);
+    if bytes > PART_BYTES_MAX {
+        return Err(RegistryError::too_large(format!("'{name}' has {bytes} bytes, and the limit is {PART_BYTES_MAX}")));
     }
+    Ok(json)
 }
 
 /// Merges contracts. A later one takes precedence.

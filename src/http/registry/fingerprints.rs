@@ -2,10 +2,12 @@
 //! written differently parses each version only once, however many requests follow.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 
+use parking_lot::Mutex;
 use uuid::Uuid;
 
+use super::errors::OPERATION_TIMED_OUT;
 use super::{Context, contract};
 use crate::schema::wire::SchemaKey;
 use crate::schema::{Schema, Spelling};
@@ -60,7 +62,8 @@ impl Fingerprints {
 
         // Parsing is slow, so the lock is released for it.
         loop {
-            let unparsed = match self.index().search(&context.image, subject, lineage, wanted) {
+            let searched = self.0.lock().search(&context.image, subject, lineage, wanted);
+            let unparsed = match searched {
                 Ok(versions) => return Ok(versions),
                 Err(unparsed) => unparsed,
             };
@@ -68,17 +71,13 @@ impl Fingerprints {
                 if context.work.is_exhausted() {
                     let message =
                         format!("Subject '{subject}' has many large versions and is being indexed; try again");
-                    return Err(RegistryError::new(50002, message));
+                    return Err(RegistryError::new(OPERATION_TIMED_OUT, message));
                 }
                 let (_, stored) = context.image.schema(SchemaKey::Id(id))?;
                 let fingerprints = of_stored(context, id, stored);
-                self.index().by_id.insert(id, (Arc::downgrade(stored), fingerprints));
+                self.0.lock().by_id.insert(id, (Arc::downgrade(stored), fingerprints));
             }
         }
-    }
-
-    fn index(&self) -> MutexGuard<'_, Index> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -97,17 +96,24 @@ impl Index {
         {
             *self = Self::default();
         }
+
         let indexed = self.subjects.entry(Arc::clone(subject)).or_default();
         if indexed.lineage != *lineage {
             *indexed = SubjectIndex { lineage: lineage.clone(), ..SubjectIndex::default() };
         }
+
         let newest_first = image.versions(subject, Deleted::Included).rev();
-        let (mut unparsed, mut last_version) = (BTreeSet::new(), indexed.last_version);
+        let mut unparsed = BTreeSet::new();
+        let mut last_version = indexed.last_version;
         for (version, value) in newest_first.take_while(|(version, _)| *version > indexed.last_version) {
             let stored = image.schema(SchemaKey::Id(value.id)).map(|(_, stored)| Arc::as_ptr(stored));
-            match self.by_id.get(&value.id).filter(|(source, _)| stored == Ok(source.as_ptr())) {
-                Some((_, fingerprints)) => indexed.versions.extend(fingerprints.iter().map(|it| (*it, version))),
-                None => drop(unparsed.insert(value.id)),
+            match self.by_id.get(&value.id) {
+                Some((source, fingerprints)) if stored == Ok(source.as_ptr()) => {
+                    indexed.versions.extend(fingerprints.iter().map(|fingerprint| (*fingerprint, version)));
+                }
+                _ => {
+                    unparsed.insert(value.id);
+                }
             }
             last_version = last_version.max(version);
         }
@@ -115,6 +121,7 @@ impl Index {
             return Err(unparsed);
         }
         indexed.last_version = last_version;
+
         let matches = wanted.into_iter().flat_map(|wanted| indexed.versions.range((wanted, 0)..=(wanted, i32::MAX)));
         Ok(matches.map(|(_, version)| *version).collect())
     }

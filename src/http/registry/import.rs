@@ -6,52 +6,64 @@ use serde::Deserialize;
 use serde_json::json;
 use uuid::Uuid;
 
-use super::candidate::Candidate;
+use super::candidate::{Candidate, Checked};
+use super::errors::invalid_field;
 use super::request::Call;
-use super::routes::method_not_allowed;
-use super::writes::Checked;
-use super::{Handled, Registry, ok};
+use super::{Handled, Registry, Version, ok};
 use crate::schema::Spelling;
 use crate::schema::wire::SchemaKey;
 use crate::state::registry::{Change, Registration, RegistryError, SchemaValue};
 
-/// `GET` and `PUT /import/max-id`
-pub(super) async fn max_id(registry: &Registry<'_>, call: &Call) -> Handled {
+/// `GET /import/max-id`
+pub(super) fn get_max_id(registry: &Registry<'_>) -> Handled {
+    ok(&json!({"maxId": registry.image().last_id}))
+}
+
+/// `PUT /import/max-id`
+pub(super) async fn set_max_id(registry: &Registry<'_>, call: &Call) -> Handled {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
     struct Body {
         max_id: i32,
     }
-    match call.method.as_str() {
-        "GET" => {}
-        "PUT" => drop(registry.change(Change::ReserveIds { max_id: call.body::<Body>()?.max_id }).await?),
-        _ => return Err(method_not_allowed()),
-    }
-    ok(&json!({"maxId": registry.image().last_id}))
+    let Body { max_id } = call.body()?;
+    registry.change(Change::ReserveIds { max_id }).await?;
+    get_max_id(registry)
 }
 
 pub(super) fn check(candidate: &Candidate<'_>, id: i32) -> Result<Checked, RegistryError> {
     let Candidate { subject, deleted, .. } = *candidate;
-    let (image, schema) = (candidate.image(), value_to_store(candidate, id)?);
+    let image = candidate.image();
+    let schema = value_to_store(candidate, id)?;
     let requested = candidate.version.filter(|version| *version > 0);
+
     let has_guid = schema.imported_guid.is_none() || schema.parsed_imported_guid() == image.guid(id);
     if image.has_value(id, &schema) && has_guid {
-        let numbers = image.versions_with(subject, id).filter(|number| requested.is_none_or(|it| it == *number));
-        let versions = numbers.filter_map(|number| Some((number, image.exact_version(subject, number)?)));
-        if let Some(version) = versions.filter(|(_, value)| value.deleted == deleted).last() {
+        let accepts = |(number, value): Version| {
+            value.deleted == deleted && requested.is_none_or(|requested| requested == number)
+        };
+        if let Some(version) = candidate.select(image.versions_with(subject, id), &accepts).pop() {
             return Ok(Checked::Existing(version));
         }
     }
-    let (subject, schema) = (Arc::clone(subject), Arc::new(schema));
-    Ok(Checked::New(Registration { subject, schema, id: Some(id), version: requested, deleted, checked_at: image.lsn }))
+
+    Ok(Checked::New(Registration {
+        subject: Arc::clone(subject),
+        schema: Arc::new(schema),
+        id: Some(id),
+        version: requested,
+        deleted,
+        checked_at: image.lsn,
+    }))
 }
 
 fn value_to_store(candidate: &Candidate<'_>, id: i32) -> Result<SchemaValue, RegistryError> {
-    let (image, sent) = (candidate.image(), &candidate.sent);
-    let imported_guid = sent.imported_guid.as_ref().map(|guid| guid.parse::<Uuid>().map(|guid| guid.to_string()));
-    let imported_guid = imported_guid.transpose().map_err(|error| {
-        RegistryError::new(422, format!("Invalid request body: the field 'guid' is invalid: {error}"))
-    })?;
+    let image = candidate.image();
+    let sent = &candidate.sent;
+    let imported_guid = match &sent.imported_guid {
+        Some(text) => Some(Uuid::parse_str(text).map_err(|error| invalid_field("guid", error))?.to_string()),
+        None => None,
+    };
     let schema = match candidate.schema() {
         Ok(schema) => schema,
         // The source may have had other rules. Clients parse the schema themselves, so it is still of use to them.
@@ -63,6 +75,7 @@ fn value_to_store(candidate: &Candidate<'_>, id: i32) -> Result<SchemaValue, Reg
         }
         Err(error) => return Err(error),
     };
+
     // The id may have the same schema in another spelling, for example from an import by an earlier release.
     if let Ok((_, stored)) = image.schema(SchemaKey::Id(id))
         && image.is_in_use(id)
@@ -71,6 +84,7 @@ fn value_to_store(candidate: &Candidate<'_>, id: i32) -> Result<SchemaValue, Reg
     {
         return Ok(SchemaValue { imported_guid, ..(**stored).clone() });
     }
+
     // Clients expect text, unless they ask for a descriptor.
     let value = if candidate.is_normalized || schema.is_compiled() {
         candidate.printed(sent.contract.clone(), candidate.is_normalized)?

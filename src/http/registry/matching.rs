@@ -20,12 +20,16 @@ impl Candidate<'_> {
         let latest = latest(self.image(), self.subject).map(|((version, _), _)| version);
         let required = if self.targets_latest() { latest } else { self.version };
         let accepts = |(version, value): Version| {
-            !value.deleted && self.id.is_none_or(|id| id == value.id) && required.is_none_or(|it| it == version)
+            let has_id = self.id.is_none_or(|id| id == value.id);
+            let has_number = required.is_none_or(|required| required == version);
+            !value.deleted && has_id && has_number
         };
+
         let mut contracts = self.contracts()?;
         // A version from before the config had a contract must not let a serializer bypass its rules.
         let Settings { defaults, overrides, .. } = &self.settings;
-        if defaults.bytes() + overrides.bytes() > 0 && self.image().mode(self.subject) != Mode::Import {
+        let config_has_contract = defaults.bytes() + overrides.bytes() > 0;
+        if config_has_contract && self.image().mode(self.subject) != Mode::Import {
             contracts = contracts.split_off(contracts.len() - 1);
         }
         self.find(contracts, &self.spellings(), &accepts)
@@ -48,7 +52,9 @@ impl Candidate<'_> {
         if self.sent.schema_type == SchemaType::Protobuf {
             spellings.extend([Spelling::Normalized, Spelling::Reprinted]);
         }
-        let selections = [Deleted::Excluded].into_iter().chain((deleted != Deleted::Excluded).then_some(deleted));
+
+        let selections: &[Deleted] =
+            if deleted == Deleted::Excluded { &[Deleted::Excluded] } else { &[Deleted::Excluded, deleted] };
         for selection in selections {
             let accepts = |(_, value): Version| selection.selects(value);
             if let Some(version) = self.find(self.contracts()?, &spellings, &accepts)? {
@@ -56,8 +62,9 @@ impl Candidate<'_> {
             }
             // The schema may have been normalized only when it was registered.
             for contract in self.contracts()? {
-                let normalized = self.printed(contract, true).ok();
-                if let Some(version) = normalized.and_then(|value| self.find_exact(&value, &accepts)) {
+                if let Ok(normalized) = self.printed(contract, true)
+                    && let Some(version) = self.find_exact(&normalized, &accepts)
+                {
                     return Ok(Some(version));
                 }
             }
@@ -68,8 +75,12 @@ impl Candidate<'_> {
     /// The spellings in which a stored schema counts as this one, the strictest first.
     fn spellings(&self) -> Vec<Spelling> {
         let mut spellings = vec![Spelling::Stored];
-        spellings.extend(self.schema().is_ok_and(Schema::is_compiled).then_some(Spelling::Compiled));
-        spellings.extend(self.is_normalized.then_some(Spelling::Normalized));
+        if self.schema().is_ok_and(Schema::is_compiled) {
+            spellings.push(Spelling::Compiled);
+        }
+        if self.is_normalized {
+            spellings.push(Spelling::Normalized);
+        }
         spellings
     }
 
@@ -112,16 +123,24 @@ impl Candidate<'_> {
         self.first_equivalent(&self.sent, spellings, &former)
     }
 
-    fn select(&self, numbers: impl Iterator<Item = i32>, accepts: &dyn Fn(Version) -> bool) -> Vec<Version> {
+    /// The subject's accepted versions among `numbers`, in the same order.
+    pub(super) fn select(&self, numbers: impl Iterator<Item = i32>, accepts: &dyn Fn(Version) -> bool) -> Vec<Version> {
         let versions = numbers.filter_map(|number| Some((number, self.image().exact_version(self.subject, number)?)));
         versions.filter(|version| accepts(*version)).collect()
     }
 
     /// The first of `versions` that is `sent` in the strictest spelling in which any is.
     fn first_equivalent(&self, sent: &SchemaValue, spellings: &[Spelling], versions: &[Version]) -> Found {
-        for spelling in spellings.iter().filter(|_| !versions.is_empty()) {
-            let (identity, mut seen) = (self.schema()?.identity(*spelling), BTreeSet::new());
-            for (version, value) in versions.iter().filter(|(_, value)| seen.insert(value.id)) {
+        if versions.is_empty() {
+            return Ok(None);
+        }
+        for spelling in spellings {
+            let identity = self.schema()?.identity(*spelling);
+            let mut compared_ids = BTreeSet::new();
+            for (version, value) in versions {
+                if !compared_ids.insert(value.id) {
+                    continue;
+                }
                 if self.context.work.is_exhausted() {
                     return Err(RegistryError::too_large(format!(
                         "Subject '{}' has too many similar versions to compare; delete some permanently",
@@ -143,6 +162,7 @@ impl Candidate<'_> {
         if stored.schema_type != sent.schema_type || !has_contract {
             return false;
         }
+
         let has_references = match spelling {
             Spelling::Stored => stored.references == sent.references,
             _ => sorted(&stored.references) == sorted(&sent.references),
@@ -152,6 +172,7 @@ impl Candidate<'_> {
         if !has_references && !may_be_resolved {
             return false;
         }
+
         let Ok(parsed) = self.context.parsed(id) else { return false };
         // Printing is work too, also if the schema was in the cache.
         self.context.work.add_parsing(parsed.bytes);

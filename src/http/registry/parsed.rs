@@ -1,7 +1,9 @@
 //! A bounded cache of parsed schemas, which the registry's checks and the web UI's record browser share.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::limits::{Work, cache_bytes_max, check_parsed_size};
 use crate::schema::wire::SchemaKey;
@@ -34,28 +36,32 @@ impl ParsedSchemas {
     /// Returns a registered schema in parsed form. Blocks while it is parsed, and adds that to `work`.
     pub(crate) fn get(&self, image: &RegistryImage, key: SchemaKey, work: &Work) -> Result<Parsed, SchemaError> {
         let (id, value) = image.schema(key).map_err(|_| SchemaError(format!("schema {key} is not registered")))?;
-        if let Some(entry) = self.cache().by_id.get(&id).filter(|entry| Arc::ptr_eq(&entry.source, value)) {
+        if let Some(entry) = self.0.lock().by_id.get(&id)
+            && Arc::ptr_eq(&entry.source, value)
+        {
             return Ok(entry.parsed.clone());
         }
+
         let dependencies = image.dependencies(&value.references)?;
         let bytes = memory::of_schema(value.schema_type, &value.text, &dependencies);
         check_parsed_size(bytes).map_err(|error| SchemaError(format!("schema {key} is too large: {error}")))?;
         work.add_parsing(bytes);
-        {
-            // Make space first, so that the new schema is not parsed beside a full cache.
-            let mut cache = self.cache();
-            if cache.bytes + bytes > cache_bytes_max() {
-                *cache = Cache::default();
-            }
-        }
-        let parsed = Parsed { schema: Arc::new(Schema::parse(value.schema_type, &value.text, &dependencies)?), bytes };
-        let mut cache = self.cache();
+
+        // Make space first, so that the new schema is not parsed beside a full cache.
+        self.make_space(bytes);
+        let schema = Schema::parse(value.schema_type, &value.text, &dependencies)?;
+        let parsed = Parsed { schema: Arc::new(schema), bytes };
+
+        let mut cache = self.0.lock();
         cache.bytes += bytes;
         cache.by_id.insert(id, Entry { source: Arc::clone(value), parsed: parsed.clone() });
         Ok(parsed)
     }
 
-    fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn make_space(&self, bytes: usize) {
+        let mut cache = self.0.lock();
+        if cache.bytes + bytes > cache_bytes_max() {
+            *cache = Cache::default();
+        }
     }
 }

@@ -7,6 +7,7 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::contract::{Metadata, raw};
+use super::errors::{BAD_REQUEST, SCHEMA_NOT_FOUND};
 use super::limits::{BodyMemory, listed_bytes_max};
 use super::request::Call;
 use super::{Handled, Registry, Version, ok, to_json};
@@ -74,7 +75,7 @@ impl<'a> SchemaView<'a> {
         });
         Ok(Self {
             version: None,
-            schema_type: Some(value.schema_type).filter(|schema_type| *schema_type != SchemaType::Avro),
+            schema_type: if value.schema_type == SchemaType::Avro { None } else { Some(value.schema_type) },
             references: references.collect(),
             metadata: raw(value.contract.metadata.as_ref()),
             rule_set: raw(value.contract.rule_set.as_ref()),
@@ -90,7 +91,7 @@ impl<'a> SchemaView<'a> {
         (version, value): Version,
     ) -> Result<Self, RegistryError> {
         let guid = image.guid(value.id).unwrap_or_default().to_string();
-        let deleted = (call.deleted() != Deleted::Excluded).then_some(value.deleted);
+        let deleted = if call.deleted() == Deleted::Excluded { None } else { Some(value.deleted) };
         let version = Some(VersionView { subject, version, id: value.id, guid, deleted });
         Ok(Self { version, ..Self::of_schema(image, SchemaKey::Id(value.id))? })
     }
@@ -105,32 +106,35 @@ impl<'a> SchemaView<'a> {
         form: Form,
     ) -> Handled {
         let (id, value) = image.schema(key)?;
-        let format = call.parameter("format").map(str::to_ascii_lowercase);
-        let format = format.filter(|format| {
-            matches!(
-                (value.schema_type, format.as_str()),
-                (SchemaType::Avro, "resolved") | (SchemaType::Protobuf, "serialized")
-            )
-        });
+        let requested = call.parameter("format").map(str::to_ascii_lowercase);
+        let format = match (value.schema_type, requested.as_deref()) {
+            (SchemaType::Avro, Some("resolved")) => Some("resolved"),
+            (SchemaType::Protobuf, Some("serialized")) => Some("serialized"),
+            _ => None,
+        };
+
         let mut bytes = value.bytes();
-        if format.as_deref() == Some("resolved") {
+        if format == Some("resolved") {
             let dependencies = image.dependencies(&value.references).map_err(RegistryError::invalid_schema)?;
             bytes += dependencies.iter().map(|dependency| dependency.text.len()).sum::<usize>();
         }
         // Escapes, or base64, can double the size.
         let memory = BodyMemory::reserve(registry.memory(), 2 * bytes).await;
+
         let mut formatted = None;
         if let Some(format) = format {
             let work = registry.offload(move |context| {
-                Ok(context.parsed(id).map_err(RegistryError::invalid_schema)?.schema.formatted(&format))
+                let parsed = context.parsed(id).map_err(RegistryError::invalid_schema)?;
+                Ok(parsed.schema.formatted(format))
             });
             formatted = work.await?;
         }
         let schema = formatted.as_deref().unwrap_or(self.schema);
-        Ok(memory.respond(match form {
+        let body = match form {
             Form::Json => to_json(&SchemaView { schema, ..self })?,
             Form::Text => schema.into(),
-        }))
+        };
+        Ok(memory.respond(body))
     }
 }
 
@@ -138,13 +142,18 @@ impl<'a> SchemaView<'a> {
 pub(super) async fn schema(registry: &Registry<'_>, call: &Call, key: SchemaKey, form: Form) -> Handled {
     call.subject_parameter("subject")?;
     let image = registry.image();
+    let (_, value) = image.schema(key)?;
     // Clients resolve references by subject and version, so they would decode records with the wrong schema.
-    if let Some(Reference { subject, version, .. }) = image.outdated_reference(image.schema(key)?.1) {
+    if let Some(Reference { subject, version, .. }) = image.outdated_reference(value) {
         let reason = format!("it refers to version {version} of '{subject}', which is another schema since a reset");
-        return Err(RegistryError::new(40403, format!("Schema {key} not found: {reason}")));
+        return Err(RegistryError::new(SCHEMA_NOT_FOUND, format!("Schema {key} not found: {reason}")));
     }
-    let max_id = call.flag("fetchMaxId").then_some(image.last_id);
-    SchemaView { max_id, ..SchemaView::of_schema(&image, key)? }.respond(registry, call, &image, key, form).await
+
+    let mut view = SchemaView::of_schema(&image, key)?;
+    if call.flag("fetchMaxId") {
+        view.max_id = Some(image.last_id);
+    }
+    view.respond(registry, call, &image, key, form).await
 }
 
 /// `GET /subjects/SUBJECT/versions/VERSION`
@@ -156,7 +165,9 @@ pub(super) async fn version(
     form: Form,
 ) -> Handled {
     let image = registry.image();
-    let version = match image.inherited_version(subject, selector).filter(|_| call.deleted() != Deleted::Excluded) {
+    let includes_deleted = call.deleted() != Deleted::Excluded;
+    let inherited = if includes_deleted { image.inherited_version(subject, selector) } else { None };
+    let version = match inherited {
         Some((version, id)) => (version, SubjectVersionValue { id, deleted: true }),
         None => image.version(subject, selector, call.deleted())?,
     };
@@ -171,24 +182,30 @@ pub(super) async fn describe_version(
     version: Version,
     form: Form,
 ) -> Handled {
-    let key = SchemaKey::Id(version.1.id);
-    SchemaView::of_version(image, call, subject, version)?.respond(registry, call, image, key, form).await
+    let (_, value) = version;
+    let view = SchemaView::of_version(image, call, subject, version)?;
+    view.respond(registry, call, image, SchemaKey::Id(value.id), form).await
 }
 
 /// `GET /subjects/SUBJECT/metadata`: the newest version whose metadata has all the given properties.
 pub(super) async fn latest_with_metadata(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
-    let (keys, values, deleted) = (call.parameters("key"), call.parameters("value"), call.deleted());
+    let keys = call.parameters("key");
+    let values = call.parameters("value");
+    let deleted = call.deleted();
     if keys.len() != values.len() {
-        return Err(RegistryError::new(400, "Each parameter 'key' needs one parameter 'value'"));
+        return Err(RegistryError::new(BAD_REQUEST, "Each parameter 'key' needs one parameter 'value'"));
     }
+
     let name = Arc::clone(&subject);
     let search = registry.offload(move |context| {
         let image = &context.image;
+        // This fails if the subject has no version.
         image.version(&name, VersionSelector::Latest, deleted)?;
-        for version in image.versions(&name, deleted).rev() {
-            let metadata = Metadata::of(&image.schema(SchemaKey::Id(version.1.id))?.1.contract);
+        for (number, version) in image.versions(&name, deleted).rev() {
+            let (_, stored) = image.schema(SchemaKey::Id(version.id))?;
+            let metadata = Metadata::of(&stored.contract);
             if keys.iter().zip(&values).all(|(key, value)| metadata.property(key) == Some(value)) {
-                return Ok((Arc::clone(image), version));
+                return Ok((Arc::clone(image), (number, version)));
             }
         }
         Err(RegistryError::no_such_schema())
@@ -211,45 +228,52 @@ async fn long_list(
 
 /// `GET /schemas`
 pub(super) async fn schemas(registry: &Registry<'_>, call: &Call) -> Handled {
-    let list = long_list(registry, call, registry.image().bytes, |image, call| {
-        let (deleted, count) = (call.deleted(), if call.flag("latestOnly") { 1 } else { usize::MAX });
-        let versions = image.subjects(call.subject_parameter("subjectPrefix")?, deleted).flat_map(|subject| {
-            let newest: Vec<_> = image.versions(subject, deleted).rev().take(count).collect();
-            newest.into_iter().rev().map(move |version| (subject, version))
-        });
-        let (mut views, mut bytes, bytes_max) = (Vec::new(), 0, listed_bytes_max());
-        for (subject, version) in call.page(versions)? {
-            bytes += subject.len() + image.schema(SchemaKey::Id(version.1.id))?.1.bytes();
-            if bytes > bytes_max {
-                let message = format!("The list exceeds {bytes_max} bytes; page through it with offset and limit");
-                return Err(RegistryError::too_large(message));
-            }
-            views.push(SchemaView::of_version(image, call, subject, version)?);
-        }
-        to_json(&views)
+    long_list(registry, call, registry.image().bytes, list_schemas).await
+}
+
+fn list_schemas(image: &RegistryImage, call: &Call) -> Result<Vec<u8>, RegistryError> {
+    let deleted = call.deleted();
+    let versions_per_subject = if call.flag("latestOnly") { 1 } else { usize::MAX };
+    let versions = image.subjects(call.subject_parameter("subjectPrefix")?, deleted).flat_map(|subject| {
+        let newest: Vec<_> = image.versions(subject, deleted).rev().take(versions_per_subject).collect();
+        newest.into_iter().rev().map(move |version| (subject, version))
     });
-    list.await
+
+    let bytes_max = listed_bytes_max();
+    let mut bytes = 0;
+    let mut views = Vec::new();
+    for (subject, (number, value)) in call.page(versions)? {
+        let (_, stored) = image.schema(SchemaKey::Id(value.id))?;
+        bytes += subject.len() + stored.bytes();
+        if bytes > bytes_max {
+            let message = format!("The list exceeds {bytes_max} bytes; page through it with offset and limit");
+            return Err(RegistryError::too_large(message));
+        }
+        views.push(SchemaView::of_version(image, call, subject, (number, value))?);
+    }
+    to_json(&views)
 }
 
 /// `GET /subjects`
 pub(super) async fn subjects(registry: &Registry<'_>, call: &Call) -> Handled {
     let [count, ..] = registry.image().counts();
-    let list = long_list(registry, call, count * SUBJECT_BYTES, |image, call| {
-        let subjects = image.subjects(call.subject_parameter("subjectPrefix")?, call.deleted());
-        to_json(&call.page(subjects)?.collect::<Vec<_>>())
-    });
-    list.await
+    long_list(registry, call, count * SUBJECT_BYTES, list_subjects).await
+}
+
+fn list_subjects(image: &RegistryImage, call: &Call) -> Result<Vec<u8>, RegistryError> {
+    let subjects = image.subjects(call.subject_parameter("subjectPrefix")?, call.deleted());
+    to_json(&call.page(subjects)?.collect::<Vec<_>>())
 }
 
 /// `GET /subjects/SUBJECT/versions`
 pub(super) fn versions(image: &RegistryImage, call: &Call, subject: &str) -> Handled {
     let deleted = call.deleted();
-    image.version(
-        subject,
-        VersionSelector::Latest,
-        if deleted == Deleted::Only { Deleted::Included } else { deleted },
-    )?;
-    ok(&call.page(image.versions(subject, deleted))?.map(|(version, _)| version).collect::<Vec<_>>())
+    // This fails if the subject has no version. A subject that merely has no deleted version is found.
+    let required = if deleted == Deleted::Only { Deleted::Included } else { deleted };
+    image.version(subject, VersionSelector::Latest, required)?;
+
+    let numbers = image.versions(subject, deleted).map(|(number, _)| number);
+    ok(&call.page(numbers)?.collect::<Vec<_>>())
 }
 
 /// `GET /subjects/SUBJECT/versions/VERSION/referencedby`
@@ -271,6 +295,12 @@ pub(super) fn subjects_of_schema(image: &RegistryImage, call: &Call, key: Schema
         image.usages(existing_id(image, key)?, call.deleted()).map(|(subject, _)| subject).collect();
     subjects.dedup();
     ok(&call.page(subjects.into_iter())?.collect::<Vec<_>>())
+}
+
+/// `GET /schemas/guids/GUID/ids`
+pub(super) fn ids_of_schema(image: &RegistryImage, key: SchemaKey) -> Handled {
+    let (id, _) = image.schema(key)?;
+    ok(&json!([{"context": ".", "id": id}]))
 }
 
 fn existing_id(image: &RegistryImage, key: SchemaKey) -> Result<i32, RegistryError> {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use hyper::body::{Body, Incoming};
-use hyper::header::CONTENT_TYPE;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
 use hyper::{Method, Request};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -12,6 +12,7 @@ use serde_json::Value;
 use super::super::body::{BodyError, read_body};
 use super::super::query::parameter_map;
 use super::super::responses::percent_decode;
+use super::errors::{BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION, UNSUPPORTED_MEDIA_TYPE};
 use super::limits::{BodyMemory, check_parsed_size};
 use crate::memory::Pool;
 use crate::schema::{SCHEMA_BYTES_MAX, memory};
@@ -43,25 +44,24 @@ impl Call {
     pub(super) async fn receive(request: Request<Incoming>, pool: &Pool) -> Result<Self, RegistryError> {
         let (head, body) = request.into_parts();
         let segments = head.uri.path().trim_matches('/').split_terminator('/').map(percent_decode);
-        let invalid_url = |_| RegistryError::new(400, "The URL contains invalid UTF-8");
+        let invalid_url = |_| RegistryError::new(BAD_REQUEST, "The URL contains invalid UTF-8");
         let segments = segments.collect::<Result<_, _>>().map_err(invalid_url)?;
         let raw_query = head.uri.query().unwrap_or_default().to_owned();
         let query = parameter_map(&raw_query).map_err(invalid_url)?;
+
         let length = body.size_hint().upper().and_then(|length| usize::try_from(length).ok());
         // A body is received in pieces, which are then joined.
         let memory = BodyMemory::reserve(pool, 2 * length.unwrap_or(usize::MAX).min(BODY_BYTES_MAX)).await;
         let body = read_body(body, BODY_BYTES_MAX).await.map_err(|error| match error {
             BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
-            BodyError::Incomplete(_) => RegistryError::new(400, error.to_string()),
+            BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
         })?;
-        let content_type = head.headers.get(CONTENT_TYPE).filter(|_| !body.is_empty());
-        if let Some(content_type) = content_type.map(|value| String::from_utf8_lossy(value.as_bytes()))
-            && !["json", "octet-stream"].iter().any(|accepted| content_type.to_ascii_lowercase().contains(accepted))
+        if !body.is_empty()
+            && let Some(content_type) = head.headers.get(CONTENT_TYPE)
         {
-            let message =
-                format!("HTTP 415 Unsupported Media Type {content_type}; send Content-Type: {}", super::CONTENT_TYPE);
-            return Err(RegistryError::new(415, message));
+            check_content_type(content_type)?;
         }
+
         let method = if head.method == Method::HEAD { Method::GET } else { head.method };
         Ok(Self { method, segments, query, raw_query, body: memory.attach(body.into()) })
     }
@@ -73,7 +73,9 @@ impl Call {
 
     /// All values of a query parameter, in order.
     pub(super) fn parameters(&self, name: &str) -> Vec<String> {
-        self.raw_query.split('&').filter_map(|pair| parameter_map(pair).ok()?.remove(name)).collect()
+        // `receive` has checked that the query is valid UTF-8, so nothing is replaced.
+        let pairs = form_urlencoded::parse(self.raw_query.as_bytes());
+        pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()).collect()
     }
 
     /// A query parameter, unless it is absent or empty.
@@ -86,10 +88,12 @@ impl Call {
     }
 
     pub(super) fn deleted(&self) -> Deleted {
-        match (self.flag("deletedOnly"), self.flag("deleted")) {
-            (true, _) => Deleted::Only,
-            (false, true) => Deleted::Included,
-            (false, false) => Deleted::Excluded,
+        if self.flag("deletedOnly") {
+            Deleted::Only
+        } else if self.flag("deleted") {
+            Deleted::Included
+        } else {
+            Deleted::Excluded
         }
     }
 
@@ -108,32 +112,50 @@ impl Call {
         &self,
         items: I,
     ) -> Result<impl Iterator<Item = T> + use<T, I>, RegistryError> {
-        let number = |name| {
-            let invalid = |text| RegistryError::new(400, format!("Invalid {name} '{text}': expected an integer"));
-            let number = self.parameter(name).map(|text| text.parse::<i64>().map_err(|_| invalid(text))).transpose()?;
-            Ok::<_, RegistryError>(number.and_then(|number| usize::try_from(number).ok()))
+        let offset = self.count_parameter("offset")?.unwrap_or(0);
+        let limit = match self.count_parameter("limit")? {
+            None | Some(0) => usize::MAX,
+            Some(limit) => limit,
         };
-        Ok(items
-            .skip(number("offset")?.unwrap_or(0))
-            .take(number("limit")?.filter(|limit| *limit > 0).unwrap_or(usize::MAX)))
+        Ok(items.skip(offset).take(limit))
+    }
+
+    /// A numeric query parameter, unless it is absent or negative.
+    fn count_parameter(&self, name: &str) -> Result<Option<usize>, RegistryError> {
+        let Some(text) = self.parameter(name) else { return Ok(None) };
+        let Ok(number) = text.parse::<i64>() else {
+            return Err(RegistryError::new(BAD_REQUEST, format!("Invalid {name} '{text}': expected an integer")));
+        };
+        Ok(usize::try_from(number).ok())
     }
 
     pub(super) fn body<T: DeserializeOwned>(&self) -> Result<T, RegistryError> {
         let body = self.body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&self.body);
         if body.trim_ascii().is_empty() {
-            return Err(RegistryError::new(422, "The request body is empty; send a JSON object"));
+            return Err(RegistryError::new(INVALID_BODY, "The request body is empty; send a JSON object"));
         }
         check_parsed_size(memory::of_json_values(body))
             .map_err(|error| RegistryError::too_large(format!("The request is too large: {error}")))?;
         serde_json::from_slice(body).map_err(|error| {
-            RegistryError::new(if error.is_data() { 422 } else { 400 }, format!("Invalid request body: {error}"))
+            let code = if error.is_data() { INVALID_BODY } else { BAD_REQUEST };
+            RegistryError::new(code, format!("Invalid request body: {error}"))
         })
     }
 }
 
+fn check_content_type(header: &HeaderValue) -> Result<(), RegistryError> {
+    let content_type = String::from_utf8_lossy(header.as_bytes());
+    let lowercase = content_type.to_ascii_lowercase();
+    if lowercase.contains("json") || lowercase.contains("octet-stream") {
+        return Ok(());
+    }
+    let message = format!("HTTP 415 Unsupported Media Type {content_type}; send Content-Type: {}", super::CONTENT_TYPE);
+    Err(RegistryError::new(UNSUPPORTED_MEDIA_TYPE, message))
+}
+
 fn invalid_subject(subject: &str, reason: &str) -> RegistryError {
     let start: String = subject.chars().take(100).collect();
-    RegistryError::new(42208, format!("The specified subject '{start}' is not a valid subject: {reason}"))
+    RegistryError::new(INVALID_SUBJECT, format!("The specified subject '{start}' is not a valid subject: {reason}"))
 }
 
 fn without_context(subject: &str) -> Result<&str, RegistryError> {
@@ -154,7 +176,11 @@ pub(super) fn parse_scope(subject: &str) -> Result<Subject, RegistryError> {
 }
 
 pub(super) fn parse_subject(subject: &str) -> Result<Subject, RegistryError> {
-    Some(parse_scope(subject)?).filter(|name| !name.is_empty()).ok_or_else(|| invalid_subject(subject, "it is empty"))
+    let name = parse_scope(subject)?;
+    if name.is_empty() {
+        return Err(invalid_subject(subject, "it is empty"));
+    }
+    Ok(name)
 }
 
 pub(super) fn parse_version(text: &str) -> Result<VersionSelector, RegistryError> {
@@ -163,7 +189,7 @@ pub(super) fn parse_version(text: &str) -> Result<VersionSelector, RegistryError
         Ok(-1) => Ok(VersionSelector::Latest),
         _ if text.eq_ignore_ascii_case("latest") => Ok(VersionSelector::Latest),
         _ => Err(RegistryError::new(
-            42202,
+            INVALID_VERSION,
             format!(
                 "The specified version '{text}' is not a valid version id. Allowed values are between [1, 2^31-1] and \
                  the string \"latest\""
@@ -176,15 +202,11 @@ pub(super) fn parse_version(text: &str) -> Result<VersionSelector, RegistryError
 pub(super) fn reject_unsupported<'a>(
     mut fields: impl Iterator<Item = (&'a String, &'a Value)>,
 ) -> Result<(), RegistryError> {
-    match fields.find(|(_, value)| !is_empty(value)) {
-        Some((name, _)) => Err(RegistryError::new(
-            422,
-            format!(
-                "The field '{name}' is not supported. Check its spelling; this registry has no schema tags or encryption keys"
-            ),
-        )),
-        None => Ok(()),
-    }
+    let Some((name, _)) = fields.find(|(_, value)| !is_empty(value)) else { return Ok(()) };
+    let message = format!(
+        "The field '{name}' is not supported. Check its spelling; this registry has no schema tags or encryption keys"
+    );
+    Err(RegistryError::new(INVALID_BODY, message))
 }
 
 pub(super) fn is_empty(value: &Value) -> bool {

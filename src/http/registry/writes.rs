@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use serde_json::json;
+use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::candidate::Candidate;
+use super::candidate::{Candidate, Checked};
 use super::contract::{Metadata, with_version};
+use super::errors::INCOMPATIBLE_SCHEMA;
 use super::reads::{Form, describe_version};
 use super::request::Call;
 use super::{Handled, Registry, Version, import, ok};
@@ -15,50 +17,98 @@ use crate::state::registry::{
     VersionSelector,
 };
 
-/// What a registration turned out to be.
-pub(super) enum Checked {
+/// A version, and an image that has it.
+type StoredVersion = (Arc<RegistryImage>, Version);
+
+/// The result of a registration's first pass, which never waits for the writer lock.
+enum FirstPass {
     Existing(Version),
-    New(Registration),
+    /// The schema is new and the lock was free, so the checks have run.
+    Checked(Result<Checked, RegistryError>, OwnedMutexGuard<()>),
+    /// The schema is new, and another change holds the lock. The schema is parsed again once the lock is free, because
+    /// only a request that occupies a worker may hold the memory of a parsed schema.
+    WriterBusy,
 }
 
 /// `POST /subjects/SUBJECT/versions`
 pub(super) async fn register(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
-    // Serializers register their schemas at every startup. They need not wait for the checks of new schemas.
-    let mut existing = None;
-    if registry.image().mode(&subject) != Mode::Import {
-        let (image, version) = with_candidate(registry, &call, &subject, |candidate| candidate.existing()).await?;
-        existing = version.map(|version| (image, version));
-    }
-    let (image, version) = match existing {
-        Some(existing) => existing,
-        None => add_version(registry, &call, &subject).await?,
+    let (image, version) = match register_without_waiting(registry, &call, &subject).await? {
+        Some(stored) => stored,
+        None => register_in_turn(registry, &call, &subject).await?,
     };
     call.release_body();
     describe_version(registry, &call, &image, &subject, version, Form::Json).await
 }
 
-/// Returns the version, and an image that has it.
-async fn add_version(
+/// Serializers register their schemas at every startup. They need not wait for the checks of new schemas. Returns `None`
+/// if the registration must wait for the writer lock.
+async fn register_without_waiting(
     registry: &Registry<'_>,
     call: &Call,
     subject: &Subject,
-) -> Result<(Arc<RegistryImage>, Version), RegistryError> {
+) -> Result<Option<StoredVersion>, RegistryError> {
+    if registry.image().mode(subject) == Mode::Import {
+        return Ok(None);
+    }
+    let writer = Arc::clone(&registry.api.writer);
+    let (image, pass) = with_candidate(registry, call, subject, |candidate| first_pass(&candidate, writer)).await?;
+    match pass {
+        FirstPass::Existing(version) => Ok(Some((image, version))),
+        // The image is older than the lock, so the checks count only if nothing has changed in between.
+        FirstPass::Checked(checked, _writer) if registry.image().lsn == image.lsn => {
+            store(registry, image, checked?).await
+        }
+        FirstPass::Checked(..) | FirstPass::WriterBusy => Ok(None),
+    }
+}
+
+fn first_pass(candidate: &Candidate<'_>, writer: Arc<Mutex<()>>) -> Result<FirstPass, RegistryError> {
+    if let Some(version) = candidate.existing()? {
+        return Ok(FirstPass::Existing(version));
+    }
+    let Ok(writer) = writer.try_lock_owned() else { return Ok(FirstPass::WriterBusy) };
+    // The search may have indexed the subject. The verdict must not depend on that work.
+    candidate.context.work.reset();
+    Ok(FirstPass::Checked(check_registration(candidate), writer))
+}
+
+/// Waits for the writer lock, and then checks and stores the schema.
+async fn register_in_turn(
+    registry: &Registry<'_>,
+    call: &Call,
+    subject: &Subject,
+) -> Result<StoredVersion, RegistryError> {
     let _writer = registry.api.writer.lock().await;
     loop {
-        let registration =
-            match with_candidate(registry, call, subject, |candidate| check_registration(&candidate)).await? {
-                (image, Checked::Existing(version)) => return Ok((image, version)),
-                (_, Checked::New(registration)) => registration,
-            };
-        let deleted = registration.deleted;
-        match registry.submit(Change::Register(registration)).await? {
-            Outcome::Registered { id, version } => {
-                return Ok((registry.image(), (version, SubjectVersionValue { id, deleted })));
-            }
-            // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
-            Outcome::Stale => {}
-            _ => return Err(Unavailable::Panicked.into()),
+        let check = with_candidate(registry, call, subject, |candidate| check_registration(&candidate));
+        let (image, checked) = check.await?;
+        if let Some(stored) = store(registry, image, checked).await? {
+            return Ok(stored);
         }
+    }
+}
+
+/// Stores a version that was checked against `image`. Returns `None` if the checks are stale. The caller must hold the
+/// writer lock.
+async fn store(
+    registry: &Registry<'_>,
+    image: Arc<RegistryImage>,
+    checked: Checked,
+) -> Result<Option<StoredVersion>, RegistryError> {
+    let registration = match checked {
+        Checked::Existing(version) => return Ok(Some((image, version))),
+        Checked::New(registration) => registration,
+    };
+    drop(image);
+
+    let deleted = registration.deleted;
+    match registry.submit(Change::Register(registration)).await? {
+        Outcome::Registered { id, version } => {
+            Ok(Some((registry.image(), (version, SubjectVersionValue { id, deleted }))))
+        }
+        // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
+        Outcome::Stale => Ok(None),
+        _ => Err(Unavailable::Panicked.into()),
     }
 }
 
@@ -69,35 +119,42 @@ async fn with_candidate<T: Send + 'static>(
     subject: &Subject,
     work: impl FnOnce(Candidate<'_>) -> Result<T, RegistryError> + Send + 'static,
 ) -> Result<(Arc<RegistryImage>, T), RegistryError> {
-    let (call, subject) = (call.clone(), Arc::clone(subject));
-    let work = registry
-        .offload(move |context| Ok((Arc::clone(&context.image), work(Candidate::parse(context, &subject, &call)?)?)));
+    let call = call.clone();
+    let subject = Arc::clone(subject);
+    let work = registry.offload(move |context| {
+        let candidate = Candidate::parse(context, &subject, &call)?;
+        Ok((Arc::clone(&context.image), work(candidate)?))
+    });
     work.await
 }
 
 fn check_registration(candidate: &Candidate<'_>) -> Result<Checked, RegistryError> {
-    let (image, subject) = (candidate.image(), candidate.subject);
+    let image = candidate.image();
+    let subject = candidate.subject;
     let is_importing = image.mode(subject) == Mode::Import;
-    if let Some(id) = candidate.id.filter(|_| is_importing) {
+    if is_importing && let Some(id) = candidate.id {
         return import::check(candidate, id);
     }
     if let Some(version) = candidate.existing()? {
         return Ok(Checked::Existing(version));
     }
+
     image.check_writable(subject)?;
     let mut contract = candidate.inherited_contract()?;
     if !is_importing {
         candidate.validate(&contract)?;
         let reasons = candidate.incompatibilities(&contract)?;
         if !reasons.is_empty() {
-            let (level, reasons) = (json!(candidate.level()), reasons.join("; "));
+            let level = json!(candidate.level());
+            let reasons = reasons.join("; ");
             let message = format!(
                 "Schema being registered is incompatible with an earlier schema for subject \"{subject}\", whose \
                  compatibility level is {level}: {reasons}"
             );
-            return Err(RegistryError::new(409, message));
+            return Err(RegistryError::new(INCOMPATIBLE_SCHEMA, message));
         }
     }
+
     if candidate.version.is_some() || Metadata::of(&contract).has_version() {
         let last = image.versions(subject, Deleted::Included).next_back().map_or(0, |(version, _)| version);
         contract = with_version(&contract, last.saturating_add(1));
@@ -114,15 +171,18 @@ fn check_registration(candidate: &Candidate<'_>) -> Result<Checked, RegistryErro
 
 /// `POST /subjects/SUBJECT`
 pub(super) async fn look_up(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
-    let (image, deleted) = (registry.image(), call.deleted());
+    let image = registry.image();
+    let deleted = call.deleted();
     let latest = image.version(&subject, VersionSelector::Latest, deleted);
-    if let Err(error) = &latest
-        && (deleted == Deleted::Excluded || image.former_versions(&subject).next().is_none())
-    {
-        return Err(error.clone());
+    let includes_former = deleted != Deleted::Excluded && image.former_versions(&subject).next().is_some();
+    if !includes_former && let Err(error) = latest {
+        return Err(error);
     }
+
     let (image, found) = with_candidate(registry, &call, &subject, move |candidate| candidate.look_up(deleted)).await?;
-    let version = found.ok_or_else(|| latest.err().unwrap_or_else(RegistryError::no_such_schema))?;
+    let Some(version) = found else {
+        return Err(latest.err().unwrap_or_else(RegistryError::no_such_schema));
+    };
     call.release_body();
     describe_version(registry, &call, &image, &subject, version, Form::Json).await
 }
@@ -131,21 +191,27 @@ pub(super) async fn look_up(registry: &Registry<'_>, mut call: Call, subject: Su
 pub(super) async fn test_compatibility(
     registry: &Registry<'_>,
     call: &Call,
-    subject: Subject,
     selector: Option<VersionSelector>,
+    subject: Subject,
 ) -> Handled {
-    let version = selector.map(|selector| (selector, registry.image().version(&subject, selector, Deleted::Excluded)));
-    if let Some((number @ VersionSelector::Number(_), Err(_))) = version {
+    let version = selector.and_then(|selector| registry.image().version(&subject, selector, Deleted::Excluded).ok());
+    if version.is_none()
+        && let Some(number @ VersionSelector::Number(_)) = selector
+    {
         return Err(RegistryError::version_not_found(number));
     }
+
     let check = with_candidate(registry, call, &subject, move |candidate| {
         let contract = candidate.inherited_contract()?;
         candidate.validate(&contract)?;
-        match version {
-            Some((_, Ok(version))) => candidate.incompatibilities_with(&contract, version),
-            None if candidate.existing()?.is_none() => candidate.incompatibilities(&contract),
-            _ => Ok(Vec::new()),
+        if let Some(version) = version {
+            return candidate.incompatibilities_with(&contract, version);
         }
+        // A subject without a latest version accepts any schema, and a subject accepts a schema that it already has.
+        if selector.is_some() || candidate.existing()?.is_some() {
+            return Ok(Vec::new());
+        }
+        candidate.incompatibilities(&contract)
     });
     let (_, messages) = check.await?;
     if call.flag("verbose") {

@@ -13,8 +13,9 @@ use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::panic::catch_unwind;
 use std::path::PathBuf;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
 
 use super::give_up::{lost_offsets, may_change};
 use super::*;
@@ -53,12 +54,13 @@ fn random_file(files: &Files, rng: &mut Rng) -> PathBuf {
         return non_empty[below(rng, non_empty.len())].0.clone();
     }
     let mut position = below(rng, non_empty.iter().map(|(_, bytes)| bytes.len()).sum());
-    let by_size = non_empty.iter().find(|(_, bytes)| {
-        let is_here = position < bytes.len();
-        position = position.saturating_sub(bytes.len());
-        is_here
-    });
-    by_size.unwrap().0.clone()
+    for (path, bytes) in non_empty {
+        if position < bytes.len() {
+            return path.clone();
+        }
+        position -= bytes.len();
+    }
+    unreachable!("the position is less than the total size")
 }
 
 /// Flips a bit in the name of a file or of one of its parent directories.
@@ -122,7 +124,8 @@ fn count_failed_queries(actual: &Observations, expected: &Observations, dir: &Pa
 
 /// Verifies, starts and repairs a corrupted directory as an operator would.
 fn verify_and_recover(dir: &Path, expected: &Observations, corrupted: &Path) -> Result<Outcome, String> {
-    let (is_store, is_log) = (corrupted.starts_with("state"), corrupted.starts_with("logs"));
+    let is_store = corrupted.starts_with("state");
+    let is_log = corrupted.starts_with("logs");
     let mut output = Vec::new();
     let verify_result = verify(dir, &mut output).map_err(|error| error.to_string());
     let printed = String::from_utf8(output).unwrap() + verify_result.as_ref().err().map_or("", String::as_str);
@@ -211,7 +214,8 @@ fn run_case(seed: u64, baselines: &[Baseline]) -> (PathBuf, String, Result<Outco
 #[test]
 fn corruption_is_detected_and_never_served() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
-    let (first_seed, count) = (number("SEED"), number("STREAMKEEPER_DAMAGES"));
+    let first_seed = number("SEED");
+    let count = number("STREAMKEEPER_DAMAGES");
     let count = count.unwrap_or(if first_seed.is_some() { 1 } else { 100 });
     let seeds = first_seed.unwrap_or(0)..first_seed.unwrap_or(0) + count;
     let baselines = [(ShutdownMode::Stop, "0"), (ShutdownMode::Crash, "1")].map(|(shutdown_mode, dump_interval_ms)| {
@@ -220,7 +224,8 @@ fn corruption_is_detected_and_never_served() {
         (files, observe(dir.path()).unwrap())
     });
     let next = AtomicU64::new(seeds.start);
-    let (counts, failures) = (Mutex::new(BTreeMap::new()), Mutex::new(Vec::new()));
+    let counts = Mutex::new(BTreeMap::new());
+    let failures = Mutex::new(Vec::new());
     let work = || {
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -230,10 +235,10 @@ fn corruption_is_detected_and_never_served() {
             let (path, description, outcome) = run_case(seed, &baselines);
             let kind = path.components().next().unwrap().as_os_str().to_string_lossy().into_owned();
             match outcome {
-                Ok(outcome) => *counts.lock().unwrap().entry((kind, outcome)).or_insert(0) += 1,
+                Ok(outcome) => *counts.lock().entry((kind, outcome)).or_insert(0) += 1,
                 Err(failure) => {
                     println!("SEED={seed}, {}, {description}: {failure}", path.display());
-                    failures.lock().unwrap().push(seed);
+                    failures.lock().push(seed);
                 }
             }
         }
@@ -243,7 +248,7 @@ fn corruption_is_detected_and_never_served() {
             scope.spawn(work);
         }
     });
-    println!("{:#?}", counts.into_inner().unwrap());
-    let failed_seeds = failures.into_inner().unwrap();
+    println!("{:#?}", counts.into_inner());
+    let failed_seeds = failures.into_inner();
     assert!(failed_seeds.is_empty(), "{} failures, with seeds {failed_seeds:?}", failed_seeds.len());
 }

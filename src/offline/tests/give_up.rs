@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use super::*;
-use crate::protocol::batch::BatchHeader;
+use crate::protocol::batch;
 
 /// The log's segments, oldest first.
 fn segments(dir: &Path, topic: &str) -> Vec<PathBuf> {
@@ -84,10 +84,10 @@ fn lost_abort_markers_are_recreated() {
     let mut marker_offsets = Vec::new();
     for segment in segments(dir.path(), "ledger") {
         let bytes = fs::read(segment).unwrap();
-        let mut rest = &bytes[..];
-        while let Ok(header) = BatchHeader::parse(rest) {
-            marker_offsets.extend(header.attributes.is_control().then_some(header.base_offset.0));
-            rest = &rest[header.total_len()..];
+        for (header, _) in batch::split(&bytes).map_while(Result::ok) {
+            if header.attributes.is_control() {
+                marker_offsets.push(header.base_offset.0);
+            }
         }
     }
     assert_eq!(marker_offsets, expected);

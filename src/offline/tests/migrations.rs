@@ -32,7 +32,8 @@ fn create_from_fixture(dir: &Path, text: &str) {
             "file" => file.resize(rest.parse().unwrap(), 0),
             "bytes" => {
                 let (position, rest) = rest.split_once(' ').unwrap();
-                let (position, rest) = (position.parse::<usize>().unwrap(), bytes(rest));
+                let position = position.parse::<usize>().unwrap();
+                let rest = bytes(rest);
                 file[position..position + rest.len()].copy_from_slice(&rest);
             }
             _ => panic!("{line}"),
@@ -108,7 +109,8 @@ fn open_with_snapshots(files: &Files) -> (tempfile::TempDir, Vec<Files>) {
     let dir = temp_dir();
     power_loss::write(dir.path(), files);
     let snapshots = Rc::new(RefCell::new(Vec::new()));
-    let (path, recorded) = (dir.path().to_owned(), Rc::clone(&snapshots));
+    let path = dir.path().to_owned();
+    let recorded = Rc::clone(&snapshots);
     migrate::on_write(move || recorded.borrow_mut().push(power_loss::read(&path)));
     drop(open(dir.path()).unwrap());
     migrate::on_write(|| ());

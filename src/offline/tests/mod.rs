@@ -42,7 +42,8 @@ fn restored_dump_serves_the_same_responses() {
         assert!(files(dir.path()) == before, "dump does not modify the directory");
 
         let parent = temp_dir();
-        let (file, copy) = (parent.path().join("all.dump"), parent.path().join("copy"));
+        let file = parent.path().join("all.dump");
+        let copy = parent.path().join("copy");
         fs::write(&file, &text).unwrap();
         let trailer = restore(&file, &copy, Config::default()).unwrap();
         assert!(trailer.records > 40 && trailer.batches > 200, "{trailer:?}");
@@ -59,7 +60,8 @@ fn restored_dump_serves_the_same_responses() {
 fn interrupted_restore_does_not_leave_a_data_directory() {
     let dir = fill(&[], ShutdownMode::Stop);
     let parent = temp_dir();
-    let (file, copy) = (parent.path().join("all.dump"), parent.path().join("copy"));
+    let file = parent.path().join("all.dump");
+    let copy = parent.path().join("copy");
     fs::write(&file, dump_text(dir.path(), true)).unwrap();
     restore(&file, &copy, Config::default()).unwrap();
     // `FORMAT` is written last.
@@ -151,7 +153,8 @@ fn inspect_lists_records_by_group_with_kafka_names() {
 #[test]
 fn compacted_directory_is_smaller_and_serves_the_same_responses() {
     let dir = fill(&[], ShutdownMode::Crash);
-    let (before, bytes) = (observe(dir.path()).unwrap(), bytes_under(dir.path()).unwrap());
+    let before = observe(dir.path()).unwrap();
+    let bytes = bytes_under(dir.path()).unwrap();
     let output = compact(dir.path()).unwrap();
     assert!(output.starts_with("KV store:") && output.contains("\njournal: "), "{output}");
     assert!(bytes_under(dir.path()).unwrap() < bytes, "{output}");

@@ -3,17 +3,17 @@
 mod text;
 mod usage;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, Read, Write};
 use std::process::ExitCode;
 
-use self::usage::{Acls, Action};
+use self::usage::Action;
 use super::ToolError;
-use super::admin_command::{prints_table, reject_if, runner};
-use super::command::{self, no_positional};
+use super::admin_command::prints_table;
+use super::command::{self, Invocation, Runner, no_positional};
 use super::options::Options;
-use super::specs::admin as specs;
-use super::topics::Style;
+use super::rules::reject_if;
+use super::style::Style;
 use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
 use crate::stdout;
 use crate::types::access::{CLUSTER_NAME, WILDCARD};
@@ -21,19 +21,24 @@ use crate::types::printable::printable;
 
 type Session = command::Session<Style>;
 
+/// ACL entries by resource pattern.
+type Acls = BTreeMap<ResourcePattern, BTreeSet<AclEntry>>;
+
 /// The maximum length of a reply to the confirmation prompt.
 const REPLY_BYTES_MAX: u64 = 4096;
 
-/// Runs the command with the given arguments.
-pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let style = invocation.style;
     let runner = match style {
-        Style::Kafka => runner("kafka-acls", &specs::KAFKA_ACLS, only_cluster_name),
-        Style::Native => runner("streamkeeper-acls", &specs::ACLS, short_form),
+        Style::Kafka => Runner::new(invocation, "kafka-acls", only_cluster_name),
+        Style::Native => Runner::new(invocation, "streamkeeper-acls", short_form),
     };
-    runner.run(arguments, |options, mut output| {
-        let (mut output, result) = match usage::check(style, &options, &mut output) {
+    // Kafka's tool looks for the address before it checks the rules, and has its own prefix for a failure to do so.
+    runner.run_without_rules(|options, mut output| {
+        let (mut output, result) = match usage::check(invocation, &options, &mut output) {
             Ok(action) => runner.with_admin(style, options, output, async |session| execute(session, &action).await)?,
-            Err(ToolError::Failed(error)) => (output, Err(error)),
+            Err(ToolError::Failed(failure)) => (output, Err(failure.text(style))),
             Err(usage) => return Err(usage),
         };
         match (result, style) {
@@ -56,7 +61,7 @@ fn only_cluster_name(options: &mut Options) -> Result<(), ToolError> {
 
 /// Interprets `list [PRINCIPAL…]`, `allow PRINCIPAL…`, `deny PRINCIPAL…`, `add` and `remove`. The default is `list`.
 fn short_form(options: &mut Options) -> Result<(), ToolError> {
-    if usage::ACTIONS.iter().any(|action| options.has(action)) {
+    if options.has_any(&["list", "add", "remove"]) {
         return only_cluster_name(options);
     }
     let word = if options.positional.is_empty() { "list".to_owned() } else { options.positional.remove(0) };
@@ -103,10 +108,14 @@ async fn list(
     principals: &BTreeSet<String>,
 ) -> Result<(), ToolError> {
     let mut found = Vec::new();
-    for resource in resources.iter().map(Some).chain(resources.is_empty().then_some(None)) {
-        found.extend(session.admin.describe_acls(resource).await?);
+    if resources.is_empty() {
+        found.extend(session.admin.describe_acls(None).await?);
+    }
+    for resource in resources {
+        found.extend(session.admin.describe_acls(Some(resource)).await?);
     }
     found.retain(|(_, entry)| principals.is_empty() || principals.contains(&entry.principal));
+
     if prints_table(session) {
         session.output.table(&text::table(&by_resource(found)));
         return Ok(());
@@ -126,13 +135,13 @@ async fn add(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
             session.admin.create_acls(resource, &entries.iter().collect::<Vec<_>>()).await?;
             continue;
         }
-        let existing =
-            by_resource(session.admin.describe_acls(Some(resource)).await?).remove(resource).unwrap_or_default();
+
+        let described = session.admin.describe_acls(Some(resource)).await?;
+        let existing = by_resource(described).remove(resource).unwrap_or_default();
         let pattern = text::pattern(resource);
         for entry in entries.intersection(&existing) {
-            session
-                .output
-                .notice(format_args!("Acl (pattern={pattern}, entry={}) already exists.", text::entry(entry)));
+            let entry = text::entry(entry);
+            session.output.notice(format_args!("Acl (pattern={pattern}, entry={entry}) already exists."));
         }
         let new: Vec<&AclEntry> = entries.difference(&existing).collect();
         if !new.is_empty() {
@@ -151,14 +160,22 @@ async fn add(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
 async fn remove(session: &mut Session, acls: &Acls) -> Result<(), ToolError> {
     let mut filters = Vec::new();
     for (resource, entries) in acls {
-        if session.options.has("force") || confirm(session, &text::removal_question(resource, entries))? {
-            let entries = entries.iter().map(Some).chain(entries.is_empty().then_some(None));
-            filters.extend(entries.map(|entry| AclFilter { resource: Some(resource), entry }));
+        let is_confirmed =
+            session.options.has("force") || confirm(session, &text::removal_question(resource, entries))?;
+        if !is_confirmed {
+            continue;
+        }
+        if entries.is_empty() {
+            filters.push(AclFilter { resource: Some(resource), entry: None });
+        }
+        for entry in entries {
+            filters.push(AclFilter { resource: Some(resource), entry: Some(entry) });
         }
     }
     if filters.is_empty() {
         return Ok(());
     }
+
     let removed = by_resource(session.admin.delete_acls(&filters).await?);
     if prints_table(session) {
         session.output.table(&text::table(&removed));
@@ -185,7 +202,7 @@ fn confirm(session: &Session, question: &str) -> Result<bool, ToolError> {
         Ok(_) => return Ok(reply.trim().eq_ignore_ascii_case("y")),
         Err(error) => printable(&error.to_string()),
     };
-    Err(ToolError::Failed(format!(
+    Err(ToolError::failed(format!(
         "Cannot read the confirmation: {reason}. Use --force to remove ACLs without a prompt."
     )))
 }

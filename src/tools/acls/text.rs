@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Debug;
 
-use super::usage::Acls;
+use super::Acls;
 use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
 use crate::tools::admin_command::fitted_table;
 use crate::tools::table::{Cell, Table};

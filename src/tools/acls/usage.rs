@@ -1,21 +1,22 @@
 //! Validates the options of the ACL commands and expands them into ACLs. The error messages match Kafka's.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use super::Acls;
 use super::text::{constant, pattern_type};
 use crate::client::admin::{AclEntry, AclFilter, ResourcePattern};
 use crate::tools::ToolError;
-use crate::tools::admin_command::{reject_if, reject_together, require_address};
+use crate::tools::admin_command::require_address;
+use crate::tools::command::Invocation;
 use crate::tools::options::Options;
 use crate::tools::output::Output;
-use crate::tools::topics::Style;
+use crate::tools::rules::{self, reject_if};
+use crate::tools::style::Style;
 use crate::types::access::Operation::{
     All, Alter, AlterConfigs, ClusterAction, Create, CreateTokens, Delete, Describe, DescribeConfigs, DescribeTokens,
     IdempotentWrite, Read, TwoPhaseCommit, Write,
 };
 use crate::types::access::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD};
-
-pub(super) const ACTIONS: [&str; 3] = ["list", "add", "remove"];
 
 const RESOURCE_OPTIONS: [(&str, ResourceType); 5] = [
     ("topic", ResourceType::Topic),
@@ -24,14 +25,19 @@ const RESOURCE_OPTIONS: [(&str, ResourceType); 5] = [
     ("delegation-token", ResourceType::DelegationToken),
     ("user-principal", ResourceType::User),
 ];
-/// The options that name the principals and hosts of each permission.
-const PERMISSION_OPTIONS: [(Permission, &str, &str); 2] =
-    [(Permission::Allow, "allow-principal", "allow-host"), (Permission::Deny, "deny-principal", "deny-host")];
+const PERMISSION_OPTIONS: [PermissionOptions; 2] = [
+    PermissionOptions { permission: Permission::Allow, principal: "allow-principal", host: "allow-host" },
+    PermissionOptions { permission: Permission::Deny, principal: "deny-principal", host: "deny-host" },
+];
 /// The maximum number of ACLs in one command, which is also a broker's limit for one request.
 const ACLS_MAX: usize = 10_000;
 
-/// ACL entries by resource pattern.
-pub(super) type Acls = BTreeMap<ResourcePattern, BTreeSet<AclEntry>>;
+/// The options that name the principals and hosts of a permission.
+struct PermissionOptions {
+    permission: Permission,
+    principal: &'static str,
+    host: &'static str,
+}
 
 /// A validated command.
 pub(super) enum Action {
@@ -46,9 +52,10 @@ pub(super) enum Action {
 }
 
 /// Validates the options, and warns about those that have no effect.
-pub(super) fn check(style: Style, options: &Options, output: &mut Output) -> Result<Action, ToolError> {
+pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut Output) -> Result<Action, ToolError> {
+    let style = invocation.style;
     require_address(style, options, "One of --bootstrap-server or --bootstrap-controller must be specified")?;
-    check_combination(options)?;
+    rules::check(invocation.spec.rules, options)?;
     let pattern = parse_pattern_type(style, options)?;
     reject_if(
         options.has("add") && PatternType::from_code(pattern).is_none(),
@@ -71,13 +78,16 @@ pub(super) fn check(style: Style, options: &Options, output: &mut Output) -> Res
         )?;
         // Kafka's tool ignores these options without a principal, and removes every ACL on the resource.
         let narrowing = ["operation", "allow-host", "deny-host", "producer", "consumer"];
-        if let Some(option) = narrowing.iter().find(|option| has_no_principal && options.has(option)) {
+        if let Some(option) = options.given(&narrowing).first()
+            && has_no_principal
+        {
             return Err(ToolError::Usage(format!(
                 "--{option} needs --allow-principal or --deny-principal. To remove all ACLs on the resource, omit it."
             )));
         }
         if options.has("add") { Action::Add(acls) } else { Action::Remove(acls) }
     };
+
     for (option, reason) in ignored(options, pattern) {
         // Kafka's tool ignores these options too, but a native command has no existing scripts to keep working.
         reject_if(style == Style::Native, &format!("--{option} cannot be used {reason}"))?;
@@ -86,46 +96,36 @@ pub(super) fn check(style: Style, options: &Options, output: &mut Output) -> Res
     Ok(action)
 }
 
-fn check_combination(options: &Options) -> Result<(), ToolError> {
-    let has = |option: &str| options.has(option);
-    reject_if(
-        ACTIONS.into_iter().filter(|action| has(action)).count() != 1,
-        "Command must include exactly one action: --list, --add, --remove. ",
-    )?;
-    let changes_only = ["producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"];
-    reject_together(options, "list", &changes_only)?;
-    for role in ["producer", "consumer"] {
-        reject_together(options, role, &["operation", "deny-principal", "deny-host"])?;
-    }
-    reject_if(has("principal") && !has("list"), "The --principal option is only available if --list is set")?;
-    reject_if(has("producer") && !has("topic"), "With --producer you must specify a --topic")?;
-    reject_if(has("idempotent") && !has("producer"), "The --idempotent option is only available if --producer is set")?;
-    let has_producer_resource = has("cluster") || has("transactional-id");
-    reject_if(
-        has("consumer") && (!has("topic") || !has("group") || has_producer_resource && !has("producer")),
-        "With --consumer you must specify a --topic and a --group and no --cluster or --transactional-id option should \
-         be specified.",
-    )
-}
-
 /// Returns the given options that have no effect, each with the reason.
-fn ignored(options: &Options, pattern: i8) -> impl Iterator<Item = (&'static str, &'static str)> {
-    let has = |option: &str| options.has(option);
-    let (has_role, with_role) = (has("producer") || has("consumer"), "with --producer or --consumer");
-    let has_resource = has("cluster") || RESOURCE_OPTIONS.iter().any(|(option, _)| has(option));
-    let cases = [
-        ("operation", has("list"), "with --list"),
-        ("resource-pattern-type", !has_resource, "without a resource"),
-        ("allow-host", !has("allow-principal"), "without --allow-principal"),
-        ("deny-host", !has("deny-principal"), "without --deny-principal"),
-        ("cluster", pattern != PatternType::Literal.code(), "unless the pattern type is literal"),
-        ("cluster", has_role, with_role),
-        ("delegation-token", has_role, with_role),
-        ("user-principal", has_role, with_role),
-        ("group", has_role && !has("consumer"), "with --producer alone"),
-    ];
-    let applicable = cases.into_iter().filter(move |(option, applies, _)| *applies && options.has(option));
-    applicable.map(|(option, _, reason)| (option, reason))
+fn ignored(options: &Options, pattern: i8) -> Vec<(&'static str, &'static str)> {
+    let has_resource = options.has("cluster") || RESOURCE_OPTIONS.iter().any(|(option, _)| options.has(option));
+    let mut ignored = Vec::new();
+    if options.has("list") {
+        ignored.push(("operation", "with --list"));
+    }
+    if !has_resource {
+        ignored.push(("resource-pattern-type", "without a resource"));
+    }
+    if !options.has("allow-principal") {
+        ignored.push(("allow-host", "without --allow-principal"));
+    }
+    if !options.has("deny-principal") {
+        ignored.push(("deny-host", "without --deny-principal"));
+    }
+    if pattern != PatternType::Literal.code() {
+        ignored.push(("cluster", "unless the pattern type is literal"));
+    }
+    if options.has_any(&["producer", "consumer"]) {
+        for option in ["cluster", "delegation-token", "user-principal"] {
+            ignored.push((option, "with --producer or --consumer"));
+        }
+        if !options.has("consumer") {
+            ignored.push(("group", "with --producer alone"));
+        }
+    }
+
+    ignored.retain(|(option, _)| options.has(option));
+    ignored
 }
 
 fn parse_pattern_type(style: Style, options: &Options) -> Result<i8, ToolError> {
@@ -133,21 +133,25 @@ fn parse_pattern_type(style: Style, options: &Options) -> Result<i8, ToolError> 
     let codes = [PatternType::Literal.code(), PatternType::Prefixed.code(), AclFilter::ANY, AclFilter::MATCH];
     codes.into_iter().find(|code| pattern_type(*code).eq_ignore_ascii_case(name)).ok_or_else(|| {
         let hint = if style == Style::Native { "; use literal, prefixed, any or match" } else { "" };
-        ToolError::Failed(format!("Cannot parse argument '{name}' of option resource-pattern-type{hint}"))
+        ToolError::failed(format!("Cannot parse argument '{name}' of option resource-pattern-type{hint}"))
     })
 }
 
 fn resources(options: &Options, pattern_type: i8) -> BTreeSet<ResourcePattern> {
     let mut resources = BTreeSet::new();
     for (option, resource_type) in RESOURCE_OPTIONS {
-        resources.extend(options.values(option).iter().map(|name| {
+        for name in options.values(option) {
             // Kafka's tool trims every name except a transactional id.
             let name = if resource_type == ResourceType::TransactionalId { name.as_str() } else { name.trim() };
-            ResourcePattern { resource_type: resource_type.code(), name: name.to_owned(), pattern_type }
-        }));
+            resources.insert(ResourcePattern {
+                resource_type: resource_type.code(),
+                name: name.to_owned(),
+                pattern_type,
+            });
+        }
     }
     let literal = PatternType::Literal.code();
-    if options.has("idempotent") || options.has("cluster") && pattern_type == literal {
+    if options.has("idempotent") || (options.has("cluster") && pattern_type == literal) {
         let resource_type = ResourceType::Cluster.code();
         resources.insert(ResourcePattern { resource_type, name: CLUSTER_NAME.to_owned(), pattern_type: literal });
     }
@@ -159,7 +163,7 @@ fn principals(style: Style, options: &Options, option: &str) -> Result<BTreeSet<
         principal if principal.contains(':') => Ok(principal.to_owned()),
         name if style == Style::Native && !name.is_empty() => Ok(format!("User:{name}")),
         name => {
-            Err(ToolError::Failed(format!("expected a string in format principalType:principalName but got {name}")))
+            Err(ToolError::failed(format!("expected a string in format principalType:principalName but got {name}")))
         }
     };
     options.values(option).iter().map(parse).collect()
@@ -167,7 +171,8 @@ fn principals(style: Style, options: &Options, option: &str) -> Result<BTreeSet<
 
 /// Combines the resources with every operation, principal and host.
 fn expand(style: Style, options: &Options, resources: BTreeSet<ResourcePattern>) -> Result<Acls, ToolError> {
-    let (mut acls, mut count) = (Acls::new(), 0_usize);
+    let mut acls = Acls::new();
+    let mut count = 0_usize;
     for resource in resources {
         let Some(resource_type) = ResourceType::from_code(resource.resource_type) else { continue };
         let operations = operations(style, options, resource_type)?;
@@ -175,9 +180,11 @@ fn expand(style: Style, options: &Options, resources: BTreeSet<ResourcePattern>)
             continue;
         }
         let entries = acls.entry(resource).or_default();
-        for (permission, principal_option, host_option) in PERMISSION_OPTIONS {
-            let hosts = options.values(host_option).iter().map(|host| host.trim());
-            let hosts: BTreeSet<&str> = hosts.chain((!options.has(host_option)).then_some(WILDCARD)).collect();
+        for PermissionOptions { permission, principal: principal_option, host: host_option } in PERMISSION_OPTIONS {
+            let mut hosts: BTreeSet<&str> = options.values(host_option).iter().map(|host| host.trim()).collect();
+            if hosts.is_empty() {
+                hosts.insert(WILDCARD);
+            }
             for principal in principals(style, options, principal_option)? {
                 count += hosts.len() * operations.len();
                 reject_if(
@@ -200,17 +207,8 @@ fn expand(style: Style, options: &Options, resources: BTreeSet<ResourcePattern>)
 
 /// Returns the operations that `--producer`, `--consumer` or `--operation` select for a type of resource.
 fn operations(style: Style, options: &Options, resource_type: ResourceType) -> Result<BTreeSet<Operation>, ToolError> {
-    if options.has("producer") || options.has("consumer") {
-        let roles: [(&str, ResourceType, &[Operation]); 5] = [
-            ("producer", ResourceType::Topic, &[Write, Describe, Create]),
-            ("producer", ResourceType::TransactionalId, &[Write, Describe]),
-            ("idempotent", ResourceType::Cluster, &[IdempotentWrite]),
-            ("consumer", ResourceType::Topic, &[Read, Describe]),
-            ("consumer", ResourceType::Group, &[Read]),
-        ];
-        let selected =
-            roles.into_iter().filter(|(role, applies_to, _)| options.has(role) && *applies_to == resource_type);
-        return Ok(selected.flat_map(|(_, _, operations)| operations).copied().collect());
+    if options.has_any(&["producer", "consumer"]) {
+        return Ok(role_operations(options, resource_type));
     }
     if !options.has("operation") {
         return Ok(BTreeSet::from([All]));
@@ -225,14 +223,43 @@ fn operations(style: Style, options: &Options, resource_type: ResourceType) -> R
         ResourceType::DelegationToken => &[All, Describe],
         ResourceType::User => &[All, CreateTokens, DescribeTokens],
     };
-    let parse = |name: &str| {
-        let name = name.trim().replace(|char: char| style == Style::Native && "_-".contains(char), "");
-        supported.iter().copied().find(|known| format!("{known:?}").eq_ignore_ascii_case(&name)).ok_or_else(|| {
-            let names: Vec<String> = supported.iter().map(|known| constant(Some(known))).collect();
-            let resource_type = constant(Some(resource_type));
-            ToolError::Usage(format!("ResourceType {resource_type} only supports operations [{}]", names.join(", ")))
-        })
-    };
-    let lists = options.values("operation").iter();
-    lists.flat_map(|list| list.split(move |char| char == ',' && style == Style::Native)).map(parse).collect()
+
+    let mut operations = BTreeSet::new();
+    for value in options.values("operation") {
+        // Native commands also accept a list, and names such as `describe-configs`.
+        let names: Vec<String> = match style {
+            Style::Kafka => vec![value.trim().to_owned()],
+            Style::Native => value.split(',').map(|name| name.trim().replace(['_', '-'], "")).collect(),
+        };
+        for name in names {
+            let operation = supported.iter().find(|known| format!("{known:?}").eq_ignore_ascii_case(&name));
+            operations.insert(*operation.ok_or_else(|| unsupported_operation(resource_type, supported))?);
+        }
+    }
+    Ok(operations)
+}
+
+fn role_operations(options: &Options, resource_type: ResourceType) -> BTreeSet<Operation> {
+    let mut operations = BTreeSet::new();
+    match resource_type {
+        ResourceType::Topic => {
+            if options.has("producer") {
+                operations.extend([Write, Describe, Create]);
+            }
+            if options.has("consumer") {
+                operations.extend([Read, Describe]);
+            }
+        }
+        ResourceType::TransactionalId if options.has("producer") => operations.extend([Write, Describe]),
+        ResourceType::Cluster if options.has("idempotent") => operations.extend([IdempotentWrite]),
+        ResourceType::Group if options.has("consumer") => operations.extend([Read]),
+        _ => {}
+    }
+    operations
+}
+
+fn unsupported_operation(resource_type: ResourceType, supported: &[Operation]) -> ToolError {
+    let names: Vec<String> = supported.iter().map(|known| constant(Some(known))).collect();
+    let resource_type = constant(Some(resource_type));
+    ToolError::Usage(format!("ResourceType {resource_type} only supports operations [{}]", names.join(", ")))
 }

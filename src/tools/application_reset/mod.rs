@@ -14,32 +14,34 @@ use serde_json::json;
 
 use self::offsets::OffsetPlan;
 use self::usage::ResetRequest;
-use super::command::{Runner, Session, no_positional, single_positional};
-use super::options::Options;
-use super::specs::application_reset as specs;
-use super::topics::Style;
-use super::{DEFAULT_BOOTSTRAP, Tool, ToolError, internal_topics};
+pub(super) use self::usage::TARGETS;
+use super::command::{Invocation, Runner, Session, no_positional, single_positional};
+use super::error::Failure;
+use super::exceptions::{ILLEGAL_STATE, TOPIC_AUTHORIZATION};
+use super::style::Style;
+use super::{GroupTool, ToolError, internal_topics};
 use crate::client::admin::{AclOperation, Admin, GroupDetails, GroupType, MemberDetails};
 use crate::runtime::Clock;
 
-/// Runs the command with the given arguments.
-pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
-    let application_argument = |options: &mut Options| single_positional(options, "application-id");
-    let (name, spec, bootstrap, positional): (_, _, _, fn(&mut Options) -> _) = match style {
-        Style::Kafka => ("kafka-streams-application-reset", &specs::KAFKA, None, no_positional),
-        Style::Native => ("streamkeeper-groups", &specs::NATIVE, Some(DEFAULT_BOOTSTRAP), application_argument),
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let style = invocation.style;
+    let runner = match style {
+        Style::Kafka => Runner::new(invocation, "kafka-streams-application-reset", no_positional),
+        Style::Native => {
+            Runner::new(invocation, "streamkeeper-groups", |options| single_positional(options, "application-id"))
+        }
     };
-    let runner = Runner { name, spec, bootstrap, timeout_option: "timeout", positional };
-    runner.run(arguments, |mut options, mut output| {
+    runner.run(|mut options, mut output| {
         let request = match usage::read(style, &mut options, &mut output, Clock::system().wall()) {
-            Err(ToolError::Failed(message)) => {
-                output.stderr_error(format_args!("ERROR: {message}"));
+            Err(ToolError::Failed(failure)) => {
+                output.stderr_error(format_args!("ERROR: {}", failure.text(style)));
                 return Ok(output);
             }
             request => request?,
         };
         let (mut output, result) =
-            runner.with_admin(Tool::Groups, options, output, async |session| reset(session, &request).await)?;
+            runner.with_admin(GroupTool::Groups, options, output, async |session| reset(session, &request).await)?;
         if let Err(message) = result {
             output.stderr_error(format_args!("ERROR: {message}"));
         }
@@ -81,7 +83,7 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     let selection = if request.internal_topics.is_empty() { "inferred" } else { "specified" };
     session.output.notice(format_args!("Deleting {selection} internal topics [{}]", internal.join(", ")));
     if !is_dry_run && let Err(reason) = internal_topics::delete(session, &internal).await? {
-        return Err(ToolError::Failed(format!("Encountered an error deleting one or more topics: {reason}")));
+        return Err(ToolError::failed(format!("Encountered an error deleting one or more topics: {reason}")));
     }
     for topic in internal {
         session.output.object(json!({ "action": "delete", "topic": topic }));
@@ -92,25 +94,30 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
 
 /// Checks that the application is stopped, unless `--force` is given. Returns its group, if that exists.
 async fn check_group(session: &mut Session, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
-    let Some((_, Some(details))) = session.describe(&[group_id.to_owned()]).await?.pop() else { return Ok(None) };
+    let Some(details) = session.describe_one(group_id).await? else { return Ok(None) };
     let group_type = details.group.group_type;
-    if group_type != GroupType::Streams && !Tool::Consumer.manages(group_type, &details.protocol) {
+    if group_type != GroupType::Streams && !GroupTool::Consumer.manages(group_type, &details.protocol) {
         let reason = format!("its protocol type is '{}'", details.protocol);
-        return Err(ToolError::Failed(format!("Group '{group_id}' is not a Kafka Streams application: {reason}.")));
+        return Err(ToolError::failed(format!("Group '{group_id}' is not a Kafka Streams application: {reason}.")));
     }
     if details.members.is_empty() || session.options.has("force") {
         return Ok(Some(details));
     }
-    let describe = |MemberDetails { member_id, instance_id, client_id, host, .. }: &MemberDetails| {
-        let instance_id = instance_id.as_deref().unwrap_or("null");
-        format!("(memberId={member_id}, groupInstanceId={instance_id}, clientId={client_id}, host={host})")
-    };
-    Err(ToolError::Failed(format!(
-        "java.lang.IllegalStateException: Consumer group '{group_id}' is still active and has following members: [{}]. \
-         Make sure to stop all running application instances before running the reset tool. You can use option \
-         '--force' to remove active members from the group.",
-        details.members.iter().map(describe).collect::<Vec<_>>().join(", ")
-    )))
+
+    let members: Vec<String> = details.members.iter().map(describe_member).collect();
+    let message = format!(
+        "Consumer group '{group_id}' is still active and has following members: [{}]. Make sure to stop all running \
+         application instances before running the reset tool. You can use option '--force' to remove active members \
+         from the group.",
+        members.join(", ")
+    );
+    Err(Failure::exception(ILLEGAL_STATE, message).into())
+}
+
+fn describe_member(member: &MemberDetails) -> String {
+    let MemberDetails { member_id, instance_id, client_id, host, .. } = member;
+    let instance_id = instance_id.as_deref().unwrap_or("null");
+    format!("(memberId={member_id}, groupInstanceId={instance_id}, clientId={client_id}, host={host})")
 }
 
 /// Checks the permissions on the topics. Without them, the reset would apply to some topics and not to others.
@@ -126,6 +133,6 @@ async fn check_permissions(admin: &mut Admin, request: &ResetRequest, internal: 
     if forbidden.is_empty() {
         return Ok(());
     }
-    let class = "org.apache.kafka.common.errors.TopicAuthorizationException";
-    Err(ToolError::Failed(format!("{class}: Not authorized to access topics: [{}]", forbidden.join(", "))))
+    let message = format!("Not authorized to access topics: [{}]", forbidden.join(", "));
+    Err(Failure::exception(TOPIC_AUTHORIZATION, message).into())
 }

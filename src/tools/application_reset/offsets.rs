@@ -30,9 +30,11 @@ impl OffsetPlan {
         let ResetRequest { application_id, input_topics, intermediate_topics, .. } = request;
         let inputs = partitions("input", input_topics, existing)?;
         let intermediates = &partitions("intermediate", intermediate_topics, existing)? - &inputs;
-        let (inputs, intermediates) =
-            (log_offsets(session, request, &inputs).await?, log_offsets(session, request, &intermediates).await?);
-        let (mut offsets, mut report) = (BTreeMap::new(), Vec::new());
+        let inputs = log_offsets(session, request, &inputs).await?;
+        let intermediates = log_offsets(session, request, &intermediates).await?;
+
+        let mut offsets = BTreeMap::new();
+        let mut report = Vec::new();
         if !intermediate_topics.is_empty() {
             report
                 .push("WARN: `--intermediate-topics` is deprecated and will be removed in a future release".to_owned());
@@ -43,6 +45,7 @@ impl OffsetPlan {
         if !intermediate_topics.is_empty() {
             report.push(format!("Seek-to-end for intermediate topics [{}]", intermediate_topics.join(", ")));
         }
+
         if !inputs.is_empty() {
             report
                 .push(format!("Following input topics offsets will be reset to (for consumer group {application_id})"));
@@ -50,7 +53,7 @@ impl OffsetPlan {
                 && let Some((partition, row)) = rows.iter().find(|(partition, _)| !inputs.contains_key(partition))
             {
                 let reason = format!("{partition} is not a partition of the topics in --input-topics");
-                return Err(ToolError::Failed(format!("{path}, line {}: {reason}", row.line)));
+                return Err(ToolError::failed(format!("{path}, line {}: {reason}", row.line)));
             }
             for (partition, log) in inputs {
                 let target = target(request, &partition, log)?;
@@ -62,6 +65,7 @@ impl OffsetPlan {
                 report.push(format!("Topic: {topic} Partition: {partition} Offset: {offset}"));
             }
         }
+
         if !intermediates.is_empty() {
             report.push(format!(
                 "Following intermediate topics offsets will be reset to end (for consumer group {application_id})"
@@ -104,7 +108,7 @@ fn partitions(
 ) -> Result<BTreeSet<TopicPartition>, ToolError> {
     let mut partitions = BTreeSet::new();
     for name in topics {
-        let missing = || ToolError::Failed(format!("The {kind} topic '{name}' was not found. Nothing was changed."));
+        let missing = || ToolError::failed(format!("The {kind} topic '{name}' was not found. Nothing was changed."));
         let indexes = existing.get(name).ok_or_else(missing)?.partitions.keys();
         partitions.extend(indexes.map(|index| TopicPartition::new(name, *index)));
     }
@@ -121,13 +125,15 @@ async fn log_offsets(
     let lookup = if is_shift { request.initial_position } else { Some(request.target) };
     let mut logs = session.partition_offsets(partitions, lookup).await?;
     if let Some(partition) = partitions.iter().find(|partition| !logs.contains_key(*partition)) {
-        return Err(ToolError::Failed(format!("The partition {partition} no longer exists. Nothing was changed.")));
+        return Err(ToolError::failed(format!("The partition {partition} no longer exists. Nothing was changed.")));
     }
     if request.isolation == Isolation::ReadCommitted {
         let partitions = partitions.iter().cloned().collect::<Vec<_>>();
         let [_, stable] = earliest_and_latest_offsets(&mut session.admin, &partitions, request.isolation).await?;
         for (partition, log) in &mut logs {
-            log.latest = stable.get(partition).map_or(log.latest, |stable| log.latest.min(*stable));
+            if let Some(stable) = stable.get(partition) {
+                log.latest = log.latest.min(*stable);
+            }
             log.at_time = log.at_time.filter(|offset| *offset < log.latest);
         }
     }
@@ -143,7 +149,7 @@ async fn log_offsets(
 /// Returns the target of one partition. A shift and a row of the file both become an absolute offset.
 fn target(request: &ResetRequest, partition: &TopicPartition, log: PartitionOffsets) -> Result<ResetTarget, ToolError> {
     if let Some((path, rows)) = &request.file {
-        let missing = || ToolError::Failed(format!("{path} has no row for the input partition {partition}"));
+        let missing = || ToolError::failed(format!("{path} has no row for the input partition {partition}"));
         return Ok(ResetTarget::Offset(rows.get(partition).ok_or_else(missing)?.offset));
     }
     let ResetTarget::ShiftBy(shift) = request.target else { return Ok(request.target) };
@@ -151,7 +157,7 @@ fn target(request: &ResetRequest, partition: &TopicPartition, log: PartitionOffs
         (Some(committed), _) => committed,
         (None, Some(initial)) => plan(initial, partition, log)?.offset,
         (None, None) => {
-            return Err(ToolError::Failed(format!(
+            return Err(ToolError::failed(format!(
                 "{partition} has no committed offset, and auto.offset.reset is none"
             )));
         }

@@ -1,12 +1,14 @@
 //! Finds the internal topics of a Kafka Streams application by their names. The broker knows the topology only for
 //! streams groups, and not for applications that use the classic protocol.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::usage::ResetRequest;
 use crate::client::admin::{GroupDetails, TopicDescription};
 use crate::tools::ToolError;
 use crate::tools::command::Session;
+use crate::tools::error::Failure;
+use crate::tools::exceptions::ILLEGAL_ARGUMENT;
 use crate::tools::internal_topics::{Application, Ownership, is_named_internal};
 use crate::tools::reset_scope::input_topics;
 
@@ -17,28 +19,13 @@ pub(super) async fn select(
     group: Option<&GroupDetails>,
     existing: &BTreeMap<String, TopicDescription>,
 ) -> Result<Vec<String>, ToolError> {
-    let is_internal = |topic: &&String| {
-        let is_input = request.input_topics.contains(topic) || request.intermediate_topics.contains(topic);
-        !is_input && is_named_internal(topic, &request.application_id)
-    };
     if !request.internal_topics.is_empty() {
-        let sources = input_topics(group);
-        let is_valid =
-            |topic: &&String| existing.contains_key(*topic) && is_internal(topic) && !sources.contains(topic);
-        let Some(invalid) = request.internal_topics.iter().find(|topic| !is_valid(topic)) else {
-            // Brokers reject a request that names a topic twice.
-            let mut seen = BTreeSet::new();
-            return Ok(request.internal_topics.iter().filter(|topic| seen.insert(*topic)).cloned().collect());
-        };
-        return Err(ToolError::Failed(format!(
-            "java.lang.IllegalArgumentException: Invalid topic specified in the --internal-topics option: {invalid}. \
-             Do a dry run without the --internal-topics option to see the list of all internal topics that can be \
-             deleted."
-        )));
+        return specified(request, group, existing);
     }
+
     let application = Application::look_up(session, &request.application_id, group).await?;
     let mut selected = Vec::new();
-    for topic in existing.keys().filter(is_internal) {
+    for topic in existing.keys().filter(|topic| may_be_internal(request, topic)) {
         match application.ownership(topic) {
             Ownership::Internal => selected.push(topic.clone()),
             Ownership::Input => {
@@ -53,4 +40,35 @@ pub(super) async fn select(
         }
     }
     Ok(selected)
+}
+
+/// Validates the topics of `--internal-topics`, and returns each of them once.
+fn specified(
+    request: &ResetRequest,
+    group: Option<&GroupDetails>,
+    existing: &BTreeMap<String, TopicDescription>,
+) -> Result<Vec<String>, ToolError> {
+    let sources = input_topics(group);
+    let mut topics = Vec::new();
+    for topic in &request.internal_topics {
+        let is_valid = existing.contains_key(topic) && may_be_internal(request, topic) && !sources.contains(topic);
+        if !is_valid {
+            let message = format!(
+                "Invalid topic specified in the --internal-topics option: {topic}. Do a dry run without the \
+                 --internal-topics option to see the list of all internal topics that can be deleted."
+            );
+            return Err(Failure::exception(ILLEGAL_ARGUMENT, message).into());
+        }
+        // Brokers reject a request that names a topic twice.
+        if !topics.contains(topic) {
+            topics.push(topic.clone());
+        }
+    }
+    Ok(topics)
+}
+
+/// Whether a topic has the name of an internal topic, and the command line does not give it as an input.
+fn may_be_internal(request: &ResetRequest, topic: &String) -> bool {
+    let is_input = request.input_topics.contains(topic) || request.intermediate_topics.contains(topic);
+    !is_input && is_named_internal(topic, &request.application_id)
 }

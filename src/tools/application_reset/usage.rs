@@ -10,12 +10,12 @@ use crate::tools::options::Options;
 use crate::tools::output::Output;
 use crate::tools::reset::read_file;
 use crate::tools::reset_plan::ResetTarget;
-use crate::tools::topics::Style;
+use crate::tools::style::Style;
 use crate::types::TimestampMs;
 
 /// The mutually exclusive targets, in the order in which conflicts are reported.
-const TARGETS: [&str; 7] =
-    ["to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"];
+pub(in crate::tools) const TARGETS: &[&str] =
+    &["to-offset", "to-datetime", "by-duration", "to-earliest", "to-latest", "from-file", "shift-by"];
 /// Unlike Kafka's other tools, this one has a default address.
 const KAFKA_DEFAULT_BOOTSTRAP: &str = "localhost:9092";
 
@@ -41,20 +41,16 @@ pub(super) fn read(
     output: &mut Output,
     now: TimestampMs,
 ) -> Result<ResetRequest, ToolError> {
-    let Some(application_id) = options.value("application-id").filter(|id| !id.is_empty()).map(str::to_owned) else {
-        return Err(ToolError::Usage("Missing required option(s) [application-id]".to_owned()));
-    };
-    for names in [&TARGETS[..], &["config-file", "command-config"]] {
-        if let [first, second, ..] = names.iter().filter(|name| options.has(name)).collect::<Vec<_>>()[..] {
-            return Err(ToolError::Usage(format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
-        }
-    }
+    let application_id = options.value("application-id").expect("the rules require the id").to_owned();
     let input_topics = topic_list(options, "input-topics")?;
     let intermediate_topics = topic_list(options, "intermediate-topics")?;
     let internal_topics = topic_list(options, "internal-topics")?;
-    if let Some(name) = TARGETS.iter().find(|name| options.has(name) && input_topics.is_empty()) {
+    if input_topics.is_empty()
+        && let Some(name) = options.given(TARGETS).first()
+    {
         output.warning(format_args!("WARN --{name} has no effect without --input-topics."));
     }
+
     if let Some(path) = options.value("config-file").map(str::to_owned) {
         output.notice(
             "Option --config-file has been deprecated and will be removed in a future version. Use --command-config \
@@ -66,6 +62,7 @@ pub(super) fn read(
     if style == Style::Kafka && !has_address {
         options.add("bootstrap-server", [KAFKA_DEFAULT_BOOTSTRAP.to_owned()]);
     }
+
     let mut file = None;
     if let Some(path) = options.value("from-file") {
         let mut rows = read_offsets(path, &read_file(path)?, std::slice::from_ref(&application_id))?;
@@ -99,11 +96,9 @@ fn topic_list(options: &Options, name: &str) -> Result<Vec<String>, ToolError> {
 fn consumer_properties(options: &Options, now: TimestampMs) -> Result<(Option<ResetTarget>, Isolation), ToolError> {
     let client = options.client()?;
     let expected = "earliest, latest, none or a duration such as by_duration:PT1H";
-    let position = client.parse("auto.offset.reset", expected, |value| match OffsetReset::parse(value) {
-        Some(OffsetReset::Earliest) => Some(Some(ResetTarget::Earliest)),
-        Some(OffsetReset::Latest) => Some(Some(ResetTarget::Latest)),
-        Some(OffsetReset::ByDuration(ms)) => Some(Some(ResetTarget::Time(now.0.saturating_sub(ms)))),
-        None => (value == "none").then_some(None),
+    let position = client.parse("auto.offset.reset", expected, |value| match value {
+        "none" => Some(None),
+        _ => OffsetReset::parse(value).map(|reset| Some(target_of(reset, now))),
     })?;
     let isolation = client.parse("isolation.level", "read_committed or read_uncommitted", |value| match value {
         "read_committed" => Some(Isolation::ReadCommitted),
@@ -111,4 +106,12 @@ fn consumer_properties(options: &Options, now: TimestampMs) -> Result<(Option<Re
         _ => None,
     })?;
     Ok((position.unwrap_or(Some(ResetTarget::Latest)), isolation.unwrap_or_default()))
+}
+
+fn target_of(reset: OffsetReset, now: TimestampMs) -> ResetTarget {
+    match reset {
+        OffsetReset::Earliest => ResetTarget::Earliest,
+        OffsetReset::Latest => ResetTarget::Latest,
+        OffsetReset::ByDuration(ms) => ResetTarget::Time(now.0.saturating_sub(ms)),
+    }
 }

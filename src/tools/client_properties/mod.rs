@@ -8,7 +8,7 @@ use std::time::Duration;
 pub(super) use self::support::ClientKind;
 use self::support::Support;
 use super::ToolError;
-use super::options::Options;
+
 use crate::client::Security;
 use crate::config::{
     JAAS_FILE, PROPERTIES_BYTES_MAX, SecurityProtocol, Setting, jaas_file, parse_properties, properties_text,
@@ -28,14 +28,7 @@ const ALIASES: [(&str, &str); 4] = [
 pub(super) struct ClientProperties(Vec<Setting>);
 
 impl ClientProperties {
-    pub(super) fn read(options: &Options) -> Result<Self, ToolError> {
-        let mut settings = Vec::new();
-        for option in ["producer.config", "consumer.config", "command-config"] {
-            settings.extend(from_file(options, option)?);
-        }
-        for option in ["producer-property", "consumer-property", "command-property"] {
-            settings.extend(from_option(options, option)?);
-        }
+    pub(super) fn new(mut settings: Vec<Setting>) -> Self {
         for (alias, key) in ALIASES {
             if !settings.iter().any(|setting| setting.key == key) {
                 for setting in settings.iter_mut().filter(|setting| setting.key == alias) {
@@ -43,7 +36,7 @@ impl ClientProperties {
                 }
             }
         }
-        Ok(Self(settings))
+        Self(settings)
     }
 
     fn find(&self, key: &str) -> Option<&Setting> {
@@ -72,7 +65,7 @@ impl ClientProperties {
         parse: impl FnOnce(&str) -> Option<T>,
     ) -> Result<Option<T>, ToolError> {
         let Some(Setting { value, place, .. }) = self.find(key) else { return Ok(None) };
-        let invalid = || ToolError::Failed(format!("{place}: {key} = {value}: expected {expected}"));
+        let invalid = || ToolError::failed(format!("{place}: {key} = {value}: expected {expected}"));
         parse(value.trim()).map(Some).ok_or_else(invalid)
     }
 
@@ -88,9 +81,10 @@ impl ClientProperties {
     pub(super) fn security(&self) -> Result<Security, ToolError> {
         let file = std::env::var("KAFKA_OPTS").ok().and_then(|options| jaas_file(&options));
         let settings = self.0.iter().map(|setting| (setting.key.as_str(), &setting.value));
-        Security::from_settings(file.iter().map(|file| (JAAS_FILE, file)).chain(settings)).map_err(|mut error| {
+        let jaas_setting = file.iter().map(|file| (JAAS_FILE, file));
+        Security::from_settings(jaas_setting.chain(settings)).map_err(|mut error| {
             error.place = self.find(&error.key).map(|setting| setting.place.clone());
-            ToolError::Failed(error.to_string())
+            ToolError::failed(error.to_string())
         })
     }
 
@@ -101,13 +95,19 @@ impl ClientProperties {
     /// Fails if ignoring a property would have irreversible effects, such as writing records to the wrong partitions.
     pub(super) fn check(&self, kind: ClientKind) -> Result<Vec<String>, ToolError> {
         let protocol = SecurityProtocol::from_name(self.text("security.protocol").unwrap_or("PLAINTEXT")).ok();
-        let (has_tls, has_sasl) = protocol.map_or((true, true), |protocol| (protocol.has_tls, protocol.has_sasl));
+        // An invalid protocol is an error of its own, and causes no warnings.
+        let has_tls = protocol.is_none_or(|protocol| protocol.has_tls);
+        let has_sasl = protocol.is_none_or(|protocol| protocol.has_sasl);
         let mut warnings = Vec::new();
-        let is_last = |setting: &&Setting| self.find(&setting.key).is_some_and(|last| std::ptr::eq(last, *setting));
-        for Setting { key, value, place } in self.0.iter().filter(is_last) {
+        for setting in &self.0 {
+            let is_last = self.find(&setting.key).is_some_and(|last| std::ptr::eq(last, setting));
+            if !is_last {
+                continue;
+            }
+            let Setting { key, value, place } = setting;
             let reason = match support::classify(key, value.trim(), kind) {
                 Support::Rejected(reason) => {
-                    return Err(ToolError::Failed(format!("{place}: {key} is not supported: {reason}")));
+                    return Err(ToolError::failed(format!("{place}: {key} is not supported: {reason}")));
                 }
                 Support::Ignored(reason) => reason,
                 Support::Unknown => "unknown client property",
@@ -123,23 +123,23 @@ impl ClientProperties {
     }
 }
 
-/// Reads the properties file that an option names.
-pub(super) fn from_file(options: &Options, option: &str) -> Result<Vec<Setting>, ToolError> {
-    let Some(path) = options.value(option) else { return Ok(Vec::new()) };
+/// Reads a properties file.
+pub(super) fn from_file(path: &str) -> Result<Vec<Setting>, ToolError> {
     let bytes = read_bounded(path, PROPERTIES_BYTES_MAX)
-        .map_err(|error| ToolError::Failed(format!("cannot read {path}: {error}")))?;
-    parse_properties(path, &properties_text(&bytes)).map_err(|error| ToolError::Failed(error.to_string()))
+        .map_err(|error| ToolError::failed(format!("cannot read {path}: {error}")))?;
+    parse_properties(path, &properties_text(&bytes)).map_err(|error| ToolError::failed(error.to_string()))
 }
 
 /// Parses the `name=value` arguments of an option.
-pub(super) fn from_option(options: &Options, option: &str) -> Result<Vec<Setting>, ToolError> {
-    let setting = |text: &String| {
-        let (key, value) = text
-            .split_once('=')
-            .ok_or_else(|| ToolError::Usage(format!("Invalid command line properties: '{text}' is not name=value")))?;
-        Ok(Setting { key: key.trim().to_owned(), value: value.to_owned(), place: format!("--{option}") })
-    };
-    options.values(option).iter().map(setting).collect()
+pub(super) fn from_arguments(option: &str, arguments: &[String]) -> Result<Vec<Setting>, ToolError> {
+    let mut settings = Vec::new();
+    for text in arguments {
+        let Some((key, value)) = text.split_once('=') else {
+            return Err(ToolError::Usage(format!("Invalid command line properties: '{text}' is not name=value")));
+        };
+        settings.push(Setting { key: key.trim().to_owned(), value: value.to_owned(), place: format!("--{option}") });
+    }
+    Ok(settings)
 }
 
 #[cfg(test)]

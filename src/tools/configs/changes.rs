@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use super::entity::{IPS, Kind, Target};
 use crate::client::admin::{ConfigResourceType, NewCredential};
 use crate::tools::ToolError;
-use crate::tools::admin_command::reject_if;
-use crate::tools::client_properties::from_file;
 use crate::tools::options::Options;
 use crate::tools::output::Output;
+use crate::tools::rules::reject_if;
 use crate::types::ScramMechanism;
 use crate::types::access::EntityName;
 
@@ -36,7 +35,11 @@ impl Changes {
         let mut credentials = Vec::new();
         for (name, value) in &changes {
             if let Some(mechanism) = ScramMechanism::from_name(name) {
-                credentials.push((mechanism, value.as_deref().map(|text| credential(name, text, output)).transpose()?));
+                let credential = match value {
+                    Some(text) => Some(credential(name, text, output)?),
+                    None => None,
+                };
+                credentials.push((mechanism, credential));
             }
         }
         if credentials.is_empty() {
@@ -62,30 +65,31 @@ impl Changes {
 
 /// Collects the deletions, followed by the configs to set. The last value of a name wins.
 fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
+    let has_option = options.has_any(&["add-config", "add-config-file", "delete-config"]);
     reject_if(
-        options.has("add-config") && options.has("add-config-file"),
-        "Only one of --add-config or --add-config-file must be specified",
-    )?;
-    reject_if(
-        options.positional.is_empty()
-            && !["add-config", "add-config-file", "delete-config"].iter().any(|name| options.has(name)),
+        !has_option && options.positional.is_empty(),
         "At least one of --add-config, --add-config-file, or --delete-config must be specified with --alter",
     )?;
-    let file = from_file(options, "add-config-file")?;
+
+    let file = options.settings_in_file("add-config-file")?;
     let mut pairs: BTreeMap<&str, &str> = file.iter().map(|setting| (&*setting.key, &*setting.value)).collect();
-    pairs.extend(options.value("add-config").map(parse_list).transpose()?.unwrap_or_default());
+    if let Some(list) = options.value("add-config") {
+        pairs.extend(parse_list(list)?);
+    }
     for (pair, number) in options.positional.iter().zip(1..) {
         let invalid =
             || ToolError::Usage(format!("Config {number} is not KEY=VALUE; quote values that contain spaces"));
         let (name, value) = pair.split_once('=').ok_or_else(invalid)?;
         pairs.insert(name, without_brackets(value));
     }
+
     let is_valid = |char: char| char.is_ascii_alphanumeric() || "$._-".contains(char);
     if let Some(name) = pairs.keys().find(|name| !name.chars().all(is_valid)) {
         // If a separator was mistyped, as in `SCRAM-SHA-256:[password=…]`, the value is part of the name.
         let shown = name.split_inclusive(['[', '=', ':']).next().unwrap_or(name);
         return Err(ToolError::Usage(format!("Invalid character found for config key: {shown}")));
     }
+
     let deleted =
         options.values("delete-config").iter().flat_map(|list| list.split(',')).filter(|name| !name.is_empty());
     let set = pairs.into_iter().map(|(name, value)| (name.to_owned(), Some(value.to_owned())));
@@ -116,11 +120,21 @@ fn parse_list(list: &str) -> Result<Vec<(&str, &str)>, ToolError> {
 
 fn split_outside_brackets(text: &str, separator: char) -> Vec<&str> {
     let mut is_inside = false;
-    let parts = text.split(|char| {
-        is_inside = char == '[' || (is_inside && char != ']');
-        char == separator && !is_inside
-    });
-    parts.collect()
+    let mut parts = Vec::new();
+    let mut start = 0;
+    for (index, char) in text.char_indices() {
+        match char {
+            '[' => is_inside = true,
+            ']' => is_inside = false,
+            _ if char == separator && !is_inside => {
+                parts.extend(text.get(start..index));
+                start = index + char.len_utf8();
+            }
+            _ => {}
+        }
+    }
+    parts.extend(text.get(start..));
+    parts
 }
 
 fn without_brackets(value: &str) -> &str {
@@ -129,17 +143,16 @@ fn without_brackets(value: &str) -> &str {
 
 /// Rejects the names that a user, client or IP address cannot have.
 fn check_names(entity: &Target, changes: &[Change]) -> Result<(), ToolError> {
-    let (configs, plural, is_allowed): (_, _, fn(&str) -> bool) = if entity.entity_type == IPS {
-        ("connection quota", "ips", |name| name == IP_QUOTA)
+    let (configs, plural) = if entity.entity_type == IPS {
+        ("connection quota", "ips")
     } else if entity.has_client() {
-        ("quota", "clients", |name| CLIENT_QUOTAS.contains(&name))
+        ("quota", "clients")
     } else {
-        ("quota and SCRAM credential", "users", |name| {
-            CLIENT_QUOTAS.contains(&name) || ScramMechanism::from_name(name).is_some()
-        })
+        ("quota and SCRAM credential", "users")
     };
     for (verb, has_value) in [("added", true), ("deleted", false)] {
-        let unexpected = changes.iter().filter(|(name, value)| value.is_some() == has_value && !is_allowed(name));
+        let unexpected =
+            changes.iter().filter(|(name, value)| value.is_some() == has_value && !is_allowed(entity, name));
         let names: Vec<&str> = unexpected.map(|(name, _)| name.as_str()).collect();
         if !names.is_empty() {
             return Err(ToolError::Usage(format!(
@@ -152,13 +165,20 @@ fn check_names(entity: &Target, changes: &[Change]) -> Result<(), ToolError> {
     Ok(())
 }
 
+fn is_allowed(entity: &Target, name: &str) -> bool {
+    if entity.entity_type == IPS {
+        return name == IP_QUOTA;
+    }
+    let is_credential = !entity.has_client() && ScramMechanism::from_name(name).is_some();
+    is_credential || CLIENT_QUOTAS.contains(&name)
+}
+
 fn quota((name, value): Change) -> Result<(String, Option<f64>), ToolError> {
-    let parse = |text: String| {
-        let number = text.trim().parse().ok().filter(|number: &f64| number.is_finite());
-        number.ok_or_else(|| ToolError::Usage(format!("Cannot parse quota configuration value for {name}: {text}")))
-    };
-    let value = value.map(parse).transpose()?;
-    Ok((name, value))
+    let Some(text) = value else { return Ok((name, None)) };
+    match text.trim().parse::<f64>() {
+        Ok(number) if number.is_finite() => Ok((name, Some(number))),
+        _ => Err(ToolError::Usage(format!("Cannot parse quota configuration value for {name}: {text}"))),
+    }
 }
 
 /// Parses `password=…` or `iterations=…,password=…`. The password is the rest of the text.

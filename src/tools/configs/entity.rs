@@ -4,9 +4,9 @@ use std::net::IpAddr;
 
 use crate::client::admin::ConfigResourceType;
 use crate::tools::ToolError;
-use crate::tools::admin_command::reject_if;
 use crate::tools::options::Options;
-use crate::tools::topics::Style;
+use crate::tools::rules::reject_if;
+use crate::tools::style::Style;
 use crate::types::access::EntityName;
 use crate::types::topic_names;
 
@@ -88,33 +88,57 @@ pub(super) struct Target {
 
 /// Whether any option selects an entity.
 pub(super) fn is_selected(options: &Options) -> bool {
-    LONG_FORM.iter().any(|option| options.has(option)) || !short_form(options).is_empty()
+    options.has_any(&LONG_FORM) || !short_form(options).is_empty()
 }
 
 /// The types and names that options such as `--topic` and `--user-defaults` select. `None` stands for the defaults.
 fn short_form(options: &Options) -> Vec<(EntityType, Option<&str>)> {
-    let named = TYPES.into_iter().filter_map(|found| Some((found, Some(options.value(found.option)?))));
-    let defaults = TYPES.into_iter().filter(|found| found.defaults_option.is_some_and(|option| options.has(option)));
-    named.chain(defaults.map(|found| (found, None))).collect()
+    let mut entities = Vec::new();
+    for entity_type in TYPES {
+        if let Some(name) = options.value(entity_type.option) {
+            entities.push((entity_type, Some(name)));
+        }
+    }
+    for entity_type in TYPES {
+        if entity_type.defaults_option.is_some_and(|option| options.has(option)) {
+            entities.push((entity_type, None));
+        }
+    }
+    entities
 }
 
 /// The values of `--entity-name`, with `None` for each `--entity-default`, in command-line order.
-fn long_form_names(options: &Options) -> impl Iterator<Item = Option<&str>> {
-    let mut names = options.values("entity-name").iter();
-    options.order.iter().filter_map(move |option| match *option {
-        "entity-name" => Some(names.next().map(String::as_str)),
-        "entity-default" => Some(None),
-        _ => None,
-    })
+fn long_form_names(options: &Options) -> Vec<Option<&str>> {
+    let mut values = options.values("entity-name").iter();
+    let mut names = Vec::new();
+    for option in &options.order {
+        match *option {
+            "entity-name" => names.push(values.next().map(String::as_str)),
+            "entity-default" => names.push(None),
+            _ => {}
+        }
+    }
+    names
+}
+
+fn entity_name(name: Option<&str>) -> EntityName {
+    match name {
+        None | Some("") => EntityName::Default,
+        Some(name) => EntityName::Named(name.into()),
+    }
 }
 
 impl Target {
     pub(super) fn parse(style: Style, options: &Options) -> Result<Self, ToolError> {
         let short = short_form(options);
-        let long = options.values("entity-type").iter().map(|plural| EntityType::parse(plural));
-        let types: Vec<_> = long.chain(short.iter().map(|(found, _)| Ok(*found))).collect::<Result<_, _>>()?;
-        if let Some(twice) = TYPES.iter().find(|known| types.iter().filter(|found| found == known).count() > 1) {
-            return Err(ToolError::Usage(format!("Duplicate entity type(s) specified: {}", twice.plural)));
+        let mut types = Vec::new();
+        for plural in options.values("entity-type") {
+            types.push(EntityType::parse(plural)?);
+        }
+        types.extend(short.iter().map(|(entity_type, _)| *entity_type));
+        for known in TYPES {
+            let count = types.iter().filter(|given| **given == known).count();
+            reject_if(count > 1, &format!("Duplicate entity type(s) specified: {}", known.plural))?;
         }
         let Some(&entity_type) = types.first() else {
             return Err(ToolError::Usage("At least one entity type must be specified".to_owned()));
@@ -124,17 +148,17 @@ impl Target {
             "Only 'users' and 'clients' entity types may be specified together",
         )?;
         reject_if(
-            !short.is_empty() && LONG_FORM.iter().any(|option| options.has(option)),
+            !short.is_empty() && options.has_any(&LONG_FORM),
             "--entity-{type,name,default} should not be used in conjunction with specific entity flags",
         )?;
-        let names: Vec<_> = long_form_names(options).chain(short.iter().map(|(_, name)| *name)).collect();
+
+        let mut names = long_form_names(options);
+        names.extend(short.iter().map(|(_, name)| *name));
         // Kafka's tool takes an empty name, such as an unset shell variable, to mean the defaults.
         reject_if(style == Style::Native && names.contains(&Some("")), "The entity name is empty")?;
-        let name = |index: usize| {
-            let text = names.get(index)?.filter(|name| !name.is_empty());
-            Some(text.map_or(EntityName::Default, |name| EntityName::Named(name.into())))
-        };
-        let entity = Self { entity_type, name: name(0), second: types.get(1).map(|second| (*second, name(1))) };
+        let name_at = |index: usize| names.get(index).copied().map(entity_name);
+        let second = types.get(1).map(|second| (*second, name_at(1)));
+        let entity = Self { entity_type, name: name_at(0), second };
         entity.check_name(options.has("alter"))?;
         reject_if(
             options.has("alter") && names.len() != types.len(),
@@ -146,29 +170,36 @@ impl Target {
 
     fn check_name(&self, is_alter: bool) -> Result<(), ToolError> {
         let EntityType { plural, kind, defaults_option, .. } = self.entity_type;
+        let has_defaults = defaults_option.is_some();
         let problem = match (&self.name, kind) {
             (Some(EntityName::Named(name)), Kind::Resource(ConfigResourceType::Topic)) if !is_alter => {
-                topic_names::validation_error(name).map(|reason| format!("Topic name is invalid: {reason}"))
+                let Some(reason) = topic_names::validation_error(name) else { return Ok(()) };
+                format!("Topic name is invalid: {reason}")
             }
-            (Some(EntityName::Named(name)), Kind::Resource(resource)) if resource.is_per_broker() => name
-                .parse::<i32>()
-                .is_err()
-                .then(|| format!("The entity name for {plural} must be a valid integer broker id, but it is: {name}")),
-            (Some(EntityName::Named(name)), _) => (self.entity_type == IPS && !is_host(name))
-                .then(|| format!("The entity name for ips must be a valid IP or resolvable host, but it is: {name}")),
-            (None, _) if is_alter && defaults_option.is_some() => Some(
+            (Some(EntityName::Named(name)), Kind::Resource(resource))
+                if resource.is_per_broker() && name.parse::<i32>().is_err() =>
+            {
+                format!("The entity name for {plural} must be a valid integer broker id, but it is: {name}")
+            }
+            (Some(EntityName::Named(name)), _) if self.entity_type == IPS && !is_host(name) => {
+                format!("The entity name for ips must be a valid IP or resolvable host, but it is: {name}")
+            }
+            (Some(EntityName::Named(_)), _) => return Ok(()),
+            (None, _) if is_alter && has_defaults => {
                 "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips"
-                    .to_owned(),
-            ),
-            _ if defaults_option.is_some() => None,
-            _ if is_alter => Some(format!("An entity name must be specified with --alter of {plural}")),
-            (Some(EntityName::Default), _) => {
-                Some(format!("--entity-default must not be specified with --describe of {plural}"))
+                    .to_owned()
             }
-            (None, _) => (kind == Kind::Resource(ConfigResourceType::BrokerLogger))
-                .then(|| format!("An entity name must be specified with --describe of {plural}")),
+            _ if has_defaults => return Ok(()),
+            _ if is_alter => format!("An entity name must be specified with --alter of {plural}"),
+            (Some(EntityName::Default), _) => {
+                format!("--entity-default must not be specified with --describe of {plural}")
+            }
+            (None, Kind::Resource(ConfigResourceType::BrokerLogger)) => {
+                format!("An entity name must be specified with --describe of {plural}")
+            }
+            (None, _) => return Ok(()),
         };
-        problem.map_or(Ok(()), |text| Err(ToolError::Usage(text)))
+        Err(ToolError::Usage(problem))
     }
 
     /// Whether the entity is a client ID, alone or together with a user.
@@ -178,14 +209,16 @@ impl Target {
 
     /// The entity's parts as the quota APIs name them.
     pub(super) fn quota_parts(&self) -> Vec<(&'static str, Option<&EntityName>)> {
-        let second = self.second.as_ref().map(|(entity_type, name)| (*entity_type, name));
-        let parts = [(self.entity_type, &self.name)].into_iter().chain(second);
+        let mut parts = Vec::new();
+        if let Kind::Quota(wire_name) = self.entity_type.kind {
+            parts.push((wire_name, self.name.as_ref()));
+        }
+        if let Some((entity_type, name)) = &self.second
+            && let Kind::Quota(wire_name) = entity_type.kind
+        {
+            parts.push((wire_name, name.as_ref()));
+        }
         parts
-            .filter_map(|(entity_type, name)| match entity_type.kind {
-                Kind::Quota(wire_name) => Some((wire_name, name.as_ref())),
-                Kind::Resource(_) => None,
-            })
-            .collect()
     }
 }
 

@@ -9,26 +9,30 @@ use std::process::ExitCode;
 
 use self::changes::Changes;
 use self::entity::{EntityType, Kind, Target};
-use super::admin_command::{reject_if, reject_together, require_address, runner};
+use super::ToolError;
+use super::admin_command::require_address;
+use super::command::{self, Invocation, Runner};
 use super::options::Options;
 use super::output::Output;
-use super::specs::admin as specs;
-use super::topics::Style;
-use super::{ToolError, command};
+use super::rules::reject_if;
+use super::style::Style;
 use crate::types::access::EntityName;
 
 type Session = command::Session<Style>;
 
-/// Runs the command with the given arguments.
-pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let style = invocation.style;
     let runner = match style {
-        Style::Kafka => runner("kafka-configs", &specs::KAFKA_CONFIGS, reject_positional),
-        Style::Native => runner("streamkeeper-configs", &specs::CONFIGS, short_form),
+        Style::Kafka => Runner::new(invocation, "kafka-configs", reject_positional),
+        Style::Native => Runner::new(invocation, "streamkeeper-configs", short_form),
     };
-    runner.run(arguments, |options, mut output| {
-        let (entity, changes) = check(style, &options, &mut output)?;
-        let secret = options.value("add-config").filter(|_| changes.as_ref().is_some_and(Changes::may_be_secret));
-        let command_line = command_line(arguments, secret);
+    runner.run(|options, mut output| {
+        let entity = Target::parse(style, &options)?;
+        let changes = parse_changes(&options, &entity, &mut output)?;
+        let may_be_secret = changes.as_ref().is_some_and(Changes::may_be_secret);
+        let secret = if may_be_secret { options.value("add-config") } else { None };
+        let command_line = command_line(invocation.arguments, secret);
         let (mut output, result) = runner.with_admin(style, options, output, async |session| match &changes {
             Some(changes) => alter(session, &entity, changes).await,
             None => describe(session, &entity).await,
@@ -71,6 +75,7 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
         !["describe", "set", "unset", "alter"].contains(&action.as_str()),
         "The action must be describe, set or unset, as in: streamkeeper configs describe topic orders",
     )?;
+
     if !entity::is_selected(options) {
         let entity_type = words.next().and_then(|word| EntityType::from_word(&word)).ok_or_else(|| {
             let types = "topic, group, broker, broker-logger, client-metrics, user, client or ip";
@@ -86,7 +91,9 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
             options.order.push("entity-name");
         }
     }
-    options.add(if action == "describe" { "describe" } else { "alter" }, []);
+
+    let flag = if action == "describe" { "describe" } else { "alter" };
+    options.add(flag, []);
     options.positional = words.collect();
     let has_configs = !options.positional.is_empty();
     match action.as_str() {
@@ -101,18 +108,21 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
     }
 }
 
-/// Validates the options. Returns the entity and, for `--alter`, the changes.
-fn check(style: Style, options: &Options, output: &mut Output) -> Result<(Target, Option<Changes>), ToolError> {
-    let is_alter = options.has("alter");
-    reject_if(is_alter == options.has("describe"), "Command must include exactly one action: --describe, --alter")?;
-    reject_together(options, "describe", &["add-config", "delete-config", "add-config-file"])?;
+/// Checks that the options give an address and select a valid entity.
+pub(super) fn check_entity(style: Style, options: &Options) -> Result<(), ToolError> {
     require_address(style, options, "Either --bootstrap-server or --bootstrap-controller must be specified.")?;
-    let entity = Target::parse(style, options)?;
-    if is_alter && options.has("all") {
+    Target::parse(style, options).map(drop)
+}
+
+/// Returns the changes of `--alter`, or `None` for `--describe`.
+fn parse_changes(options: &Options, entity: &Target, output: &mut Output) -> Result<Option<Changes>, ToolError> {
+    if !options.has("alter") {
+        return Ok(None);
+    }
+    if options.has("all") {
         output.warning("WARN --all has no effect with --alter");
     }
-    let changes = is_alter.then(|| Changes::parse(options, &entity, output)).transpose()?;
-    Ok((entity, changes))
+    Changes::parse(options, entity, output).map(Some)
 }
 
 async fn describe(session: &mut Session, entity: &Target) -> Result<(), ToolError> {

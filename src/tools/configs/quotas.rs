@@ -7,7 +7,7 @@ use super::entity::{Target, USERS};
 use crate::client::admin::ClientQuotaEntity;
 use crate::tools::ToolError;
 use crate::tools::admin_command::{fitted_table, prints_table};
-use crate::tools::table::Cell;
+use crate::tools::table::{Cell, Table};
 use crate::types::access::EntityName;
 
 /// The entity types in the order that they are printed, with their names in Kafka's messages.
@@ -17,31 +17,23 @@ const LABELS: [(&str, &str); 3] = [("user", "user-principal"), ("client-id", "cl
 pub(super) async fn describe(session: &mut Session, entity: &Target) -> Result<(), ToolError> {
     let as_table = prints_table(session);
     let mut table = fitted_table(&["USER", "CLIENT-ID", "IP", "CONFIG", "VALUE"]);
-    let mut print = |session: &mut Session, kind: &str, owner: &ClientQuotaEntity, values: Vec<(String, String)>| {
-        if as_table {
-            for (key, value) in values {
-                let name = |(entity_type, _): (&str, &str)| {
-                    owner.get(entity_type).map(|name| name.text().unwrap_or("<default>"))
-                };
-                table.row(LABELS.map(name).map(Cell::from).into_iter().chain([key.into(), value.into()]));
-            }
-        } else {
-            let values: Vec<String> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
-            session.output.notice(format_args!("{kind} configs for {} are {}", label(owner), values.join(", ")));
-        }
-    };
     for (owner, quotas) in session.admin.describe_quotas(&entity.quota_parts()).await? {
         let number = |value: f64| if as_table { value.to_string() } else { java_double(value) };
-        print(session, "Quota", &owner, quotas.into_iter().map(|(key, value)| (key, number(value))).collect());
+        let values = quotas.into_iter().map(|(key, value)| (key, number(value))).collect();
+        print(session, &mut table, "Quota", &owner, values);
     }
-    if entity.entity_type == USERS && !entity.has_client() && entity.name != Some(EntityName::Default) {
+
+    let may_have_credentials =
+        entity.entity_type == USERS && !entity.has_client() && entity.name != Some(EntityName::Default);
+    if may_have_credentials {
         let name = entity.name.as_ref().and_then(EntityName::text);
         for (user, credentials) in session.admin.describe_credentials(name).await? {
             let owner = BTreeMap::from([("user".to_owned(), EntityName::Named(user.into()))]);
-            let values = credentials
-                .iter()
-                .map(|(mechanism, count)| (mechanism.name().to_owned(), format!("iterations={count}")));
-            print(session, "SCRAM credential", &owner, values.collect());
+            let mut values = Vec::new();
+            for (mechanism, count) in credentials {
+                values.push((mechanism.name().to_owned(), format!("iterations={count}")));
+            }
+            print(session, &mut table, "SCRAM credential", &owner, values);
         }
     }
     if as_table {
@@ -50,12 +42,41 @@ pub(super) async fn describe(session: &mut Session, entity: &Target) -> Result<(
     Ok(())
 }
 
+/// Prints the configs of one entity as a sentence, or adds them to the table if there is to be one.
+fn print(
+    session: &mut Session,
+    table: &mut Table,
+    kind: &str,
+    owner: &ClientQuotaEntity,
+    values: Vec<(String, String)>,
+) {
+    if !prints_table(session) {
+        let values: Vec<String> = values.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        session.output.notice(format_args!("{kind} configs for {} are {}", label(owner), values.join(", ")));
+        return;
+    }
+
+    for (key, value) in values {
+        let mut cells: Vec<Cell> = Vec::new();
+        for (entity_type, _) in LABELS {
+            let name = owner.get(entity_type).map(|name| name.text().unwrap_or("<default>"));
+            cells.push(name.into());
+        }
+        cells.extend([key.into(), value.into()]);
+        table.row(cells);
+    }
+}
+
 fn label(entity: &ClientQuotaEntity) -> String {
-    let part = |(entity_type, label): &(&str, &str)| {
-        let name = entity.get(*entity_type)?.text();
-        Some(name.map_or_else(|| format!("the default {label}"), |name| format!("{label} '{name}'")))
-    };
-    LABELS.iter().filter_map(part).collect::<Vec<_>>().join(", ")
+    let mut parts = Vec::new();
+    for (entity_type, label) in LABELS {
+        let Some(name) = entity.get(entity_type) else { continue };
+        parts.push(match name.text() {
+            Some(name) => format!("{label} '{name}'"),
+            None => format!("the default {label}"),
+        });
+    }
+    parts.join(", ")
 }
 
 /// Formats a number like Java's `Double.toString`: `1024.0` or `2.097152E7`.

@@ -8,8 +8,8 @@ use crate::client::admin::{AdminError, ConfigResourceType, ListGroupsOptions};
 use crate::protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsSynonym};
 use crate::tools::ToolError;
 use crate::tools::admin_command::{fitted_table, prints_table};
+use crate::tools::style::Style;
 use crate::tools::table::Cell;
-use crate::tools::topics::Style;
 use crate::types::ErrorCode;
 
 /// The names of the config sources, indexed by wire value.
@@ -48,17 +48,18 @@ pub(super) async fn describe(
     entity: &Target,
     resource_type: ConfigResourceType,
 ) -> Result<(), ToolError> {
-    let (shows_all, singular) = (session.options.has("all"), entity.entity_type.singular());
+    let shows_all = session.options.has("all");
+    let singular = entity.entity_type.singular();
     // A gateway does not list a group that has configs but does not exist yet.
     let skips_lookup = shows_all || (session.tool == Style::Native && resource_type == ConfigResourceType::Group);
     let names = match entity.name.as_ref().map(|name| name.text().unwrap_or_default()) {
-        None => list(session, resource_type).await?.0,
+        None => list(session, resource_type).await?.names,
         Some(name) if skips_lookup || name.is_empty() || may_exist(session, resource_type, name).await? => {
             check_broker(session, resource_type, name)?;
             vec![name.to_owned()]
         }
         Some(name) if session.tool == Style::Native => {
-            return Err(ToolError::Failed(format!(
+            return Err(ToolError::failed(format!(
                 "The {singular} '{name}' does not exist, or you may not describe it."
             )));
         }
@@ -69,9 +70,11 @@ pub(super) async fn describe(
             return Ok(());
         }
     };
+
     let mut described = session.admin.describe_configs(resource_type, &names).await?;
     let mut table = fitted_table(&["TYPE", "NAME", "CONFIG", "SOURCE", "VALUE"]);
-    for (name, configs) in names.iter().filter_map(|name| described.remove_entry(name)) {
+    for name in names {
+        let Some(configs) = described.remove(&name) else { continue };
         if !prints_table(session) {
             session.output.notice(heading(entity.entity_type, &name, shows_all));
         }
@@ -120,8 +123,14 @@ fn row(entity_type: &str, name: &str, config: &DescribeConfigsResourceResult) ->
     ]
 }
 
-/// Returns the names of all resources of a type, and whether that list is known to be complete.
-async fn list(session: &mut Session, resource_type: ConfigResourceType) -> Result<(Vec<String>, bool), AdminError> {
+/// The names of all resources of a type.
+struct Listing {
+    names: Vec<String>,
+    /// Whether the list is known to be complete.
+    is_complete: bool,
+}
+
+async fn list(session: &mut Session, resource_type: ConfigResourceType) -> Result<Listing, AdminError> {
     let admin = &mut session.admin;
     let mut is_complete = true;
     let names = match resource_type {
@@ -143,11 +152,11 @@ async fn list(session: &mut Session, resource_type: ConfigResourceType) -> Resul
             names.into_iter().collect()
         }
     };
-    Ok((names, is_complete))
+    Ok(Listing { names, is_complete })
 }
 
 async fn may_exist(session: &mut Session, resource_type: ConfigResourceType, name: &str) -> Result<bool, AdminError> {
-    let (names, is_complete) = list(session, resource_type).await?;
+    let Listing { names, is_complete } = list(session, resource_type).await?;
     Ok(!is_complete || names.iter().any(|listed| listed == name))
 }
 
@@ -156,7 +165,7 @@ fn check_broker(session: &Session, resource_type: ConfigResourceType, name: &str
     let brokers = session.admin.nodes();
     if resource_type.is_per_broker() && name.parse::<i32>().is_ok_and(|id| !brokers.contains_key(&id)) {
         let ids = brokers.keys().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        return Err(ToolError::Failed(format!("Broker {name} is not in the cluster. The live brokers are: {ids}")));
+        return Err(ToolError::failed(format!("Broker {name} is not in the cluster. The live brokers are: {ids}")));
     }
     Ok(())
 }

@@ -66,7 +66,10 @@ impl Decoder {
     fn decode_part(&mut self, fetched: &FetchedRecord<'_>, part: Part) -> Result<Option<Decoded>, FormatError> {
         let decoding = *self.parts.get(part);
         let data = if part == Part::Key { fetched.record.key } else { fetched.record.value };
-        let Some(data) = data.filter(|_| decoding != Decoding::Never) else { return Ok(None) };
+        let Some(data) = data else { return Ok(None) };
+        if decoding == Decoding::Never {
+            return Ok(None);
+        }
         let location = || format!("{part} of {}, offset {}", fetched.partition, fetched.offset);
         let header = fetched.record.headers.clone().filter(|(name, _)| *name == part.header()).last();
         let header = header.and_then(|(_, value)| value);
@@ -78,8 +81,10 @@ impl Decoder {
             (None, _) | (Some((SchemaKey::Id(..=0), _)), Decoding::IfFramed) => return Ok(None),
             (Some(framed), _) => framed,
         };
+
         // A large long, such as a timestamp, looks like a schema id followed by three bytes.
-        if part == Part::Key && decoding == Decoding::IfFramed && header.is_none() && data.len() == size_of::<i64>() {
+        let may_be_long = header.is_none() && data.len() == size_of::<i64>();
+        if may_be_long && part == Part::Key && decoding == Decoding::IfFramed {
             let topic = &fetched.partition.topic;
             match self.has_key_subject.get(topic) {
                 None => return Err(self.defer(Missing::KeySubject { topic: topic.clone() }, location())),
@@ -87,6 +92,7 @@ impl Decoder {
                 Some(true) => {}
             }
         }
+
         let reason = match self.client.cached(key) {
             None => return Err(self.defer(Missing::Schema(key), location())),
             Some(Err(error)) => error.to_string(),
@@ -113,9 +119,13 @@ impl Decoder {
         let Some((missing, location)) = self.missing.take() else { return Ok(false) };
         let result = match missing {
             Missing::Schema(key) => self.client.schema(key).await.map(drop),
-            Missing::KeySubject { topic } => self.client.has_subject(&Part::Key.subject(&topic)).await.map(|exists| {
-                self.has_key_subject.insert(topic, exists);
-            }),
+            Missing::KeySubject { topic } => {
+                let lookup = self.client.has_subject(&Part::Key.subject(&topic)).await;
+                if let Ok(exists) = lookup {
+                    self.has_key_subject.insert(topic, exists);
+                }
+                lookup.map(drop)
+            }
         };
         match result {
             Err(RegistryError::Failed(reason)) => Err(format!("{location}: {reason}")),

@@ -64,7 +64,7 @@ impl RecordFormatter {
     /// Loads the schema of a deferred record. Returns whether there was one.
     pub(super) async fn load_missing(&mut self) -> Result<bool, ToolError> {
         match &mut self.decoder {
-            Some(decoder) => decoder.load_missing().await.map_err(ToolError::Failed),
+            Some(decoder) => decoder.load_missing().await.map_err(ToolError::failed),
             None => Ok(false),
         }
     }

@@ -29,7 +29,6 @@ pub(super) struct GroupConsumer {
 
 impl GroupConsumer {
     pub(super) fn new(id: &str, member: Member, admin: Admin, plan: &ConsumePlan, now: TimestampMs) -> Self {
-        let (printed, committed) = (BTreeMap::new(), BTreeMap::new());
         Self {
             id: id.to_owned(),
             member,
@@ -37,8 +36,8 @@ impl GroupConsumer {
             commit_interval: plan.consumer.commit_interval,
             next_heartbeat: now,
             next_commit: now,
-            printed,
-            committed,
+            printed: BTreeMap::new(),
+            committed: BTreeMap::new(),
         }
     }
 
@@ -56,7 +55,9 @@ impl GroupConsumer {
         plan: &ConsumePlan,
         reader: &mut RecordReader,
     ) -> Result<(), ToolError> {
-        if let Some(interval) = self.commit_interval.filter(|_| clock.now() >= self.next_commit) {
+        if let Some(interval) = self.commit_interval
+            && clock.now() >= self.next_commit
+        {
             self.commit().await.map_err(admin_error)?;
             self.next_commit = deadline_after(clock.now(), interval);
         }
@@ -77,20 +78,11 @@ impl GroupConsumer {
                     reader.positions.retain(|partition, _| partitions.contains(partition));
                     self.printed.retain(|partition, _| partitions.contains(partition));
                     self.committed.retain(|partition, _| partitions.contains(partition));
-                    let added: Vec<_> = partitions
-                        .iter()
-                        .filter(|partition| !reader.positions.contains_key(*partition))
-                        .cloned()
-                        .collect();
-                    let committed = self
-                        .admin
-                        .committed_offsets(&[&self.id], Some(&added))
-                        .await
-                        .and_then(all)
-                        .map_err(admin_error)?;
-                    let offsets =
-                        committed.into_values().flatten().map(|(partition, committed)| (partition, committed.offset));
-                    start::assign(&mut self.admin, plan, &added, &offsets.collect(), reader).await?;
+
+                    let added = partitions.iter().filter(|partition| !reader.positions.contains_key(*partition));
+                    let added: Vec<_> = added.cloned().collect();
+                    let offsets = self.committed_offsets(&added).await.map_err(admin_error)?;
+                    start::assign(&mut self.admin, plan, &added, &offsets, reader).await?;
                     // The next iteration acknowledges the assignment immediately, because other members may be waiting
                     // for revoked partitions.
                     self.member.set_owned(partitions);
@@ -98,6 +90,14 @@ impl GroupConsumer {
             }
         }
         Ok(())
+    }
+
+    async fn committed_offsets(
+        &mut self,
+        partitions: &[TopicPartition],
+    ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
+        let by_group = all(self.admin.committed_offsets(&[&self.id], Some(partitions)).await?)?;
+        Ok(by_group.into_values().flatten().map(|(partition, committed)| (partition, committed.offset)).collect())
     }
 
     async fn commit(&mut self) -> Result<(), AdminError> {

@@ -22,6 +22,14 @@ struct PartitionStats {
     newest_ms: i64,
 }
 
+/// The order in which records are printed.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct SortKey {
+    timestamp_ms: i64,
+    partition: TopicPartition,
+    offset: i64,
+}
+
 /// Reads the last `limit` records across `partitions` and returns them formatted. Leaves the reader positioned after
 /// them.
 pub(super) async fn read(
@@ -35,14 +43,15 @@ pub(super) async fn read(
     let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
     let mut lookback = i64::try_from(limit).unwrap_or(i64::MAX);
     loop {
-        let start = |(partition, end): (&TopicPartition, &i64)| {
+        let mut starts = BTreeMap::new();
+        for (partition, end) in &end {
             let first = first.get(partition).copied().unwrap_or(0);
-            (partition.clone(), end.saturating_sub(lookback).max(first))
-        };
-        let starts: BTreeMap<TopicPartition, i64> = end.iter().map(start).collect();
-        (reader.positions, reader.ends) = (starts.clone(), end.clone());
+            starts.insert(partition.clone(), end.saturating_sub(lookback).max(first));
+        }
+        reader.positions.clone_from(&starts);
+        reader.ends.clone_from(&end);
         let mut by_partition: BTreeMap<TopicPartition, PartitionStats> = BTreeMap::new();
-        let mut newest_records: BTreeMap<(i64, TopicPartition, i64), Vec<u8>> = BTreeMap::new();
+        let mut newest_records: BTreeMap<SortKey, Vec<u8>> = BTreeMap::new();
         let mut failure = None;
         while failure.is_none() && !reader.is_done() {
             let on_record = |fetched: &FetchedRecord<'_>| {
@@ -61,7 +70,12 @@ pub(super) async fn read(
                 // Timestamps can go backwards. To keep each partition's records in offset order, sort a record by the
                 // highest timestamp seen so far in its partition.
                 entry.newest_ms = entry.newest_ms.max(fetched.record.timestamp.0);
-                newest_records.insert((entry.newest_ms, fetched.partition.clone(), fetched.offset), line);
+                let key = SortKey {
+                    timestamp_ms: entry.newest_ms,
+                    partition: fetched.partition.clone(),
+                    offset: fetched.offset,
+                };
+                newest_records.insert(key, line);
                 if newest_records.len() > limit {
                     newest_records.pop_first();
                 }
@@ -71,8 +85,9 @@ pub(super) async fn read(
             formatter.load_missing().await?;
         }
         if let Some(error) = failure {
-            return Err(ToolError::Failed(error));
+            return Err(ToolError::failed(error));
         }
+
         let has_enough = |(partition, start): (&TopicPartition, &i64)| {
             let count = by_partition.get(partition).map_or(0, |entry| entry.count);
             count >= limit || first.get(partition).is_none_or(|first| start <= first)

@@ -16,17 +16,17 @@ use tokio::time::Instant;
 
 use self::group::GroupConsumer;
 use self::print::{Printer, StopReason};
+pub(super) use self::usage::console_group;
 use self::usage::{ConsumePlan, StartPosition};
 use super::client_properties::ClientKind;
-use super::command::{Runner, Session, no_positional, positional_topics};
-use super::options::Options;
+use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::signals::Signals;
-use super::specs::records as specs;
-use super::{DEFAULT_BOOTSTRAP, ToolError, output};
+use super::style::Style;
+use super::{ToolError, output};
 use crate::client::admin::{Admin, AdminError};
 use crate::client::records::{Member, ReadError, RecordReader, Subscription};
 use crate::runtime::{Clock, random_seed};
-use crate::types::{Rng, TimestampMs, TopicId};
+use crate::types::{Rng, TopicId};
 
 /// The maximum time that a fetch waits for records.
 const FETCH_WAIT: Duration = Duration::from_millis(500);
@@ -34,33 +34,18 @@ const FETCH_WAIT: Duration = Duration::from_millis(500);
 /// other brokers respond.
 const MULTI_BROKER_FETCH_WAIT: Duration = Duration::from_millis(100);
 
-/// Runs `streamkeeper consume`.
-pub(super) fn run(arguments: &[String]) -> ExitCode {
-    let (name, spec) = ("streamkeeper-consume", &specs::CONSUME);
-    let runner = Runner {
-        name,
-        spec,
-        bootstrap: Some(DEFAULT_BOOTSTRAP),
-        timeout_option: "timeout",
-        positional: positional_topics,
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let runner = match invocation.style {
+        Style::Kafka => Runner::new(invocation, "console-consumer", no_positional),
+        Style::Native => Runner::new(invocation, "streamkeeper-consume", positional_topics),
     };
-    run_with(runner, arguments, usage::native)
-}
-
-/// Runs `kafka-console-consumer`.
-pub(super) fn run_console(arguments: &[String]) -> ExitCode {
-    let (name, spec) = ("console-consumer", &specs::CONSOLE_CONSUMER);
-    let runner = Runner { name, spec, bootstrap: None, timeout_option: "timeout", positional: no_positional };
-    run_with(runner, arguments, usage::console)
-}
-
-fn run_with(
-    runner: Runner,
-    arguments: &[String],
-    build_plan: fn(&Options, TimestampMs) -> Result<ConsumePlan, ToolError>,
-) -> ExitCode {
-    runner.run(arguments, |options, output| {
-        let plan = build_plan(&options, Clock::system().wall())?;
+    runner.run(|options, output| {
+        let now = Clock::system().wall();
+        let plan = match invocation.style {
+            Style::Kafka => usage::console(&options, now)?,
+            Style::Native => usage::native(&options, now)?,
+        };
         let (mut output, result) = runner.with_client(ClientKind::Consumer, plan, options, output, consume)?;
         if let Err(message) = result {
             output.stderr_error(format_args!("Error: {message}"));
@@ -78,7 +63,7 @@ struct ConsumerState {
 
 async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     let plan = session.tool.clone();
-    let mut signals = Signals::new().map_err(|error| ToolError::Failed(error.to_string()))?;
+    let mut signals = Signals::new().map_err(|error| ToolError::failed(error.to_string()))?;
     let group = plan.group.as_ref().map(|id| {
         let member_id = TopicId::from_bytes(Rng::from_seed(random_seed()).uuid_bytes()).to_string();
         GroupConsumer::new(
@@ -97,6 +82,7 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
             Ok(())
         }
     };
+
     let ConsumerState { mut printer, reader, mut group } = state;
     if printer.flush()
         && let Some(group) = &mut group
@@ -111,7 +97,7 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
         session.output.warning(format_args!("Processed a total of {} messages", printer.count));
     }
     match printer.stopped {
-        Some(StopReason::Failed(message)) => Err(ToolError::Failed(message)),
+        Some(StopReason::Failed(message)) => Err(ToolError::failed(message)),
         _ => outcome.and(leave_result),
     }
 }
@@ -129,13 +115,19 @@ async fn read(
         if let StartPosition::Last(count) = plan.start {
             let records = last::read(admin, plan, &partitions, count, reader, &mut printer.formatter).await?;
             // Stop as soon as the printer accepts no more records.
-            let _ = records.iter().try_for_each(|record| printer.print_formatted(record));
+            for record in &records {
+                if printer.print_formatted(record).is_break() {
+                    break;
+                }
+            }
         } else {
             start::assign(admin, plan, &partitions, &std::collections::BTreeMap::new(), reader).await?;
         }
     }
+
     let wait = if admin.nodes().len() > 1 { MULTI_BROKER_FETCH_WAIT } else { FETCH_WAIT };
-    let (mut last_record_at, mut count) = (clock.now(), printer.count);
+    let mut last_record_at = clock.now();
+    let mut count = printer.count;
     let mut refreshed_at = Instant::now();
     loop {
         if let Some(group) = group {
@@ -146,13 +138,15 @@ async fn read(
             refreshed_at = Instant::now();
         }
         let is_unassigned = reader.positions.is_empty();
-        if printer.stopped.is_some() || reader.is_done() && !(plan.follows || is_unassigned && group.is_some()) {
+        let expects_more = plan.follows || (is_unassigned && group.is_some());
+        if printer.stopped.is_some() || (reader.is_done() && !expects_more) {
             return Ok(());
         }
         let idle_time = Duration::from_millis(u64::try_from(clock.now().0 - last_record_at.0).unwrap_or(0));
         if plan.idle_timeout.is_some_and(|timeout| idle_time >= timeout) {
             return on_idle_timeout(plan, printer.count);
         }
+
         let wait = plan.idle_timeout.map_or(wait, |timeout| wait.min(timeout.saturating_sub(idle_time)));
         let throttle = admin.throttle_remaining();
         if is_unassigned {
@@ -171,7 +165,8 @@ async fn read(
         }
         // Time spent waiting for a schema does not count as idle.
         if printer.formatter.load_missing().await? || printer.count > count {
-            (last_record_at, count) = (clock.now(), printer.count);
+            last_record_at = clock.now();
+            count = printer.count;
         }
     }
 }
@@ -195,11 +190,13 @@ async fn poll(
         polled => polled.map_err(read_error)?,
     };
     for reset in resets {
-        let (partition, from, to) = (reset.partition, reset.from, reset.to);
+        let partition = reset.partition;
+        let from = reset.from;
         if plan.start == StartPosition::Committed {
             reader.positions.insert(partition.clone(), from);
             return Err(start::no_reset_policy(&partition));
         }
+        let to = reset.to;
         output::eprint_now(format_args!("offset {from} of {partition} is out of range; resuming at offset {to}"));
     }
     Ok(())
@@ -212,15 +209,15 @@ fn on_idle_timeout(plan: &ConsumePlan, count: u64) -> Result<(), ToolError> {
     match plan.max_records {
         _ if plan.is_console => Ok(()),
         Some(max) => {
-            Err(ToolError::Failed(format!("no records received for {waited:?}; read {count} of {max} records")))
+            Err(ToolError::failed(format!("no records received for {waited:?}; read {count} of {max} records")))
         }
         None if plan.follows => Ok(()),
-        None => Err(ToolError::Failed(format!("no records received for {waited:?}, but the end has not been reached"))),
+        None => Err(ToolError::failed(format!("no records received for {waited:?}, but the end has not been reached"))),
     }
 }
 
 fn admin_error(error: AdminError) -> ToolError {
-    ToolError::Failed(match error {
+    ToolError::failed(match error {
         AdminError::UnsupportedVersion { api: "ConsumerGroupHeartbeat" } => {
             "--group requires the KIP-848 group protocol (Kafka 4.0 or later), which this broker does not support"
                 .to_owned()
@@ -232,6 +229,6 @@ fn admin_error(error: AdminError) -> ToolError {
 fn read_error(error: ReadError) -> ToolError {
     match error {
         ReadError::Admin(error) => admin_error(error),
-        other @ ReadError::Batch { .. } => ToolError::Failed(other.to_string()),
+        other @ ReadError::Batch { .. } => ToolError::failed(other.to_string()),
     }
 }

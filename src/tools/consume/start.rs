@@ -22,11 +22,8 @@ pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<
                 let described = if plan.follows && plan.consumer.creates_topics {
                     admin.open_topic(name).await.map(|topic| vec![topic])
                 } else {
-                    admin
-                        .describe_topics(&[name])
-                        .await
-                        .and_then(all)
-                        .map(|descriptions| descriptions.into_values().collect())
+                    let described = admin.describe_topics(&[name]).await.and_then(all);
+                    described.map(|topics| topics.into_values().collect())
                 };
                 match described {
                     Err(error) if is_unknown_topic(&error) && plan.follows && !plan.consumer.creates_topics => {
@@ -38,12 +35,13 @@ pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<
         }
         Subscription::Pattern(_) => topics = existing_topics(admin, plan).await?,
     }
-    let has_partition =
-        |topic: &&TopicDescription| plan.partition.is_none_or(|index| topic.partitions.contains_key(&index));
-    if let Some((topic, partition)) = topics.iter().find(|topic| !has_partition(topic)).zip(plan.partition) {
+
+    if let Some(partition) = plan.partition
+        && let Some(topic) = topics.iter().find(|topic| !topic.partitions.contains_key(&partition))
+    {
         let count = topic.partitions.len();
         let text = format!("{} has no partition {partition}; it has {count} partition(s), numbered from 0", topic.name);
-        return Err(ToolError::Failed(text));
+        return Err(ToolError::failed(text));
     }
     Ok(selected_partitions(&topics, plan))
 }
@@ -84,15 +82,19 @@ async fn existing_topics(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<To
     match &plan.subscription {
         Subscription::Topics(names) => {
             let names: Vec<&str> = names.iter().map(String::as_str).collect();
-            let described = admin.describe_topics(&names).await.map_err(admin_error)?.into_values();
-            described
-                .filter(|topic| !topic.as_ref().is_err_and(is_unknown_topic))
-                .map(|topic| topic.map_err(admin_error))
-                .collect()
+            let mut topics = Vec::new();
+            for described in admin.describe_topics(&names).await.map_err(admin_error)?.into_values() {
+                match described {
+                    Ok(topic) => topics.push(topic),
+                    Err(error) if is_unknown_topic(&error) => {}
+                    Err(error) => return Err(admin_error(error)),
+                }
+            }
+            Ok(topics)
         }
         Subscription::Pattern(pattern) => {
             let pattern = whole_name_regex(pattern)
-                .map_err(|_| ToolError::Failed(format!("{pattern} is not a valid regular expression")))?;
+                .map_err(|_| ToolError::failed(format!("{pattern} is not a valid regular expression")))?;
             let topics = admin.list_topics().await.map_err(admin_error)?.into_values();
             let visible = topics.filter(|topic| !(topic.is_internal && plan.consumer.excludes_internal));
             Ok(visible.filter(|topic| pattern.is_match(&topic.name)).collect())
@@ -101,14 +103,20 @@ async fn existing_topics(admin: &mut Admin, plan: &ConsumePlan) -> Result<Vec<To
 }
 
 fn selected_partitions(topics: &[TopicDescription], plan: &ConsumePlan) -> Vec<TopicPartition> {
-    let all =
-        topics.iter().flat_map(|topic| topic.partitions.keys().map(|index| TopicPartition::new(&topic.name, *index)));
-    all.filter(|partition| plan.partition.is_none_or(|index| index == partition.partition)).collect()
+    let mut partitions = Vec::new();
+    for topic in topics {
+        for index in topic.partitions.keys() {
+            if plan.partition.is_none_or(|selected| selected == *index) {
+                partitions.push(TopicPartition::new(&topic.name, *index));
+            }
+        }
+    }
+    partitions
 }
 
 /// The error for a missing or invalid offset with `auto.offset.reset=none`.
 pub(super) fn no_reset_policy(partition: &TopicPartition) -> ToolError {
-    ToolError::Failed(format!("{partition} has no valid committed offset, and auto.offset.reset is none"))
+    ToolError::failed(format!("{partition} has no valid committed offset, and auto.offset.reset is none"))
 }
 
 /// Adds partitions to the reader. Each starts at its offset in `committed`, or at the plan's start position if it has
@@ -133,6 +141,7 @@ pub(super) async fn assign(
         let specs = partitions.iter().map(|partition| (partition.clone(), OffsetSpec::ForTimestamp(ms))).collect();
         offsets_for_time = admin.list_offsets(&specs, plan.isolation).await.and_then(all).map_err(admin_error)?;
     }
+
     for partition in partitions {
         let (Some(first), Some(end)) = (first.get(partition), end.get(partition)) else { continue };
         let requested = match (committed.get(partition), plan.start) {

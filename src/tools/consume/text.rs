@@ -1,11 +1,11 @@
 //! Formats records as text, like Kafka's `DefaultMessageFormatter`.
 
-use std::fmt::{Display, Write as _};
+use std::fmt::Write as _;
 
 use crate::client::records::FetchedRecord;
 use crate::protocol::batch::TimestampType;
 use crate::tools::json_record::Decoded;
-use crate::tools::registry::{Parts, language_of_class};
+use crate::tools::registry::{Part, Parts, language_of_class};
 
 /// The record fields to print, with their separators and deserializers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -118,15 +118,7 @@ impl Deserializer {
     fn decode(self, bytes: &[u8]) -> Option<String> {
         Some(match self {
             Self::Text | Self::Schema => return None,
-            Self::Bytes => bytes.iter().fold(String::new(), |mut text, byte| {
-                if (b' '..=b'~').contains(byte) {
-                    text.push(char::from(*byte));
-                } else {
-                    // Writing to a string cannot fail.
-                    let _ = write!(text, "\\x{byte:02X}");
-                }
-                text
-            }),
+            Self::Bytes => escape(bytes),
             Self::Boolean => (u8::from_be_bytes(bytes.try_into().ok()?) != 0).to_string(),
             Self::Short => i16::from_be_bytes(bytes.try_into().ok()?).to_string(),
             Self::Int => i32::from_be_bytes(bytes.try_into().ok()?).to_string(),
@@ -134,6 +126,28 @@ impl Deserializer {
             Self::Float => format!("{:?}", f32::from_be_bytes(bytes.try_into().ok()?)),
             Self::Double => format!("{:?}", f64::from_be_bytes(bytes.try_into().ok()?)),
         })
+    }
+}
+
+fn escape(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for byte in bytes {
+        if (b' '..=b'~').contains(byte) {
+            text.push(char::from(*byte));
+        } else {
+            // Writing to a string cannot fail.
+            let _ = write!(text, "\\x{byte:02X}");
+        }
+    }
+    text
+}
+
+fn timestamp_field(fetched: &FetchedRecord<'_>) -> String {
+    let ms = fetched.record.timestamp.0;
+    match fetched.timestamp_type {
+        _ if ms < 0 => "NO_TIMESTAMP".to_owned(),
+        TimestampType::CreateTime => format!("CreateTime:{ms}"),
+        TimestampType::LogAppendTime => format!("LogAppendTime:{ms}"),
     }
 }
 
@@ -151,51 +165,79 @@ impl TextFormatter {
                 out.extend_from_slice(self.separator.as_bytes());
             }
         };
-        let mut write_field = |is_enabled: bool, text: &dyn Display, out: &mut Vec<u8>| {
-            if is_enabled {
-                separate(out);
-                let mut line = String::new();
-                // Writing to a string cannot fail.
-                let _ = write!(line, "{text}");
-                out.extend_from_slice(line.as_bytes());
-            }
-        };
-        let timestamp = match fetched.timestamp_type {
-            _ if fetched.record.timestamp.0 < 0 => "NO_TIMESTAMP".to_owned(),
-            TimestampType::CreateTime => format!("CreateTime:{}", fetched.record.timestamp.0),
-            TimestampType::LogAppendTime => format!("LogAppendTime:{}", fetched.record.timestamp.0),
-        };
-        write_field(self.timestamp, &timestamp, out);
-        write_field(self.partition, &format_args!("Partition:{}", fetched.partition.partition), out);
-        write_field(self.offset, &format_args!("Offset:{}", fetched.offset), out);
-        let epoch = fetched.leader_epoch.map_or("NOT_PRESENT".to_owned(), |epoch| epoch.to_string());
-        write_field(self.epoch, &format_args!("Epoch:{epoch}"), out);
+
+        for field in self.metadata_fields(fetched) {
+            separate(out);
+            out.extend_from_slice(field.as_bytes());
+        }
         if self.headers {
             separate(out);
             self.print_headers(fetched, out)?;
         }
-        for (is_enabled, kind, bytes, decoded, name) in [
-            (self.key, self.key_type, fetched.record.key, &decoded.key, "key"),
-            (self.value, self.value_type, fetched.record.value, &decoded.value, "value"),
-        ] {
-            if !is_enabled {
-                continue;
-            }
+        if self.key {
             separate(out);
-            if let Some(decoded) = decoded {
-                out.extend_from_slice(decoded.json.as_bytes());
-            } else {
-                let location = || format!("{name} of {}, offset {}", fetched.partition, fetched.offset);
-                self.print_bytes(kind, bytes, out).map_err(|error| format!("{}: {error}", location()))?;
-            }
-            if self.schema_ids && (decoded.is_some() || bytes.is_none() && kind == Deserializer::Schema) {
-                out.extend_from_slice(self.schema_id_separator.as_bytes());
-                let id = decoded.as_ref().map_or_else(|| self.null.clone(), |decoded| decoded.key.to_string());
-                out.extend_from_slice(id.as_bytes());
-            }
+            self.print_part(fetched, Part::Key, decoded.key.as_ref(), out)?;
+        }
+        if self.value {
+            separate(out);
+            self.print_part(fetched, Part::Value, decoded.value.as_ref(), out)?;
         }
         out.extend_from_slice(self.line_end.as_bytes());
         Ok(())
+    }
+
+    /// The enabled fields that precede the headers.
+    fn metadata_fields(&self, fetched: &FetchedRecord<'_>) -> Vec<String> {
+        let mut fields = Vec::new();
+        if self.timestamp {
+            fields.push(timestamp_field(fetched));
+        }
+        if self.partition {
+            fields.push(format!("Partition:{}", fetched.partition.partition));
+        }
+        if self.offset {
+            fields.push(format!("Offset:{}", fetched.offset));
+        }
+        if self.epoch {
+            fields.push(match fetched.leader_epoch {
+                Some(epoch) => format!("Epoch:{epoch}"),
+                None => "Epoch:NOT_PRESENT".to_owned(),
+            });
+        }
+        fields
+    }
+
+    fn print_part(
+        &self,
+        fetched: &FetchedRecord<'_>,
+        part: Part,
+        decoded: Option<&Decoded>,
+        out: &mut Vec<u8>,
+    ) -> Result<(), String> {
+        if let Some(decoded) = decoded {
+            out.extend_from_slice(decoded.json.as_bytes());
+            self.print_schema_id(&decoded.key, out);
+            return Ok(());
+        }
+
+        let (kind, bytes) = match part {
+            Part::Key => (self.key_type, fetched.record.key),
+            Part::Value => (self.value_type, fetched.record.value),
+        };
+        if let Err(error) = self.print_bytes(kind, bytes, out) {
+            return Err(format!("{part} of {}, offset {}: {error}", fetched.partition, fetched.offset));
+        }
+        if bytes.is_none() && kind == Deserializer::Schema {
+            self.print_schema_id(&self.null, out);
+        }
+        Ok(())
+    }
+
+    fn print_schema_id(&self, id: &impl ToString, out: &mut Vec<u8>) {
+        if self.schema_ids {
+            out.extend_from_slice(self.schema_id_separator.as_bytes());
+            out.extend_from_slice(id.to_string().as_bytes());
+        }
     }
 
     fn print_headers(&self, fetched: &FetchedRecord<'_>, out: &mut Vec<u8>) -> Result<(), String> {

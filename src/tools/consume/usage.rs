@@ -10,9 +10,8 @@ use crate::client::records::Subscription;
 use crate::client::registry::RegistryConfig;
 use crate::config::OffsetReset;
 use crate::tools::client_properties::ClientProperties;
-use crate::tools::command::properties;
 use crate::tools::options::Options;
-use crate::tools::registry::{self, Parts};
+use crate::tools::registry::{self, Part, Parts};
 use crate::tools::time::{parse_datetime, parse_duration};
 use crate::tools::{ToolError, output};
 use crate::types::TimestampMs;
@@ -66,8 +65,9 @@ pub(super) struct ConsumerConfig {
 impl ConsumerConfig {
     fn read(client: &ClientProperties) -> Result<Self, ToolError> {
         let commit_interval = client.millis("auto.commit.interval.ms")?.unwrap_or(COMMIT_INTERVAL);
+        let commits = client.boolean("enable.auto.commit")?.unwrap_or(true);
         Ok(Self {
-            commit_interval: client.boolean("enable.auto.commit")?.unwrap_or(true).then_some(commit_interval),
+            commit_interval: commits.then_some(commit_interval),
             metadata_max_age: client.millis("metadata.max.age.ms")?.unwrap_or(METADATA_MAX_AGE),
             creates_topics: client.boolean("allow.auto.create.topics")?.unwrap_or(true),
             excludes_internal: client.boolean("exclude.internal.topics")?.unwrap_or(true),
@@ -100,22 +100,6 @@ pub(super) enum RecordFormat {
 
 /// Builds the plan for `streamkeeper consume`.
 pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
-    let topics = options.values("topic").to_vec();
-    if topics.is_empty() {
-        return Err(usage_error("Missing topic. Example: streamkeeper consume orders"));
-    }
-    for (first, second) in [
-        ("from", "last"),
-        ("from-beginning", "from"),
-        ("from-beginning", "last"),
-        ("group", "partition"),
-        ("group", "last"),
-        ("json", "key-separator"),
-    ] {
-        if options.has(first) && options.has(second) {
-            return Err(usage_error(&format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
-        }
-    }
     let client = options.client()?;
     let start = match (options.value("from"), options.number("last")?) {
         (_, Some(count)) if count > LAST_MAX => {
@@ -130,10 +114,12 @@ pub(super) fn native(options: &Options, now: TimestampMs) -> Result<ConsumePlan,
     };
     let (format, decoding) = native_format(options)?;
     warn_unused(options, client, decoding.is_some());
-    let (group, follows) = (options.value("group").map(str::to_owned), options.has("follow"));
+
+    let group = options.value("group").map(str::to_owned);
+    let follows = options.has("follow");
     let default_timeout = (group.is_some() && !follows).then_some(GROUP_IDLE_TIMEOUT);
     Ok(ConsumePlan {
-        subscription: Subscription::Topics(topics),
+        subscription: Subscription::Topics(options.values("topic").to_vec()),
         partition: options.number("partition")?,
         start,
         follows,
@@ -158,45 +144,55 @@ fn native_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>)
         value_type: deserializer(options.value("value-as"))?,
         ..TextFormatter::default()
     };
-    let types = [(text.key_type, "--key-as schema"), (text.value_type, "--value-as schema")];
-    let needed_by = types.into_iter().find(|(kind, _)| *kind == Deserializer::Schema).map(|(_, option)| option);
+    let needed_by = match (text.key_type, text.value_type) {
+        (Deserializer::Schema, _) => Some("--key-as schema"),
+        (_, Deserializer::Schema) => Some("--value-as schema"),
+        _ => None,
+    };
     let is_json = options.has("json");
     let parts = Parts {
-        key: decoding(text.key || is_json, text.key_type, options.has("key-as")),
-        value: decoding(true, text.value_type, options.has("value-as")),
+        key: if text.key || is_json { decoding(text.key_type, options.has("key-as")) } else { Decoding::Never },
+        value: decoding(text.value_type, options.has("value-as")),
     };
     let decoding = registry::native_config(options, needed_by)?.map(|registry| DecodePlan { registry, parts });
     Ok((if is_json { RecordFormat::Json } else { RecordFormat::Text(text) }, decoding))
 }
 
-/// How a key or value is decoded if there is a registry. `is_chosen` says whether the user has set its type.
-fn decoding(is_printed: bool, kind: Deserializer, is_chosen: bool) -> Decoding {
+/// How a printed key or value is decoded if there is a registry. `is_chosen` says whether the user has set its type.
+fn decoding(kind: Deserializer, is_chosen: bool) -> Decoding {
     match kind {
-        Deserializer::Schema if is_printed => Decoding::Always,
-        _ if is_printed && !is_chosen => Decoding::IfFramed,
-        _ => Decoding::Never,
+        Deserializer::Schema => Decoding::Always,
+        _ if is_chosen => Decoding::Never,
+        _ => Decoding::IfFramed,
     }
 }
 
 /// Warns about options and properties that have no effect in combination with the other options.
 fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool) {
-    let has_start = ["from", "from-beginning", "last"].iter().any(|option| options.has(option));
+    let warn = |name: &str, reason: &str| output::eprint_now(format_args!("WARN {name} has no effect {reason}"));
+
+    let is_json = options.has("json");
+    let uses_key_type = options.has("key-separator") || (is_json && has_registry);
+    if options.has("key-as") && !uses_key_type {
+        warn("--key-as", "without --key-separator");
+    }
+    if options.has("value-as") && is_json && !has_registry {
+        warn("--value-as", "with --json");
+    }
+    if client.text(RegistryConfig::URL).is_some() && !has_registry {
+        warn(RegistryConfig::URL, "here; decode values with --value-as schema");
+    }
+
+    if options.has("group") {
+        return;
+    }
+    // Inspecting a topic with an application's properties file must not commit offsets for that application's group.
+    if client.text("group.id").is_some() {
+        warn("group.id", "here; join a group with --group");
+    }
     let has_reset = client.text("auto.offset.reset").is_some_and(|reset| reset != "earliest");
-    let (is_json, has_group) = (options.has("json"), options.has("group"));
-    let has_key_type = options.has("key-separator") || is_json && has_registry;
-    let has_url = client.text(RegistryConfig::URL).is_some();
-    for (is_unused, name, reason) in [
-        (options.has("key-as") && !has_key_type, "--key-as", "without --key-separator"),
-        (options.has("value-as") && is_json && !has_registry, "--value-as", "with --json"),
-        (has_url && !has_registry, RegistryConfig::URL, "here; decode values with --value-as schema"),
-        // Inspecting a topic with an application's properties file must not commit offsets for that application's
-        // group.
-        (client.text("group.id").is_some() && !has_group, "group.id", "here; join a group with --group"),
-        (has_reset && !has_group && !has_start, "auto.offset.reset", "without --group; use --from"),
-    ] {
-        if is_unused {
-            output::eprint_now(format_args!("WARN {name} has no effect {reason}"));
-        }
+    if has_reset && !options.has_any(&["from", "from-beginning", "last"]) {
+        warn("auto.offset.reset", "without --group; use --from");
     }
 }
 
@@ -243,29 +239,13 @@ fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
 /// Builds the plan for `kafka-console-consumer`.
 pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan, ToolError> {
     let client = options.client()?;
-    let subscription = match (options.value("topic"), options.value("include")) {
-        (Some(topic), None) => Subscription::Topics(vec![topic.to_owned()]),
-        (None, Some(pattern)) => Subscription::Pattern(pattern.to_owned()),
-        _ => return Err(usage_error("Exactly one of the following arguments is required: [topic], [include]")),
+    let subscription = match options.value("include") {
+        Some(pattern) => Subscription::Pattern(pattern.to_owned()),
+        None => Subscription::Topics(options.values("topic").to_vec()),
     };
     let partition: Option<i32> = options.number("partition")?;
-    let mut groups = options.value("group").into_iter().chain(client.all("group.id").filter(|id| !id.is_empty()));
-    let group = groups.next();
-    if let Some((one, other)) = group.zip(groups.find(|id| Some(*id) != group)) {
-        return Err(usage_error(&format!("--group and group.id must match, but found '{one}' and '{other}'.")));
-    }
-    if partition.is_some() && !options.has("topic") {
-        return Err(usage_error("The topic is required when partition is specified."));
-    }
-    if partition.is_some() && group.is_some() {
-        return Err(usage_error("Options group and partition cannot be specified together."));
-    }
-    if options.has("offset") && partition.is_none() {
-        return Err(usage_error("The partition is required when offset is specified."));
-    }
-    if options.has("offset") && options.has("from-beginning") {
-        return Err(usage_error("Options from-beginning and offset cannot be specified together."));
-    }
+    let group = console_group(options)?;
+
     let start = match (options.value("offset"), offset_reset(client, now)?) {
         (Some(offset), _) => console_offset(offset)?,
         (None, None | Some(StartPosition::Beginning)) if options.has("from-beginning") => StartPosition::Beginning,
@@ -294,16 +274,30 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
     })
 }
 
+/// Returns the group of `kafka-console-consumer`, on which `--group` and every `group.id` must agree.
+pub(in crate::tools) fn console_group(options: &Options) -> Result<Option<&str>, ToolError> {
+    let properties = options.client()?.all("group.id").filter(|id| !id.is_empty());
+    let mut groups = options.value("group").into_iter().chain(properties);
+    let Some(group) = groups.next() else { return Ok(None) };
+    match groups.find(|other| *other != group) {
+        Some(other) => {
+            Err(usage_error(&format!("--group and group.id must match, but found '{group}' and '{other}'.")))
+        }
+        None => Ok(Some(group)),
+    }
+}
+
 fn console_offset(offset: &str) -> Result<StartPosition, ToolError> {
     match offset.to_lowercase().as_str() {
         "earliest" => Ok(StartPosition::Beginning),
         "latest" => Ok(StartPosition::End),
-        number => number.parse().ok().filter(|offset| *offset >= 0).map(StartPosition::Offset).ok_or_else(|| {
-            usage_error(&format!(
+        number => match number.parse() {
+            Ok(offset @ 0..) => Ok(StartPosition::Offset(offset)),
+            _ => Err(usage_error(&format!(
                 "The provided offset value '{offset}' is incorrect. Valid values are 'earliest', 'latest', or a \
                  non-negative long."
-            ))
-        }),
+            ))),
+        },
     }
 }
 
@@ -322,16 +316,12 @@ fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>
             )));
         }
     }
-    let mut properties = properties(options, "formatter-config", &["property", "formatter-property"])?;
-    let (mut has_key_type, mut has_value_type) = (false, false);
-    for (part, kind, is_chosen) in
-        [("key", &mut text.key_type, &mut has_key_type), ("value", &mut text.value_type, &mut has_value_type)]
-    {
-        let property = properties.remove(&format!("{part}.deserializer"));
-        if let Some(name) = options.value(&format!("{part}-deserializer")).or(property.as_deref()) {
-            (*kind, *is_chosen) = (deserializer(Some(name))?, true);
-        }
-    }
+
+    let mut properties = options.properties("formatter-config", &["property", "formatter-property"])?;
+    let key_type = console_deserializer(options, &mut properties, Part::Key)?;
+    let value_type = console_deserializer(options, &mut properties, Part::Value)?;
+    text.key_type = key_type.unwrap_or(text.key_type);
+    text.value_type = value_type.unwrap_or(text.value_type);
     let is_needed = [text.key_type, text.value_type].contains(&Deserializer::Schema);
     let registry = registry::console_config(options, &mut properties, is_needed)?;
     apply_properties(&mut text, properties)?;
@@ -339,10 +329,21 @@ fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>
         return Err(registry::missing_url("print.schema.ids"));
     }
     let parts = Parts {
-        key: decoding(text.key, text.key_type, has_key_type),
-        value: decoding(text.value, text.value_type, has_value_type),
+        key: if text.key { decoding(text.key_type, key_type.is_some()) } else { Decoding::Never },
+        value: if text.value { decoding(text.value_type, value_type.is_some()) } else { Decoding::Never },
     };
     Ok((RecordFormat::Text(text), registry.map(|registry| DecodePlan { registry, parts })))
+}
+
+/// Returns the deserializer that an option or else a property selects. The property is removed.
+fn console_deserializer(
+    options: &Options,
+    properties: &mut BTreeMap<String, String>,
+    part: Part,
+) -> Result<Option<Deserializer>, ToolError> {
+    let property = properties.remove(&format!("{part}.deserializer"));
+    let Some(name) = options.value(&format!("{part}-deserializer")).or(property.as_deref()) else { return Ok(None) };
+    deserializer(Some(name)).map(Some)
 }
 
 fn apply_properties(text: &mut TextFormatter, properties: BTreeMap<String, String>) -> Result<(), ToolError> {
@@ -373,7 +374,10 @@ fn apply_properties(text: &mut TextFormatter, properties: BTreeMap<String, Strin
 }
 
 fn deserializer(name: Option<&str>) -> Result<Deserializer, ToolError> {
-    name.map_or(Ok(Deserializer::Text), |name| Deserializer::parse(name).map_err(|error| usage_error(&error)))
+    match name {
+        Some(name) => Deserializer::parse(name).map_err(ToolError::Usage),
+        None => Ok(Deserializer::Text),
+    }
 }
 
 fn isolation(level: Option<&str>) -> Result<Isolation, ToolError> {

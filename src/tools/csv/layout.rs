@@ -24,9 +24,12 @@ const OFFSET: &[&str] = &["offset", "newoffset", "currentoffset", "committedoffs
 /// group.
 pub(super) fn find(rows: &[SheetRow], needs_group: bool) -> (Layout, usize) {
     // A title row may precede the header.
-    let leading = rows.iter().take_while(|row| !row.is_data());
-    let header = leading.enumerate().find_map(|(index, row)| Some((from_header(row)?, index + 1)));
-    header.unwrap_or_else(|| (from_data(rows, needs_group), 0))
+    for (index, row) in rows.iter().take_while(|row| !row.is_data()).enumerate() {
+        if let Some(layout) = from_header(row) {
+            return (layout, index + 1);
+        }
+    }
+    (from_data(rows, needs_group), 0)
 }
 
 fn from_header(row: &SheetRow) -> Option<Layout> {
@@ -54,7 +57,8 @@ fn from_data(rows: &[SheetRow], needs_group: bool) -> Layout {
     let leading_blanks = |row: &SheetRow| row.fields.iter().take_while(|field| field.trim().is_empty()).count();
     let min_width = if needs_group { 4 } else { 3 };
     // Skip empty leading columns, which appear if the table does not start in the sheet's first column.
-    let first = rows.iter().map(leading_blanks).min().unwrap_or(0).min(width.saturating_sub(min_width));
+    let blank_columns = rows.iter().map(leading_blanks).min().unwrap_or(0);
+    let first = blank_columns.min(width.saturating_sub(min_width));
     let has_group = needs_group || width - first > 3;
     let topic = first + usize::from(has_group);
     Layout {

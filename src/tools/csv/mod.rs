@@ -78,12 +78,12 @@ pub(super) fn read_offsets(file: &str, text: &str, group_ids: &[String]) -> Resu
     let mut rows = Rows::new();
     for row in sheet.iter().skip(header_rows) {
         let line = row.line;
-        let (group_id, partition, offset) = read_row(row, layout, group_ids)
-            .map_err(|error| ToolError::Failed(format!("{file}, line {line}, {error}")))?;
+        let ParsedRow { group_id, partition, offset } = read_row(row, layout, group_ids)
+            .map_err(|error| ToolError::failed(format!("{file}, line {line}, {error}")))?;
         let group_rows = rows.entry(group_id).or_default();
         if let Some(earlier) = group_rows.get(&partition) {
             let error = format!("{file}, line {line}: partition {partition} already appears on line {}", earlier.line);
-            return Err(ToolError::Failed(error));
+            return Err(ToolError::failed(error));
         }
         group_rows.insert(partition, Row { offset, line });
     }
@@ -100,10 +100,12 @@ fn check_spaces(
     rows: &Rows,
 ) -> Result<(), ToolError> {
     let Some(column) = layout.group else { return Ok(()) };
-    for row in sheet.iter().skip(header_rows).filter(|row| column > 0 || row.quoted_first_field.is_none()) {
+    for row in sheet.iter().skip(header_rows) {
+        let is_quoted = column == 0 && row.quoted_first_field.is_some();
         let raw = row.field(column);
-        if raw != raw.trim() && rows.contains_key(raw) && rows.contains_key(raw.trim()) {
-            return Err(ToolError::Failed(format!(
+        let has_both_forms = raw != raw.trim() && rows.contains_key(raw) && rows.contains_key(raw.trim());
+        if has_both_forms && !is_quoted {
+            return Err(ToolError::failed(format!(
                 "{file}, line {}, column {} (group): '{raw}' {AMBIGUOUS_SPACES}",
                 row.line,
                 column + 1
@@ -113,8 +115,14 @@ fn check_spaces(
     Ok(())
 }
 
+struct ParsedRow {
+    group_id: String,
+    partition: TopicPartition,
+    offset: i64,
+}
+
 /// Parses one row. The error message starts with the column number.
-fn read_row(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<(String, TopicPartition, i64), String> {
+fn read_row(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<ParsedRow, String> {
     check_width(row, layout, group_ids)?;
     let invalid = |column: usize, name: &str, reason: &str| {
         format!("column {} ({name}): '{}' {reason}", column + 1, abbreviated(row.field(column), EXCERPT_BYTES_MAX))
@@ -136,7 +144,7 @@ fn read_row(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<(Str
         .map_err(|reason| invalid(layout.partition, "partition", reason.unwrap_or("is not a valid partition")))?;
     let offset = number::parse(row.field(layout.offset))
         .map_err(|reason| invalid(layout.offset, "offset", reason.unwrap_or("is not a valid offset")))?;
-    Ok((group_id.to_owned(), TopicPartition::new(topic, partition), offset))
+    Ok(ParsedRow { group_id: group_id.to_owned(), partition: TopicPartition::new(topic, partition), offset })
 }
 
 fn check_width(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<(), String> {
@@ -163,19 +171,23 @@ fn group_id<'a>(
     layout: Layout,
     group_ids: &[String],
 ) -> Result<&'a str, &'static str> {
-    let quoted = row.quoted_first_field.as_deref().filter(|_| column == 0);
+    let quoted = if column == 0 { row.quoted_first_field.as_deref() } else { None };
     let raw = quoted.unwrap_or_else(|| row.field(column));
     let trimmed = raw.trim();
     let is_selected = |id: &str| group_ids.iter().any(|selected| selected == id);
     let others = [layout.topic, layout.partition, layout.offset];
     let is_padded = others.iter().any(|other| row.field(*other) != row.field(*other).trim());
     let is_exact = raw == trimmed || quoted.is_some() || !is_padded;
-    let id = match () {
-        () if is_exact || is_selected(raw) => raw,
-        () if is_selected(trimmed) => trimmed,
-        () => return Err(AMBIGUOUS_SPACES),
+    let id = if is_exact || is_selected(raw) {
+        raw
+    } else if is_selected(trimmed) {
+        trimmed
+    } else {
+        return Err(AMBIGUOUS_SPACES);
     };
-    if trimmed.is_empty() || !(group_ids.is_empty() || is_selected(id)) {
+
+    let is_allowed = group_ids.is_empty() || is_selected(id);
+    if trimmed.is_empty() || !is_allowed {
         return Err("is not one of the selected groups");
     }
     Ok(id)

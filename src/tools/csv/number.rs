@@ -31,7 +31,7 @@ pub(super) fn parse(field: &str) -> Result<i64, Option<&'static str>> {
     let is_decimal = matches!(first, '.' | ',');
     match tail {
         // A floating-point column writes 12 as 12.0.
-        [zeros] if is_decimal && !zeros.is_empty() && zeros.bytes().all(|digit| digit == b'0') && zeros.len() != 3 => {
+        [decimals] if is_decimal && !matches!(decimals.len(), 0 | 3) && is_all_zeros(decimals) => {
             let number = head.parse().map_err(|_| None)?;
             if number < INEXACT_MIN { Ok(number) } else { Err(Some(ROUNDED)) }
         }
@@ -47,6 +47,10 @@ fn is_digits(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
+fn is_all_zeros(digits: &str) -> bool {
+    digits.bytes().all(|digit| digit == b'0')
+}
+
 fn is_group_separator(char: char) -> bool {
     matches!(char, '.' | ',' | '\'' | '\u{2019}') || char.is_whitespace()
 }
@@ -60,14 +64,16 @@ fn scientific(text: &str) -> Option<Result<i64, &'static str>> {
     if !is_digits(whole) || !is_digits(fraction) {
         return None;
     }
-    let is_zero = whole.bytes().chain(fraction.bytes()).all(|digit| digit == b'0');
-    let (shown, rest) = fraction.split_at_checked(power).unwrap_or(("", "?"));
-    let number = match rest.bytes().all(|digit| digit == b'0') {
-        _ if is_zero => Some(0),
-        true => format!("{whole}{shown}").parse().ok(),
-        false => None,
-    };
-    Some(number.ok_or(ROUNDED))
+    if is_all_zeros(whole) && is_all_zeros(fraction) {
+        return Some(Ok(0));
+    }
+
+    // A fraction with fewer digits than the power lacks the last digits of the integer.
+    let Some((shown, decimals)) = fraction.split_at_checked(power) else { return Some(Err(ROUNDED)) };
+    if !is_all_zeros(decimals) {
+        return Some(Err(ROUNDED));
+    }
+    Some(format!("{whole}{shown}").parse().map_err(|_| ROUNDED))
 }
 
 #[cfg(test)]

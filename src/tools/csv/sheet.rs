@@ -36,11 +36,13 @@ impl SheetRow {
     /// The fields that could be the topic: valid topic names followed by a number.
     fn topic_candidates(&self) -> impl Iterator<Item = &str> {
         let pairs = self.fields.iter().zip(self.fields.iter().skip(1));
-        pairs.map(|(topic, partition)| (topic.trim(), partition)).filter_map(|(topic, partition)| {
-            let is_data = is_topic(topic) && !matches!(number::parse(partition), Err(None));
-            is_data.then_some(topic)
-        })
+        pairs.filter(|(topic, partition)| is_topic(topic.trim()) && is_number(partition)).map(|(topic, _)| topic.trim())
     }
+}
+
+/// Whether a field is a number, even if it is rounded or ambiguous.
+fn is_number(field: &str) -> bool {
+    number::parse(field) != Err(None)
 }
 
 fn is_topic(text: &str) -> bool {
@@ -71,7 +73,8 @@ fn split(text: &str, separator: u8) -> Vec<SheetRow> {
         ReaderBuilder::new().has_headers(false).flexible(true).delimiter(separator).from_reader(text.as_bytes());
     let mut record = StringRecord::new();
     let mut rows = Vec::new();
-    let (mut line, mut counted_up_to) = (1, 0);
+    let mut line = 1;
+    let mut counted_up_to = 0;
     // Reading cannot fail: the input is valid UTF-8 and rows may differ in length.
     while reader.read_record(&mut record).unwrap_or(false) {
         let begin =

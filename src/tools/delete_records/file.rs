@@ -19,8 +19,11 @@ pub(super) fn read(path: &str) -> Result<Offsets, [String; 2]> {
     let invalid = |reason: &str| located("The input string is not a valid JSON".to_owned(), &format!(": {reason}"));
     let text = unicode_text(&bytes).ok_or_else(|| invalid("not valid UTF-8 or UTF-16"))?;
     let document: Value = serde_json::from_str(&text).map_err(|error| invalid(&error.to_string()))?;
-    let (mut offsets, mut duplicates) = (Offsets::new(), BTreeSet::new());
-    for (index, entry) in entries(&document).map_err(|message| located(message, ""))?.iter().enumerate() {
+    let entries = entries(&document).map_err(|message| located(message, ""))?;
+
+    let mut offsets = Offsets::new();
+    let mut duplicates = BTreeSet::new();
+    for (index, entry) in entries.iter().enumerate() {
         let (partition, offset) = read_entry(entry)
             .map_err(|message| located(message, &format!(", entry {} of \"partitions\"", index + 1)))?;
         if offsets.insert(partition.clone(), offset).is_some() {
@@ -36,8 +39,11 @@ pub(super) fn read(path: &str) -> Result<Offsets, [String; 2]> {
 
 fn entries(document: &Value) -> Result<&[Value], String> {
     let fields = object(document)?;
-    if let Some(version) = fields.get("version").map(integer).transpose()?.filter(|version| *version != 1) {
-        return Err(format!("Not supported version field value {version}"));
+    if let Some(version) = fields.get("version") {
+        let version = integer(version)?;
+        if version != 1 {
+            return Err(format!("Not supported version field value {version}"));
+        }
     }
     let partitions = fields.get("partitions").ok_or("Missing partitions field")?;
     partitions.as_array().map(Vec::as_slice).ok_or_else(|| expected("JSON array", partitions))
@@ -46,7 +52,9 @@ fn entries(document: &Value) -> Result<&[Value], String> {
 fn read_entry(entry: &Value) -> Result<(TopicPartition, i64), String> {
     let fields = object(entry)?;
     let field = |name: &str| fields.get(name).ok_or_else(|| format!("No such field exists: `{name}`"));
-    let (topic, partition, offset) = (field("topic")?, field("partition")?, field("offset")?);
+    let topic = field("topic")?;
+    let partition = field("partition")?;
+    let offset = field("offset")?;
     let topic = topic.as_str().ok_or_else(|| expected("`String` value", topic))?;
     let partition = TopicPartition::new(topic, integer(partition)?);
     Ok((partition, offset.as_i64().ok_or_else(|| expected("`Long` value", offset))?))

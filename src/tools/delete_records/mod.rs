@@ -9,12 +9,9 @@ use std::process::ExitCode;
 
 use serde_json::json;
 
-use super::command::{Runner, Session, no_positional, single_positional};
-use super::exceptions::exception;
-use super::options::Options;
-use super::specs::log_offsets as specs;
-use super::topics::Style;
-use super::{DEFAULT_BOOTSTRAP, ToolError};
+use super::ToolError;
+use super::command::{Invocation, Runner, Session, no_positional, single_positional};
+use super::style::Style;
 use crate::client::admin::{AdminError, ByPartition, Isolation, OffsetSpec, Subject, TopicPartition};
 use crate::types::ErrorCode;
 use crate::types::printable::printable;
@@ -26,17 +23,17 @@ const HIGH_WATERMARK: i64 = -1;
 /// The first offset to keep in each partition.
 type Offsets = BTreeMap<TopicPartition, i64>;
 
-/// Runs the command with the given arguments.
-pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
-    let file_argument = |options: &mut Options| single_positional(options, FILE_OPTION);
-    let (name, spec, bootstrap, positional): (_, _, _, fn(&mut Options) -> _) = match style {
-        Style::Kafka => ("kafka-delete-records", &specs::DELETE_RECORDS, None, no_positional),
-        Style::Native => ("streamkeeper-topics", &specs::NATIVE_DELETE_RECORDS, Some(DEFAULT_BOOTSTRAP), file_argument),
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let runner = match invocation.style {
+        Style::Kafka => Runner::new(invocation, "kafka-delete-records", no_positional),
+        Style::Native => {
+            Runner::new(invocation, "streamkeeper-topics", |options| single_positional(options, FILE_OPTION))
+        }
     };
-    let runner = Runner { name, spec, bootstrap, timeout_option: "timeout", positional };
-    runner.run(arguments, |options, mut output| {
-        let missing = || ToolError::Usage(format!("Missing required argument \"[{FILE_OPTION}]\""));
-        let offsets = match file::read(options.value(FILE_OPTION).ok_or_else(missing)?) {
+    runner.run(|options, mut output| {
+        let path = options.value(FILE_OPTION).expect("the rules require the file");
+        let offsets = match file::read(path) {
             Ok(offsets) => offsets,
             Err(lines) => {
                 for line in &lines {
@@ -69,7 +66,7 @@ async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), Tool
             Ok(offset) => ("low_watermark", offset.to_string(), json!(offset)),
             Err(error) => {
                 session.output.fail();
-                let message = session.output.format_message(exception(&error));
+                let message = session.output.describe(&error);
                 ("error", printable(&message), json!(message))
             }
         };

@@ -53,7 +53,9 @@ fn offsets_table(group: &GroupDetails, verbose: bool, offsets: &mut Offsets) -> 
 
     let mut columns =
         vec![("GROUP", Width::Longest(15)), ("TOPIC", Width::Longest(15)), ("PARTITION", Width::Fixed(10))];
-    columns.extend(verbose.then_some(("LEADER-EPOCH", Width::Fixed(15))));
+    if verbose {
+        columns.push(("LEADER-EPOCH", Width::Fixed(15)));
+    }
     columns.extend([("CURRENT-OFFSET", Width::Fixed(15)), ("LOG-END-OFFSET", Width::Fixed(15))]);
     columns.extend([("LAG", Width::Fixed(15)), ("CONSUMER-ID", Width::Longest(15)), ("HOST", Width::Longest(15))]);
     columns.push(("CLIENT-ID", Width::Unpadded));
@@ -64,7 +66,9 @@ fn offsets_table(group: &GroupDetails, verbose: bool, offsets: &mut Offsets) -> 
         let lag = current.zip(end).map(|(current, end)| end.saturating_sub(current.offset));
         let epoch = current.and_then(|current: &CommittedOffset| current.leader_epoch);
         let mut cells: Vec<Cell> = vec![group_id.into(), partition.topic.into(), partition.partition.into()];
-        cells.extend(verbose.then(|| epoch.into()));
+        if verbose {
+            cells.push(epoch.into());
+        }
         cells.extend([current.map(|current| current.offset).into(), end.into(), lag.into()]);
         cells.extend([
             member.map(|member| member.member_id.as_str()).into(),
@@ -80,13 +84,17 @@ fn members_table(group: &GroupDetails, verbose: bool) -> Table {
     let has_static = group.members.iter().any(|member| member.instance_id.is_some());
     let has_classic = verbose && group.members.iter().any(|member| member.is_classic == Some(true));
     let mut columns = vec![("GROUP", Width::Longest(15)), ("CONSUMER-ID", Width::Longest(15))];
-    columns.extend(has_static.then_some(("GROUP-INSTANCE-ID", Width::Longest(17))));
+    if has_static {
+        columns.push(("GROUP-INSTANCE-ID", Width::Longest(17)));
+    }
     columns.extend([("HOST", Width::Longest(15)), ("CLIENT-ID", Width::Longest(15))]);
     if verbose {
         columns.extend([("#PARTITIONS", Width::Fixed(15)), ("CURRENT-EPOCH", Width::Fixed(15))]);
         columns.extend([("CURRENT-ASSIGNMENT", Width::Longest(20)), ("TARGET-EPOCH", Width::Fixed(15))]);
         columns.push(("TARGET-ASSIGNMENT", Width::Longest(20)));
-        columns.extend(has_classic.then_some(("UPGRADED", Width::Unpadded)));
+        if has_classic {
+            columns.push(("UPGRADED", Width::Unpadded));
+        }
     } else {
         // One character wider than in verbose mode, to match Kafka's output.
         columns.push(("#PARTITIONS", Width::Fixed(16)));
@@ -94,14 +102,21 @@ fn members_table(group: &GroupDetails, verbose: bool) -> Table {
     let mut table = Table::new(&columns);
     for member in &group.members {
         let mut cells: Vec<Cell> = vec![group.group.group_id.as_str().into(), member.member_id.as_str().into()];
-        cells.extend(has_static.then(|| member.instance_id.as_deref().into()));
+        if has_static {
+            cells.push(member.instance_id.as_deref().into());
+        }
         cells.extend([member.host.as_str().into(), member.client_id.as_str().into()]);
         cells.push(partition_count(&member.assignment).into());
         if verbose {
             cells.extend([member.member_epoch.into(), assignment_cell(&member.assignment)]);
-            cells.push(member.target_assignment.as_ref().and(group.assignment_epoch).into());
-            cells.push(member.target_assignment.as_ref().map_or(Cell::Missing, assignment_cell));
-            cells.extend(has_classic.then(|| member.is_classic.map(|classic| (!classic).to_string()).into()));
+            match &member.target_assignment {
+                Some(target) => cells.extend([group.assignment_epoch.into(), assignment_cell(target)]),
+                None => cells.extend([Cell::Missing, Cell::Missing]),
+            }
+            if has_classic {
+                let is_upgraded = member.is_classic.map(|is_classic| !is_classic);
+                cells.push(is_upgraded.map(|is_upgraded| is_upgraded.to_string()).into());
+            }
         }
         table.row(cells);
     }

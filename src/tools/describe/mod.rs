@@ -7,9 +7,9 @@ mod streams;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::command::Session;
-use super::group_command::not_found;
+use super::group_lookup::not_found;
 use super::table::Cell;
-use super::{Tool, ToolError};
+use super::{GroupTool, ToolError};
 use crate::client::admin::{
     ByGroup, ByPartition, CommittedOffset, GroupDetails, Isolation, ListedOffset, Node, OffsetSpec, Partitions,
     ShareOffset, TopicPartition,
@@ -41,17 +41,19 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let views = [("members", View::Members), ("state", View::State), ("topology", View::Topology)];
     let view = views.into_iter().find(|(name, _)| options.has(name)).map_or(View::Offsets, |(_, view)| view);
     let verbose = options.has("verbose");
+
     let mut group_ids = session.group_ids().await?;
     group_ids.sort_unstable();
     let described = session.describe(&group_ids).await?;
     let groups = described.into_iter().map(|(group_id, details)| details.ok_or_else(|| not_found(&group_id)));
     let groups = groups.collect::<Result<Vec<GroupDetails>, _>>()?;
+
     let mut offsets = if view == View::Offsets { Offsets::fetch(session, &groups).await? } else { Offsets::default() };
     for group in &groups {
         match session.tool {
-            Tool::Share => share::describe(&mut session.output, group, view, verbose, &mut offsets)?,
-            Tool::Streams => streams::describe(&mut session.output, group, view, verbose, &mut offsets)?,
-            Tool::Consumer | Tool::Groups => {
+            GroupTool::Share => share::describe(&mut session.output, group, view, verbose, &mut offsets)?,
+            GroupTool::Streams => streams::describe(&mut session.output, group, view, verbose, &mut offsets)?,
+            GroupTool::Consumer | GroupTool::Groups => {
                 consumer::describe(&mut session.output, group, view, verbose, &mut offsets)?;
             }
         }
@@ -62,20 +64,22 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
 impl Offsets {
     async fn fetch(session: &mut Session, groups: &[GroupDetails]) -> Result<Self, ToolError> {
         let group_ids: Vec<&str> = groups.iter().map(|group| group.group.group_id.as_str()).collect();
-        if session.tool == Tool::Share {
+        if session.tool == GroupTool::Share {
             let share = session.admin.share_group_offsets(&group_ids, None).await?;
             return Ok(Self { share, ..Self::default() });
         }
         let committed = session.admin.committed_offsets(&group_ids, None).await?;
         let mut offsets = Self { committed, ..Self::default() };
         let mut partitions: BTreeSet<TopicPartition> = BTreeSet::new();
-        if session.tool == Tool::Streams {
+        if session.tool == GroupTool::Streams {
             offsets.sources = streams::source_partitions(session, groups).await?;
             // If the topology is no longer known, fall back to the partitions that have committed offsets.
-            for (group_id, sources) in offsets.sources.iter_mut().filter(|(_, group_sources)| group_sources.is_empty())
-            {
-                let committed = offsets.committed.get(group_id).and_then(|committed| committed.as_ref().ok());
-                sources.extend(committed.into_iter().flat_map(BTreeMap::keys).cloned());
+            for (group_id, sources) in &mut offsets.sources {
+                if sources.is_empty()
+                    && let Some(Ok(committed)) = offsets.committed.get(group_id)
+                {
+                    sources.extend(committed.keys().cloned());
+                }
             }
             partitions.extend(offsets.sources.values().flatten().cloned());
             offsets.earliest = list_offsets(session, &partitions, OffsetSpec::Earliest).await?;
@@ -105,9 +109,11 @@ async fn list_offsets(
 }
 
 fn assigned_partitions(assignment: &Partitions) -> BTreeSet<TopicPartition> {
-    let topics = assignment.iter();
-    let partitions = topics.flat_map(|(topic, partitions)| partitions.iter().map(move |index| (topic, *index)));
-    partitions.map(|(topic, index)| TopicPartition::new(topic.as_str(), index)).collect()
+    let mut partitions = BTreeSet::new();
+    for (topic, indexes) in assignment {
+        partitions.extend(indexes.iter().map(|index| TopicPartition::new(topic.as_str(), *index)));
+    }
+    partitions
 }
 
 fn offset_of(listed: &ByPartition<ListedOffset>, partition: &TopicPartition) -> Option<i64> {
@@ -128,7 +134,7 @@ fn partition_count(assignment: &Partitions) -> usize {
 fn assignment_cell(assignment: &Partitions) -> Cell {
     let topic = |(topic, partitions): (&String, &Vec<i32>)| format!("{topic}:{}", join_sorted(partitions));
     let topics: Vec<String> = assignment.iter().filter(|(_, partitions)| !partitions.is_empty()).map(topic).collect();
-    (!topics.is_empty()).then(|| topics.join(";")).into()
+    if topics.is_empty() { Cell::Missing } else { topics.join(";").into() }
 }
 
 fn join_sorted(partitions: &[i32]) -> String {

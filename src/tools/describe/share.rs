@@ -32,32 +32,43 @@ pub(super) fn describe(
 fn offsets_table(group: &GroupDetails, verbose: bool, offsets: &mut Offsets) -> Result<Option<Table>, ToolError> {
     let group_id = group.group.group_id.as_str();
     let offsets = offsets.share.remove(group_id).transpose()?.unwrap_or_default();
+    if offsets.is_empty() {
+        return Ok(None);
+    }
     let mut columns =
         vec![("GROUP", Width::Longest(15)), ("TOPIC", Width::Longest(15)), ("PARTITION", Width::Fixed(10))];
-    columns.extend(verbose.then_some(("LEADER-EPOCH", Width::Fixed(13))));
+    if verbose {
+        columns.push(("LEADER-EPOCH", Width::Fixed(13)));
+    }
     columns.extend([("START-OFFSET", Width::Fixed(13)), ("LAG", Width::Unpadded)]);
     let mut table = Table::new(&columns);
     for (partition, offset) in &offsets {
         let mut cells: Vec<Cell> = vec![group_id.into(), partition.topic.as_str().into(), partition.partition.into()];
-        cells.extend(verbose.then(|| offset.leader_epoch.into()));
+        if verbose {
+            cells.push(offset.leader_epoch.into());
+        }
         cells.extend([offset.start_offset.into(), offset.lag.into()]);
         table.row(cells);
     }
-    Ok((!offsets.is_empty()).then_some(table))
+    Ok(Some(table))
 }
 
 fn members_table(group: &GroupDetails, verbose: bool) -> Table {
     let mut columns = vec![("GROUP", Width::Longest(15)), ("CONSUMER-ID", Width::Longest(15))];
     columns.extend([("HOST", Width::Longest(15)), ("CLIENT-ID", Width::Longest(15))]);
     columns.push(("#PARTITIONS", Width::Fixed(12)));
-    columns.extend(verbose.then_some(("MEMBER-EPOCH", Width::Fixed(13))));
+    if verbose {
+        columns.push(("MEMBER-EPOCH", Width::Fixed(13)));
+    }
     columns.push(("ASSIGNMENT", Width::Unpadded));
     let mut table = Table::new(&columns);
     for member in &group.members {
         let mut cells: Vec<Cell> = vec![group.group.group_id.as_str().into(), member.member_id.as_str().into()];
         cells.extend([member.host.as_str().into(), member.client_id.as_str().into()]);
         cells.push(partition_count(&member.assignment).into());
-        cells.extend(verbose.then(|| member.member_epoch.into()));
+        if verbose {
+            cells.push(member.member_epoch.into());
+        }
         cells.push(assignment_cell(&member.assignment));
         table.row(cells);
     }

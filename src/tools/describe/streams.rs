@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Offsets, View, coordinator_cell, join_sorted, offset_of};
-use crate::client::admin::{GroupDetails, GroupState, Partitions, Tasks, TopicPartition, TopologyDescriptionStatus};
+use crate::client::admin::{GroupDetails, GroupState, Tasks, TopicPartition, TopologyDescriptionStatus};
 use crate::tools::command::Session;
 use crate::tools::output::Output;
 use crate::tools::table::{Cell, Table, Width};
@@ -86,26 +86,30 @@ pub(super) async fn source_partitions(
     session: &mut Session,
     groups: &[GroupDetails],
 ) -> Result<BTreeMap<String, BTreeSet<TopicPartition>>, ToolError> {
-    let group_topics = |group: &GroupDetails| {
-        let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
-        let topics = subtopologies.flat_map(|subtopology| {
-            let repartition = subtopology.repartition_source_topics.iter().map(|topic| topic.name.clone());
-            subtopology.source_topics.iter().cloned().chain(repartition)
-        });
-        (group.group.group_id.clone(), topics.collect())
-    };
-    let topics: BTreeMap<String, BTreeSet<String>> = groups.iter().map(group_topics).collect();
-    let names: BTreeSet<&str> = topics.values().flatten().map(String::as_str).collect();
+    let topics: BTreeMap<&str, BTreeSet<&str>> =
+        groups.iter().map(|group| (group.group.group_id.as_str(), source_topics(group))).collect();
+    let names: BTreeSet<&str> = topics.values().flatten().copied().collect();
     let described = session.admin.describe_topics(&Vec::from_iter(names)).await?;
-    let partitions = |topic: &String| {
-        let described = described.get(topic).and_then(|described| described.as_ref().ok());
-        let indexes = described.into_iter().flat_map(|described| described.partitions.keys());
-        indexes.map(|index| TopicPartition::new(topic.as_str(), *index)).collect::<Vec<_>>()
-    };
-    Ok(topics
-        .iter()
-        .map(|(group_id, topics)| (group_id.clone(), topics.iter().flat_map(partitions).collect()))
-        .collect())
+
+    let mut by_group = BTreeMap::new();
+    for (group_id, topics) in topics {
+        let mut partitions = BTreeSet::new();
+        for topic in topics {
+            let Some(Ok(description)) = described.get(topic) else { continue };
+            partitions.extend(description.partitions.keys().map(|index| TopicPartition::new(topic, *index)));
+        }
+        by_group.insert(group_id.to_owned(), partitions);
+    }
+    Ok(by_group)
+}
+
+fn source_topics(group: &GroupDetails) -> BTreeSet<&str> {
+    let mut topics = BTreeSet::new();
+    for subtopology in group.topology.iter().flat_map(|topology| &topology.subtopologies) {
+        topics.extend(subtopology.source_topics.iter().map(String::as_str));
+        topics.extend(subtopology.repartition_source_topics.iter().map(|topic| topic.name.as_str()));
+    }
+    topics
 }
 
 fn members_table(group: &GroupDetails, verbose: bool) -> Table {
@@ -144,13 +148,16 @@ fn members_table(group: &GroupDetails, verbose: bool) -> Table {
 
 /// Formats tasks as `ACTIVE: 0:[0,2]; 1:[0,2]; `, including the trailing space.
 fn format_tasks(tasks: &Tasks, prefix: &str) -> String {
-    let role = |(name, tasks): (&str, &Partitions)| {
-        let tasks = tasks.iter().filter(|(_, partitions)| !partitions.is_empty());
-        let tasks: Vec<String> =
-            tasks.map(|(id, partitions)| format!("{id}:[{}]; ", join_sorted(partitions))).collect();
-        if tasks.is_empty() { String::new() } else { format!("{prefix}{name}: {}", tasks.concat()) }
-    };
-    [("ACTIVE", &tasks.active), ("STANDBY", &tasks.standby), ("WARMUP", &tasks.warmup)].into_iter().map(role).collect()
+    let mut parts = Vec::new();
+    for (role, tasks) in [("ACTIVE", &tasks.active), ("STANDBY", &tasks.standby), ("WARMUP", &tasks.warmup)] {
+        if tasks.values().any(|partitions| !partitions.is_empty()) {
+            parts.push(format!("{prefix}{role}: "));
+        }
+        for (id, partitions) in tasks.iter().filter(|(_, partitions)| !partitions.is_empty()) {
+            parts.push(format!("{id}:[{}]; ", join_sorted(partitions)));
+        }
+    }
+    parts.concat()
 }
 
 fn state_table(group: &GroupDetails, verbose: bool) -> Table {

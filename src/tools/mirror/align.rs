@@ -98,7 +98,8 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
     // several identical ones, to check that the mirror has copied them all.
     let first = first_identical.min(processed);
     let mut translation = Translation { pending: source.records.len() - mirrored, ..Default::default() };
-    let (mut cursor, mut resume_at) = (target_len, target_len);
+    let mut cursor = target_len;
+    let mut resume_at = target_len;
     let mut later_keys = HashSet::new();
     let mut oldest_compacted = None;
     for (index, record) in source.records.iter().enumerate().take(mirrored).skip(first).rev() {
@@ -120,9 +121,12 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
             resume_at = cursor;
         }
     }
-    if let Some(offset) = oldest_compacted.filter(|_| !reaches_processed(source, processed, target, resume_at)) {
+    if let Some(offset) = oldest_compacted
+        && !reaches_processed(source, processed, target, resume_at)
+    {
         return Err(Mismatch::Missing(offset));
     }
+
     let matched = mirrored - processed - translation.compacted;
     translation.offset = target.offset_at(resume_at);
     translation.repeated = target.records.len() - resume_at - matched;
@@ -146,7 +150,10 @@ fn progress(source: &Tail, target: &Tail, first_copies: &HashMap<u128, usize>) -
     let originals: HashSet<u128> = source.records.iter().map(|record| record.content).collect();
     let (index, copy) = target.records.iter().enumerate().rfind(|(_, copy)| originals.contains(&copy.content))?;
     let first_identical = source.records.iter().position(|record| record.content == newest.content)?;
-    (copy.content == newest.content).then_some(Progress { mirrored: last + 1, first_identical, target_len: index + 1 })
+    if copy.content != newest.content {
+        return None;
+    }
+    Some(Progress { mirrored: last + 1, first_identical, target_len: index + 1 })
 }
 
 /// Whether the target's tail starts before the unprocessed records. Only then is a record that it lacks known to be

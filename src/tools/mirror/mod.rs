@@ -18,15 +18,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::align::Translation;
 use self::partitions::{OPEN_TRANSACTION, Pair};
 use self::search::Side;
-use super::command::{Runner, Session, no_positional};
-use super::group_command::not_found;
+use super::command::Session;
+use super::group_lookup::{check_inactive, not_found};
 use super::internal_topics::{Application, Ownership, is_named_internal};
 use super::output::{Format, Output};
 use super::reset::check_altered;
 use super::scope::{TopicArgument, parse_topics};
+use super::style::Style;
 use super::table::{Cell, Table, Width};
-use super::transfer::{check_inactive, tool_for};
-use super::{DEFAULT_BOOTSTRAP, Tool, ToolError, internal_topics, specs};
+use super::{GroupTool, ToolError, connection, internal_topics};
 use crate::client::admin::{CommittedOffset, GroupDetails, GroupState, GroupType, TopicPartition, all};
 
 type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
@@ -64,22 +64,26 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
         offsets.retain(|partition, _| selected.contains(partition));
     }
     if offsets.is_empty() {
-        return Err(ToolError::Failed(format!("Group {} has no offsets to copy", clusters.from)));
+        return Err(ToolError::failed(format!("Group {} has no offsets to copy", clusters.from)));
     }
+
+    let partitions = offsets.keys().chain(&internal).cloned().collect();
     let mut rows = Vec::new();
-    for pair in clusters.pairs(&offsets.keys().chain(&internal).cloned().collect()).await? {
+    for pair in clusters.pairs(&partitions).await? {
         let committed = offsets.remove(&pair.source);
         let offset = committed.as_ref().map_or(pair.source_log.end, |committed| committed.offset);
         let translation = clusters.translate(&pair, offset).await?;
         if internal.contains(&pair.source) {
             check_internal(&pair, committed.is_some(), translation)?;
         }
-        rows.extend(committed.map(|committed| Row { pair, committed, translation }));
+        if let Some(committed) = committed {
+            rows.push(Row { pair, committed, translation });
+        }
     }
     // Reading may have taken a while, and a consumer that assigns its own partitions is not a member of its group.
     clusters.check_groups().await?;
     if committed_offsets(clusters.source, &clusters.from).await? != all_offsets {
-        return Err(ToolError::Failed(format!("Group {} is still committing offsets; stop it first", clusters.from)));
+        return Err(ToolError::failed(format!("Group {} is still committing offsets; stop it first", clusters.from)));
     }
     let previous = committed_offsets(&mut clusters.target, &clusters.to).await.map_err(on(Side::Target))?;
     if !clusters.source.options.has("dry-run") {
@@ -92,20 +96,13 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
 impl<'a> Clusters<'a> {
     async fn connect(source: &'a mut Session) -> Result<Self, ToolError> {
         let options = options::of_target(&source.options)?;
-        let runner = Runner {
-            name: Tool::Groups.name(),
-            spec: &specs::COPY,
-            bootstrap: Some(DEFAULT_BOOTSTRAP),
-            timeout_option: "timeout",
-            positional: no_positional,
-        };
-        let admin = runner.connect(&options).await.map_err(on(Side::Target))?;
-        let output = Output::new(Format::Text, false);
-        let target = Session { tool: Tool::Groups, options, admin, output, clock: source.clock.clone() };
-        let value = |name| source.options.value(name).map(str::to_owned);
-        let from = value("from").unwrap_or_default();
-        let (to, prefix) =
-            (value("to").unwrap_or_else(|| from.clone()), value("target-topic-prefix").unwrap_or_default());
+        let admin = connection::connect(GroupTool::Groups.name(), &options).await.map_err(on(Side::Target))?;
+        let output = Output::new(Format::Text, Style::Native);
+        let target = Session { tool: GroupTool::Groups, options, admin, output, clock: source.clock.clone() };
+
+        let from = source.options.value("from").unwrap_or_default().to_owned();
+        let to = source.options.value("to").unwrap_or(&from).to_owned();
+        let prefix = source.options.value("target-topic-prefix").unwrap_or_default().to_owned();
         let scan_limit = options::scan_limit(&source.options)?;
         Ok(Self { source, target, from, to, prefix, scan_limit })
     }
@@ -114,23 +111,25 @@ impl<'a> Clusters<'a> {
     /// source group.
     async fn check_groups(&mut self) -> Result<GroupDetails, ToolError> {
         let from = &self.from;
-        let source = describe(self.source, from).await?.ok_or_else(|| not_found(from))?;
-        let (tool, state) = (tool_for(&source), source.group.state);
-        if tool == Tool::Share {
+        let source = self.source.describe_one(from).await?.ok_or_else(|| not_found(from))?;
+        let tool = GroupTool::for_group(&source);
+        let state = source.group.state;
+        if tool == GroupTool::Share {
             let reason = "a start offset does not tell which of the later records were acknowledged";
-            return Err(ToolError::Failed(format!("Share group {from} cannot be copied to another cluster: {reason}")));
+            return Err(ToolError::failed(format!("Share group {from} cannot be copied to another cluster: {reason}")));
         }
         if state != GroupState::Empty {
             let advice = "stop its members, and wait until they have left or timed out";
-            return Err(ToolError::Failed(format!("Group {from} is active on the source (state {state}); {advice}")));
+            return Err(ToolError::failed(format!("Group {from} is active on the source (state {state}); {advice}")));
         }
-        if let Some(target) = describe(&mut self.target, &self.to).await.map_err(on(Side::Target))? {
+
+        if let Some(target) = self.target.describe_one(&self.to).await.map_err(on(Side::Target))? {
             check_inactive(&self.to, Some(&target)).map_err(on(Side::Target))?;
             // An empty classic group changes its type when a member joins. Other groups keep theirs.
-            let required = if target.group.group_type == GroupType::Classic { Tool::Consumer } else { tool };
+            let required = if target.group.group_type == GroupType::Classic { GroupTool::Consumer } else { tool };
             if !required.manages(target.group.group_type, &target.protocol) {
                 let reason = format!("group {} is not a {} group; delete it or use --to", self.to, tool.kind());
-                return Err(on(Side::Target)(ToolError::Failed(reason)));
+                return Err(on(Side::Target)(ToolError::failed(reason)));
             }
         }
         Ok(source)
@@ -165,29 +164,28 @@ impl<'a> Clusters<'a> {
     /// Commits the translated offsets. The metadata, where Kafka Streams keeps its stream time, is copied. The leader
     /// epoch is not, because it has no meaning in the target cluster.
     async fn commit(&mut self, rows: &[Row]) -> Result<(), ToolError> {
-        let offset = |Row { pair, committed, translation }: &Row| {
+        let mut offsets = Offsets::new();
+        for Row { pair, committed, translation } in rows {
             let metadata = committed.metadata.clone();
-            (pair.target.clone(), CommittedOffset { metadata, ..CommittedOffset::new(translation.offset) })
-        };
-        check_altered(&self.target.admin.alter_offsets(&self.to, &rows.iter().map(offset).collect()).await?)
+            offsets
+                .insert(pair.target.clone(), CommittedOffset { metadata, ..CommittedOffset::new(translation.offset) });
+        }
+        check_altered(&self.target.admin.alter_offsets(&self.to, &offsets).await?)
     }
 }
 
-async fn describe(session: &mut Session, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
-    Ok(session.describe(&[group_id.to_owned()]).await?.pop().and_then(|(_, details)| details))
-}
-
 async fn committed_offsets(session: &mut Session, group_id: &str) -> Result<Offsets, ToolError> {
-    Ok(all(session.admin.committed_offsets(&[group_id], None).await?)?.remove(group_id).unwrap_or_default())
+    let mut by_group = all(session.admin.committed_offsets(&[group_id], None).await?)?;
+    Ok(by_group.remove(group_id).unwrap_or_default())
 }
 
 /// Returns a function that adds the cluster to an error message.
 fn on(side: Side) -> impl Fn(ToolError) -> ToolError {
-    let cluster = if side == Side::Source { "source" } else { "target" };
-    move |error| match error {
-        ToolError::Failed(message) => ToolError::Failed(format!("{cluster} cluster: {message}")),
-        ToolError::Usage(message) => ToolError::Usage(format!("{cluster} cluster: {message}")),
-    }
+    let cluster = match side {
+        Side::Source => "source cluster",
+        Side::Target => "target cluster",
+    };
+    move |error| error.in_context(cluster)
 }
 
 /// Checks that an internal topic's partition is mirrored to its end. Otherwise the application would resume with a
@@ -203,7 +201,7 @@ fn check_internal(pair: &Pair, has_offset: bool, translation: Translation) -> Re
     } else {
         return Ok(());
     };
-    Err(ToolError::Failed(format!("partition {}: {reason}", pair.source)))
+    Err(ToolError::failed(format!("partition {}: {reason}", pair.source)))
 }
 
 /// Prints the result. `previous` has the offsets that the target group had before.

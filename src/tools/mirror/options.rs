@@ -3,7 +3,6 @@
 use crate::tools::ToolError;
 use crate::tools::options::Options;
 use crate::tools::spec::{Arity, OptionSpec, Section};
-use crate::tools::specs::COPY;
 
 /// The default and the maximum of `--scan-limit`.
 const SCAN_LIMIT: i64 = 1_000_000;
@@ -39,21 +38,15 @@ pub(in crate::tools) const TARGET_CLUSTER: Section = Section {
     ]],
 };
 
+/// The options that select a target cluster.
+pub(in crate::tools) const TARGET: &[&str] = &["target-bootstrap-server", "target-command-config"];
+
 /// Whether the command has a target cluster.
 pub(in crate::tools) fn has_target(options: &Options) -> bool {
-    options.has("target-bootstrap-server") || options.has("target-command-config")
+    options.has_any(TARGET)
 }
 
-/// Validates the options in [`TARGET_CLUSTER`].
-pub(in crate::tools) fn check(options: &Options) -> Result<(), ToolError> {
-    let mut dependent = ["target-topic-prefix", "scan-limit"].into_iter();
-    match dependent.find(|name| options.has(name) && !has_target(options)) {
-        Some(name) => Err(ToolError::Usage(format!("--{name} requires --target-bootstrap-server"))),
-        None => scan_limit(options).map(drop),
-    }
-}
-
-pub(super) fn scan_limit(options: &Options) -> Result<i64, ToolError> {
+pub(in crate::tools) fn scan_limit(options: &Options) -> Result<i64, ToolError> {
     match options.number("scan-limit")?.unwrap_or(SCAN_LIMIT) {
         limit @ 1..=SCAN_LIMIT_MAX => Ok(limit),
         limit => Err(ToolError::Usage(format!("--scan-limit must be from 1 to {SCAN_LIMIT_MAX}, not {limit}"))),
@@ -63,7 +56,7 @@ pub(super) fn scan_limit(options: &Options) -> Result<i64, ToolError> {
 /// Returns the connection options of the target cluster, under their usual names. Only the timeout is shared with the
 /// source, so that the source's credentials are never sent to the target.
 pub(super) fn of_target(options: &Options) -> Result<Options, ToolError> {
-    let mut target = Options::parse(&COPY, &[])?;
+    let mut target = options.for_same_command();
     let names = [
         ("target-bootstrap-server", "bootstrap-server"),
         ("target-command-config", "command-config"),

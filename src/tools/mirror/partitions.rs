@@ -6,7 +6,7 @@ use std::ops::Range;
 use super::align::{Mismatch, Tail, Translation};
 use super::search::{Search, Side, Step};
 use super::{Clusters, on, scan};
-use crate::client::admin::{Admin, Isolation, TopicPartition, all};
+use crate::client::admin::{Admin, ConfigEntry, Isolation, TopicPartition, all};
 use crate::client::records::earliest_and_latest_offsets;
 use crate::tools::ToolError;
 use crate::types::ErrorCode;
@@ -41,27 +41,26 @@ impl Clusters<'_> {
         let target_logs = target_logs.map_err(on(Side::Target))?;
         let unstable_logs = logs(&mut self.source.admin, &sources, Isolation::ReadUncommitted).await?;
         let source_logs = logs(&mut self.source.admin, &sources, Isolation::ReadCommitted).await?;
-        let pair = |(source, target): (TopicPartition, TopicPartition)| {
-            let log = |logs: &BTreeMap<TopicPartition, Range<i64>>, partition: &TopicPartition| {
-                logs.get(partition).cloned().ok_or_else(|| ToolError::Failed(format!("{partition} has no offsets")))
-            };
-            let source_log = log(&source_logs, &source)?;
-            Ok(Pair {
-                has_open_transaction: log(&unstable_logs, &source)?.end > source_log.end,
-                target_log: log(&target_logs, &target)?,
+
+        let mut pairs = Vec::new();
+        for (source, target) in sources.into_iter().zip(targets) {
+            let source_log = log_of(&source_logs, &source)?;
+            pairs.push(Pair {
+                has_open_transaction: log_of(&unstable_logs, &source)?.end > source_log.end,
+                target_log: log_of(&target_logs, &target)?,
                 is_compacted: compacted.contains(&target.topic),
                 source_log,
                 source,
                 target,
-            })
-        };
-        sources.into_iter().zip(targets).map(pair).collect()
+            });
+        }
+        Ok(pairs)
     }
 
     /// Translates a source offset.
     pub(super) async fn translate(&mut self, pair: &Pair, committed: i64) -> Result<Translation, ToolError> {
         let Pair { source, target, source_log: Range { start, end }, .. } = pair;
-        let failed = |reason: &str| Err(ToolError::Failed(format!("partition {source}: {reason}")));
+        let failed = |reason: &str| Err(ToolError::failed(format!("partition {source}: {reason}")));
         if committed > *end && pair.has_open_transaction {
             return failed(OPEN_TRANSACTION);
         }
@@ -77,6 +76,7 @@ impl Clusters<'_> {
                 ..Translation::default()
             });
         }
+
         let mut search = Search {
             source: Tail::new(pair.source_log.clone()),
             target: Tail::new(pair.target_log.clone()),
@@ -125,11 +125,17 @@ async fn logs(
     isolation: Isolation,
 ) -> Result<BTreeMap<TopicPartition, Range<i64>>, ToolError> {
     let [starts, ends] = earliest_and_latest_offsets(admin, partitions, isolation).await?;
-    let log = |(partition, start): (TopicPartition, i64)| {
-        let (start, end) = (start.max(0), *ends.get(&partition)?);
-        Some((partition, start..end.max(start)))
-    };
-    Ok(starts.into_iter().filter_map(log).collect())
+    let mut logs = BTreeMap::new();
+    for (partition, start) in starts {
+        let Some(&end) = ends.get(&partition) else { continue };
+        let start = start.max(0);
+        logs.insert(partition, start..end.max(start));
+    }
+    Ok(logs)
+}
+
+fn log_of(logs: &BTreeMap<TopicPartition, Range<i64>>, partition: &TopicPartition) -> Result<Range<i64>, ToolError> {
+    logs.get(partition).cloned().ok_or_else(|| ToolError::failed(format!("{partition} has no offsets")))
 }
 
 /// Checks that the target's partitions exist and keep the timestamps of their records. Returns the compacted topics.
@@ -147,22 +153,23 @@ async fn compacted_topics(admin: &mut Admin, partitions: &[TopicPartition]) -> R
                 partition.topic
             ),
         };
-        return Err(ToolError::Failed(reason));
+        return Err(ToolError::failed(reason));
     }
+
     let mut compacted = BTreeSet::new();
     for (topic, configs) in all(admin.topic_configs(&names).await?)? {
-        let has = |name: &str, value: &str| {
-            configs
-                .iter()
-                .any(|config| config.name == name && config.value.as_ref().is_some_and(|all| all.contains(value)))
-        };
-        if has("message.timestamp.type", "LogAppendTime") {
+        if config_contains(&configs, "message.timestamp.type", "LogAppendTime") {
             let advice = "mirror it to a topic with message.timestamp.type=CreateTime";
-            return Err(ToolError::Failed(format!("topic {topic} overwrites the timestamps of its records; {advice}")));
+            return Err(ToolError::failed(format!("topic {topic} overwrites the timestamps of its records; {advice}")));
         }
-        if has("cleanup.policy", "compact") {
+        if config_contains(&configs, "cleanup.policy", "compact") {
             compacted.insert(topic);
         }
     }
     Ok(compacted)
+}
+
+fn config_contains(configs: &[ConfigEntry], name: &str, word: &str) -> bool {
+    let mut values = configs.iter().filter(|config| config.name == name).filter_map(|config| config.value.as_ref());
+    values.any(|value| value.contains(word))
 }

@@ -34,14 +34,14 @@ pub(super) async fn fingerprints(
         });
         let resets = polled.await.map_err(|error| match error {
             ReadError::Admin(error) => error.into(),
-            error @ ReadError::Batch { .. } => ToolError::Failed(error.to_string()),
+            error @ ReadError::Batch { .. } => ToolError::failed(error.to_string()),
         })?;
         empty_fetches = if reader.positions == before { empty_fetches + 1 } else { 0 };
         if !resets.is_empty() || empty_fetches == EMPTY_FETCHES_MAX {
             let Range { start, end } = offsets;
             let reason =
                 format!("offsets {start} to {end} of partition {partition} are no longer available; try again");
-            return Err(ToolError::Failed(reason));
+            return Err(ToolError::failed(reason));
         }
     }
     Ok(records)

@@ -46,18 +46,27 @@ impl Search {
         if source.log.end - committed > self.limit {
             return Step::LimitReached;
         }
-        let (more_source, more_target) = (self.extend(Side::Source, source), self.extend(Side::Target, target));
-        if let Some(read) = more_source.clone().filter(|_| source.count_before(*committed) == 0) {
+
+        if source.count_before(*committed) == 0
+            && let Some(read) = self.extend(Side::Source, source)
+        {
             return read;
         }
         match align(source, *committed, target, self.is_compacted) {
             Ok(alignment) => {
-                let more_source = more_source.filter(|_| alignment.margin < self.margin.into());
-                more_source.unwrap_or(Step::Found(alignment.translation))
+                if alignment.margin < self.margin.into()
+                    && let Some(read) = self.extend(Side::Source, source)
+                {
+                    return read;
+                }
+                Step::Found(alignment.translation)
             }
             Err(mismatch) => {
+                if let Some(read) = self.extend(Side::Target, target) {
+                    return read;
+                }
                 let is_conclusive = target.is_complete() && (source.is_complete() || !source.records.is_empty());
-                more_target.unwrap_or(if is_conclusive { Step::Failed(mismatch) } else { Step::LimitReached })
+                if is_conclusive { Step::Failed(mismatch) } else { Step::LimitReached }
             }
         }
     }

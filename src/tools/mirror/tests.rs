@@ -21,7 +21,10 @@ impl Log {
         let mut log = Self::default();
         for byte in text.bytes() {
             match byte {
-                b'_' => (log.start, log.end) = (log.start + 1, log.end + 1),
+                b'_' => {
+                    log.start += 1;
+                    log.end += 1;
+                }
                 b'.' => log.end += 1,
                 _ => log.append(byte.into(), byte.to_ascii_lowercase().into()),
             }
@@ -73,7 +76,8 @@ fn run(mut search: Search, source: &Log, target: &Log) -> Step {
 /// Translates the offset that `|` marks in `source`.
 fn translate(source: &str, target: &str, is_compacted: bool, limit: i64) -> Step {
     let committed = i64::try_from(source.find('|').unwrap()).unwrap();
-    let (source, target) = (Log::parse(&source.replace('|', "")), Log::parse(target));
+    let source = Log::parse(&source.replace('|', ""));
+    let target = Log::parse(target);
     run(Search { is_compacted, limit, ..search(&source, committed, &target) }, &source, &target)
 }
 
@@ -238,7 +242,9 @@ fn common_len(left: &[u128], right: &[u128]) -> usize {
 
 #[test]
 fn no_record_is_skipped_and_an_intact_mirror_is_exact() {
-    let (mut exact, mut inexact, mut rejected) = (0, 0, 0);
+    let mut exact = 0;
+    let mut inexact = 0;
+    let mut rejected = 0;
     for seed in 0..SEEDS {
         let history = History::generate(&mut Rng::from_seed(seed));
         let History { source, target, committed, is_target_compacted, .. } = &history;

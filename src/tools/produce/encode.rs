@@ -91,6 +91,7 @@ impl Encoder {
             _ => self.resolve(topic, part).await.transpose(),
         };
         let Some(registered) = registered.transpose().map_err(|error| error.to_string())? else { return Ok(()) };
+
         let json = match (data.as_deref().map(str::from_utf8), &form.schema) {
             (None, _) => Cow::Borrowed("null"),
             (Some(Err(_)), _) => return Err("it is not UTF-8".to_owned()),
@@ -102,11 +103,12 @@ impl Encoder {
             }
             (Some(Ok(text)), _) => text.into(),
         };
+
         let RegisteredSchema { key, schema, has_rules, .. } = &*registered;
         if *has_rules {
             return Err(format!("schema {key} has data contract rules, which this tool cannot apply"));
         }
-        let own_message = form.message.as_deref().filter(|_| schema.schema_type() == SchemaType::Protobuf);
+        let own_message = if schema.schema_type() == SchemaType::Protobuf { form.message.as_deref() } else { None };
         let message = self.parts.get(part).message.as_deref().or(own_message);
         let payload = schema.encode(&json, message).map_err(|error| format!("schema {key}: {error}"))?;
         // A copied header would name another schema.
@@ -129,7 +131,9 @@ impl Encoder {
             Some(Resolved::Schema(schema)) => return Ok(Some(Arc::clone(schema))),
             Some(Resolved::NotYet) | None => {}
         }
-        let (PartPlan { schema: choice, message }, default) = (self.parts.get(part), part.subject(topic));
+
+        let PartPlan { schema: choice, message } = self.parts.get(part);
+        let default = part.subject(topic);
         let schema = match choice {
             SchemaChoice::Plain => None,
             SchemaChoice::Default => match self.client.version(&default, Version::Latest).await {

@@ -75,7 +75,9 @@ impl TextFormat {
         let missing = |separator_name: &str| {
             Err(format!("No {separator_name} found on line number {number}: '{}'", excerpt(line)))
         };
-        let (mut rest, mut headers, mut key) = (line.clone(), Vec::new(), None);
+        let mut rest = line.clone();
+        let mut headers = Vec::new();
+        let mut key = None;
         if self.has_headers {
             match split(&rest, &self.headers_delimiter) {
                 Some((before, after)) => {
@@ -88,7 +90,10 @@ impl TextFormat {
         }
         if self.has_key {
             match split(&rest, &self.key_separator) {
-                Some((before, after)) => (key, rest) = (self.unless_null(before), after),
+                Some((before, after)) => {
+                    key = self.unless_null(before);
+                    rest = after;
+                }
                 None if self.ignores_errors => {}
                 None => return missing("key separator"),
             }
@@ -98,13 +103,15 @@ impl TextFormat {
 
     fn headers(&self, text: &Bytes, number: u64) -> Result<Vec<(Bytes, Option<Bytes>)>, String> {
         let mut headers = Vec::new();
-        let mut rest = Some(text.clone()).filter(|text| !text.is_empty());
+        let mut rest = if text.is_empty() { None } else { Some(text.clone()) };
         while let Some(text) = rest {
             if headers.len() == HEADERS_MAX {
                 return Err(format!("There are more than {HEADERS_MAX} headers on line number {number}"));
             }
-            let (pair, after) =
-                split(&text, &self.headers_separator).map_or((text, None), |(pair, rest)| (pair, Some(rest)));
+            let (pair, after) = match split(&text, &self.headers_separator) {
+                Some((pair, after)) => (pair, Some(after)),
+                None => (text, None),
+            };
             match split(&pair, &self.header_key_separator) {
                 Some((name, _)) if self.unless_null(name.clone()).is_none() => {
                     return Err(format!("A header key on line number {number} is the null marker, but cannot be null"));
@@ -122,7 +129,10 @@ impl TextFormat {
     }
 
     fn unless_null(&self, text: Bytes) -> Option<Bytes> {
-        Some(text).filter(|text| self.null_marker.as_ref().is_none_or(|marker| marker.as_bytes() != &text[..]))
+        match &self.null_marker {
+            Some(marker) if text == marker.as_bytes() => None,
+            _ => Some(text),
+        }
     }
 }
 

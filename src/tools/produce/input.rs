@@ -53,18 +53,33 @@ struct StdinReader {
     clock: Clock,
     chunk: Chunk,
     sender: mpsc::Sender<Chunk>,
-    /// The maximum line length, and a description of its source for error messages.
-    limit: (usize, &'static str),
+    limit: LineLimit,
     has_requested_topic_limit: bool,
+}
+
+/// A maximum line length. Of two limits, the lower one is the lesser.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct LineLimit {
+    bytes: usize,
+    /// What sets the limit, for error messages.
+    source: &'static str,
 }
 
 impl StdinReader {
     fn new(format: LineFormat, clock: Clock, sender: mpsc::Sender<Chunk>) -> Self {
-        let by_memory =
-            (process_limit().unwrap_or(usize::MAX) / LINE_COPIES, "an eighth of this process's memory limit");
-        let limit = by_memory.min((LINE_BYTES_MAX, "the maximum line length"));
-        let (lines, chunk) = (LineSplitter::default(), Chunk::default());
-        Self { lines, line_number: 0, format, clock, chunk, sender, limit, has_requested_topic_limit: false }
+        let memory = process_limit().unwrap_or(usize::MAX);
+        let by_memory = LineLimit { bytes: memory / LINE_COPIES, source: "an eighth of this process's memory limit" };
+        let limit = by_memory.min(LineLimit { bytes: LINE_BYTES_MAX, source: "the maximum line length" });
+        Self {
+            lines: LineSplitter::default(),
+            line_number: 0,
+            format,
+            clock,
+            chunk: Chunk::default(),
+            sender,
+            limit,
+            has_requested_topic_limit: false,
+        }
     }
 
     fn read_all(mut self, stdin: &mut impl Read) {
@@ -99,7 +114,10 @@ impl StdinReader {
         if bytes.is_empty() {
             let next = self.line_number + 1;
             let last = self.lines.finish().map_err(|error| format!("line {next}: {error}"))?;
-            return last.map_or(Ok(()), |line| self.parse_line(&line));
+            if let Some(line) = last {
+                self.parse_line(&line)?;
+            }
+            return Ok(());
         }
         self.check_length(self.lines.incomplete_len())
     }
@@ -107,8 +125,9 @@ impl StdinReader {
     fn parse_line(&mut self, line: &Bytes) -> Result<(), String> {
         self.check_length(line.len())?;
         self.line_number += 1;
-        let record = self.format.read(line, self.line_number, self.clock.wall())?;
-        self.chunk.lines.extend(record.map(|record| (self.line_number, record)));
+        if let Some(record) = self.format.read(line, self.line_number, self.clock.wall())? {
+            self.chunk.lines.push((self.line_number, record));
+        }
         if self.chunk.lines.len() >= CHUNK_LINES_MAX {
             self.send();
         }
@@ -117,20 +136,22 @@ impl StdinReader {
 
     /// Fails if a line of `len` bytes is too long to be produced.
     fn check_length(&mut self, len: usize) -> Result<(), String> {
-        if len <= LONG_LINE_BYTES.min(self.limit.0) {
+        if len <= LONG_LINE_BYTES.min(self.limit.bytes) {
             return Ok(());
         }
         // Do not apply the topic's limit to JSON input, because the length of a JSON line is a poor estimate of its
         // record's size.
-        if self.format != LineFormat::Json && !std::mem::replace(&mut self.has_requested_topic_limit, true) {
+        if self.format != LineFormat::Json && !self.has_requested_topic_limit {
+            self.has_requested_topic_limit = true;
             let (request, response) = oneshot::channel();
             self.chunk.topic_limit_request = Some(request);
             self.send();
             if let Ok(max) = response.blocking_recv() {
-                self.limit = self.limit.min((max, "the topic's max.message.bytes"));
+                self.limit = self.limit.min(LineLimit { bytes: max, source: "the topic's max.message.bytes" });
             }
         }
-        let (max, source) = self.limit;
+
+        let LineLimit { bytes: max, source } = self.limit;
         if len > max {
             return Err(format!("line {}: longer than {max} bytes, {source}", self.line_number + 1));
         }
@@ -147,7 +168,8 @@ mod tests {
     fn chunks(stdin: &mut impl Read) -> Vec<Chunk> {
         let (sender, mut receiver) = mpsc::channel(CHUNKS_MAX);
         let input = StdinReader::new(LineFormat::Text(TextFormat::default()), Clock::system(), sender);
-        StdinReader { limit: (1_000, "a test"), has_requested_topic_limit: true, ..input }.read_all(stdin);
+        let limit = LineLimit { bytes: 1_000, source: "a test" };
+        StdinReader { limit, has_requested_topic_limit: true, ..input }.read_all(stdin);
         std::iter::from_fn(|| receiver.try_recv().ok()).collect()
     }
 

@@ -4,6 +4,8 @@ use bytes::{Buf, Bytes, BytesMut};
 
 const LINE_ENDS: [u8; 2] = *b"\r\n";
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
+/// The UTF-16 code units that begin a pair.
+const HIGH_SURROGATES: std::ops::Range<u16> = 0xd800..0xdc00;
 /// How many bytes are examined to detect UTF-16 without a byte order mark.
 const SAMPLE_BYTES: usize = 4096;
 
@@ -71,11 +73,11 @@ impl LineSplitter {
         let (pairs, _) = self.undecoded.as_chunks::<2>();
         let mut units: Vec<u16> = pairs.iter().map(|pair| read(*pair)).collect();
         // Hold back a high surrogate until its low surrogate arrives.
-        units.pop_if(|unit| (0xd800..0xdc00).contains(unit));
-        let text: Result<String, _> = char::decode_utf16(units.iter().copied()).collect();
-        self.text.extend_from_slice(
-            text.map_err(|_| "stdin was detected as UTF-16 but contains invalid UTF-16".to_owned())?.as_bytes(),
-        );
+        units.pop_if(|unit| HIGH_SURROGATES.contains(unit));
+        let Ok(text) = String::from_utf16(&units) else {
+            return Err("stdin was detected as UTF-16 but contains invalid UTF-16".to_owned());
+        };
+        self.text.extend_from_slice(text.as_bytes());
         self.undecoded.drain(..units.len() * 2);
         Ok(())
     }
@@ -111,12 +113,15 @@ impl LineSplitter {
         if !self.undecoded.is_empty() {
             return Err("stdin ends in the middle of a character".to_owned());
         }
+        if self.text.is_empty() {
+            return Ok(None);
+        }
+
         let mut rest = self.text.split().freeze();
-        let is_line = !rest.is_empty();
         if rest.ends_with(b"\r") {
             rest.truncate(rest.len() - 1);
         }
-        Ok(Some(rest).filter(|_| is_line))
+        Ok(Some(rest))
     }
 }
 
@@ -129,7 +134,7 @@ fn detect(sample: &[u8]) -> Result<Encoding, String> {
     let mut suspected = None;
     for (name, read) in [("UTF-16LE", u16::from_le_bytes as fn([u8; 2]) -> u16), ("UTF-16BE", u16::from_be_bytes)] {
         let mut units: Vec<u16> = sample.as_chunks::<2>().0.iter().map(|pair| read(*pair)).collect();
-        units.pop_if(|unit| (0xd800..0xdc00).contains(unit));
+        units.pop_if(|unit| HIGH_SURROGATES.contains(unit));
         let Ok(text) = String::from_utf16(&units) else { continue };
         if units.len() < 2 || !text.chars().all(is_text) {
             continue;
@@ -141,12 +146,12 @@ fn detect(sample: &[u8]) -> Result<Encoding, String> {
             suspected.get_or_insert(name);
         }
     }
-    suspected.map_or(Ok(Encoding::Passthrough), |name| {
-        Err(format!(
-            "stdin looks like {name} without a byte order mark; convert it with iconv -f {name} -t UTF-8, or write binary \
-             data with --json and value_base64"
-        ))
-    })
+
+    let Some(name) = suspected else { return Ok(Encoding::Passthrough) };
+    Err(format!(
+        "stdin looks like {name} without a byte order mark; convert it with iconv -f {name} -t UTF-8, or write binary \
+         data with --json and value_base64"
+    ))
 }
 
 #[cfg(test)]

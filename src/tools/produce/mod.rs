@@ -13,13 +13,14 @@ use std::process::ExitCode;
 use tokio::time::Instant;
 
 use self::encode::Encoder;
+pub(super) use self::schema_options::check_key_schema;
 use self::usage::ProducePlan;
 use super::client_properties::ClientKind;
-use super::command::{Runner, Session, no_positional, positional_topics};
+use super::command::{Invocation, Runner, Session, no_positional, positional_topics};
 use super::json_record::{InputRecord, InputSchema};
 use super::signals::Signals;
-use super::specs::records as specs;
-use super::{DEFAULT_BOOTSTRAP, ToolError, output};
+use super::style::Style;
+use super::{ToolError, output};
 use crate::client::Admin;
 use crate::client::records::Producer;
 use crate::protocol::batch::Compression;
@@ -28,33 +29,17 @@ use crate::types::topic_names;
 /// Buffered records are sent once they reach this size, even if more input is pending.
 const FLUSH_BYTES: usize = 4 * 1024 * 1024;
 
-/// Runs `streamkeeper produce`.
-pub(super) fn run(arguments: &[String]) -> ExitCode {
-    let (name, spec) = ("streamkeeper-produce", &specs::PRODUCE);
-    let runner = Runner {
-        name,
-        spec,
-        bootstrap: Some(DEFAULT_BOOTSTRAP),
-        timeout_option: "timeout",
-        positional: positional_topics,
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let runner = match invocation.style {
+        Style::Kafka => Runner::new(invocation, "console-producer", no_positional),
+        Style::Native => Runner::new(invocation, "streamkeeper-produce", positional_topics),
     };
-    run_with(runner, arguments, usage::native)
-}
-
-/// Runs `kafka-console-producer`.
-pub(super) fn run_console(arguments: &[String]) -> ExitCode {
-    let (name, spec) = ("console-producer", &specs::CONSOLE_PRODUCER);
-    let runner = Runner { name, spec, bootstrap: None, timeout_option: "max-block-ms", positional: no_positional };
-    run_with(runner, arguments, usage::console)
-}
-
-fn run_with(
-    runner: Runner,
-    arguments: &[String],
-    build_plan: fn(&super::options::Options) -> Result<ProducePlan, ToolError>,
-) -> ExitCode {
-    runner.run(arguments, |options, output| {
-        let plan = build_plan(&options)?;
+    runner.run(|options, output| {
+        let plan = match invocation.style {
+            Style::Kafka => usage::console(&options)?,
+            Style::Native => usage::native(&options)?,
+        };
         let (mut output, result) = runner.with_client(ClientKind::Producer, plan, options, output, produce)?;
         if let Err(message) = result {
             output.stderr_error(format_args!("Error: {message}"));
@@ -72,7 +57,7 @@ struct Progress {
 }
 
 async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
-    let failed = |error: std::io::Error| ToolError::Failed(error.to_string());
+    let failed = |error: std::io::Error| ToolError::failed(error.to_string());
     let mut signals = Signals::new().map_err(failed)?;
     if stdin().is_terminal() {
         output::eprint_now("Enter one record per line. Press Ctrl-D to finish.");
@@ -86,11 +71,11 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     let message =
         format!("{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written");
     match outcome {
-        Ok(Err(error)) if pending > 0 => Err(ToolError::Failed(format!("{error}; {message}"))),
+        Ok(Err(error)) if pending > 0 => Err(ToolError::failed(format!("{error}; {message}"))),
         Ok(result) => result,
         Err(exit_code) => {
             session.output.set_signal(exit_code);
-            if pending > 0 { Err(ToolError::Failed(format!("interrupted; {message}"))) } else { Ok(()) }
+            if pending > 0 { Err(ToolError::failed(format!("interrupted; {message}"))) } else { Ok(()) }
         }
     }
 }
@@ -99,14 +84,14 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
     let Session { tool: plan, admin, clock, .. } = session;
     let Some(format) = plan.format.take() else { return Ok(()) };
     let mut chunks =
-        input::spawn_reader(format, clock.clone()).map_err(|error| ToolError::Failed(error.to_string()))?;
+        input::spawn_reader(format, clock.clone()).map_err(|error| ToolError::failed(error.to_string()))?;
     let seed = usize::try_from(clock.wall().0).unwrap_or(0);
     let mut producer = Producer::new(plan.codec, seed, plan.ignores_keys);
     let mut encoder = plan.encoding.take().map(Encoder::new);
     let mut refreshed_at = Instant::now();
     while let Some(chunk) = chunks.recv().await {
         if refreshed_at.elapsed() >= plan.metadata_max_age && !chunk.lines.is_empty() {
-            producer.refresh(admin).await.map_err(|error| ToolError::Failed(error.to_string()))?;
+            producer.refresh(admin).await.map_err(|error| ToolError::failed(error.to_string()))?;
             refreshed_at = Instant::now();
         }
         let mut error = chunk.error;
@@ -121,7 +106,9 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
             }
         }
         // The length of a line says little about the size of its encoded record.
-        if let Some(request) = chunk.topic_limit_request.filter(|_| error.is_none() && encoder.is_none())
+        if let Some(request) = chunk.topic_limit_request
+            && error.is_none()
+            && encoder.is_none()
             && let Some(max) = topic_limit(admin, plan).await
         {
             let _ = request.send(max);
@@ -135,7 +122,7 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
                 0 => "nothing was written".to_owned(),
                 count => format!("the {count} record(s) before it were written"),
             };
-            return Err(ToolError::Failed(format!("{error}; {summary}")));
+            return Err(ToolError::failed(format!("{error}; {summary}")));
         }
     }
     flush(&mut producer, admin, progress).await
@@ -144,10 +131,15 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
 /// Returns the topic's `max.message.bytes`, which bounds the line length if records are not compressed. Returns `None`
 /// if the limit does not apply or cannot be read.
 async fn topic_limit(admin: &mut Admin, plan: &ProducePlan) -> Option<usize> {
-    let topic = plan.topic.as_deref().filter(|_| plan.codec == Compression::None)?;
+    if plan.codec != Compression::None {
+        return None;
+    }
+    let topic = plan.topic.as_deref()?;
     admin.open_topic(topic).await.ok()?;
-    let configs = admin.topic_configs(&[topic]).await.ok()?.remove(topic)?.ok()?;
-    configs.into_iter().find(|config| config.name == "max.message.bytes")?.value?.parse().ok()
+    let mut by_topic = admin.topic_configs(&[topic]).await.ok()?;
+    let configs = by_topic.remove(topic)?.ok()?;
+    let config = configs.into_iter().find(|config| config.name == "max.message.bytes")?;
+    config.value?.parse().ok()
 }
 
 async fn add(
@@ -168,11 +160,14 @@ async fn add(
             topic_names::BYTES_MAX
         ));
     }
-    let partition = plan.partition.or(line.partition.filter(|_| plan.keeps_partitions));
+
+    let own_partition = if plan.keeps_partitions { line.partition } else { None };
+    let partition = plan.partition.or(own_partition);
     let InputRecord { record, forms, .. } = &mut line;
     record.key = plan.key.clone().or(record.key.take());
     record.headers.extend_from_slice(&plan.headers);
     record.value.take_if(|value| plan.empty_is_null && value.is_empty());
+
     let names_schema = [&forms.key, &forms.value]
         .iter()
         .any(|form| matches!(form.schema, InputSchema::Named(_)) || form.message.is_some());
@@ -181,8 +176,11 @@ async fn add(
         None if names_schema => return Err("the record names a schema, which requires --schema-registry".to_owned()),
         None => {}
     }
+
     let record = line.record;
-    if let Some(max) = plan.record_bytes_max.filter(|max| record.size_estimate() > *max) {
+    if let Some(max) = plan.record_bytes_max
+        && record.size_estimate() > max
+    {
         return Err(format!("the record is {} bytes, but max.request.size is {max}", record.size_estimate()));
     }
     producer.add(admin, topic, partition, record).await.map_err(|error| error.to_string())
@@ -190,7 +188,7 @@ async fn add(
 
 async fn flush(producer: &mut Producer, admin: &mut Admin, progress: &mut Progress) -> Result<(), ToolError> {
     if progress.pending > 0 {
-        producer.flush(admin).await.map_err(|error| ToolError::Failed(error.to_string()))?;
+        producer.flush(admin).await.map_err(|error| ToolError::failed(error.to_string()))?;
         progress.acknowledged += std::mem::take(&mut progress.pending);
     }
     Ok(())

@@ -18,28 +18,23 @@ fn option_names(part: Part) -> [String; 5] {
 
 /// Reads the options of `streamkeeper produce`.
 pub(super) fn native(options: &Options) -> Result<Option<EncodePlan>, ToolError> {
-    let given = |part| option_names(part).into_iter().find(|name| options.has(name)).map(|name| format!("--{name}"));
-    let has_keys = ["key", "key-separator", "json"].iter().any(|name| options.has(name));
-    if let Some(option) = given(Part::Key).filter(|_| !has_keys) {
-        return Err(ToolError::Usage(format!("{option} requires keys: use --key, --key-separator or --json")));
-    }
     let parts = Parts::try_from_fn(|part| native_part(options, part))?;
-    let config = registry::native_config(options, given(Part::Key).or_else(|| given(Part::Value)).as_deref())?;
+    let mut names = [Part::Key, Part::Value].into_iter().flat_map(option_names);
+    let needed_by = names.find(|name| options.has(name)).map(|name| format!("--{name}"));
+    let config = registry::native_config(options, needed_by.as_deref())?;
     if config.is_none() && options.client()?.text(RegistryConfig::URL).is_some() {
         output::eprint_now("WARN schema.registry.url has no effect here; encode values with --value-version latest");
     }
     Ok(config.map(|registry| EncodePlan { registry, parts }))
 }
 
+/// Validates the values of the options that select the schema of keys.
+pub(in crate::tools) fn check_key_schema(options: &Options) -> Result<(), ToolError> {
+    native_part(options, Part::Key).map(drop)
+}
+
 fn native_part(options: &Options, part: Part) -> Result<PartPlan, ToolError> {
     let [plain, id, subject, version, message] = &option_names(part);
-    for (first, second) in
-        [(plain, id), (plain, subject), (plain, version), (plain, message), (id, subject), (id, version)]
-    {
-        if options.has(first) && options.has(second) {
-            return Err(ToolError::Usage(format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
-        }
-    }
     let schema = if options.has(plain) {
         SchemaChoice::Plain
     } else if let Some(id) = options.number(id)? {
@@ -59,19 +54,24 @@ pub(super) fn console(
     options: &Options,
     properties: &mut BTreeMap<String, String>,
 ) -> Result<Option<EncodePlan>, ToolError> {
-    let language = options.value("line-reader").map(|class| {
-        registry::language_of_class(class, "", "MessageReader").ok_or_else(|| {
-            let reason = "Java classes cannot be loaded; use streamkeeper produce --json to write arbitrary records";
-            ToolError::Usage(format!("Option line-reader is not supported: {reason}"))
-        })
-    });
-    let language = language.transpose()?;
+    let language = options.value("line-reader").map(reader_language).transpose()?;
     let Some(registry) = registry::console_config(options, properties, language.is_some())? else {
         let needs_registry = |key: &&String| key.starts_with("key.schema") || key.starts_with("value.schema");
-        return properties.keys().find(needs_registry).map_or(Ok(None), |key| Err(registry::missing_url(key)));
+        return match properties.keys().find(needs_registry) {
+            Some(key) => Err(registry::missing_url(key)),
+            None => Ok(None),
+        };
     };
     let parts = Parts::try_from_fn(|part| console_part(properties, part, language.unwrap_or_default()))?;
     Ok(Some(EncodePlan { registry, parts }))
+}
+
+/// Returns the schema language of the class in `--line-reader`.
+fn reader_language(class: &str) -> Result<SchemaType, ToolError> {
+    registry::language_of_class(class, "", "MessageReader").ok_or_else(|| {
+        let reason = "Java classes cannot be loaded; use streamkeeper produce --json to write arbitrary records";
+        ToolError::Usage(format!("Option line-reader is not supported: {reason}"))
+    })
 }
 
 fn console_part(
@@ -79,8 +79,12 @@ fn console_part(
     part: Part,
     schema_type: SchemaType,
 ) -> Result<PartPlan, ToolError> {
-    let suffixes = ["schema.id", "schema", "schema.file", "serializer", "schema.full.name"];
-    let [id, text, file, serializer, message] = suffixes.map(|suffix| properties.remove(&format!("{part}.{suffix}")));
+    let mut take = |suffix: &str| properties.remove(&format!("{part}.{suffix}"));
+    let id = take("schema.id");
+    let text = take("schema");
+    let file = take("schema.file");
+    let serializer = take("serializer");
+    let message = take("schema.full.name");
     let invalid = |suffix: &str, reason: &str| ToolError::Usage(format!("{part}.{suffix}: {reason}"));
     let schema = match (id, text, file, serializer) {
         (None, None, None, None) => SchemaChoice::Default,
@@ -90,7 +94,7 @@ fn console_part(
         (None, Some(text), None, None) => SchemaChoice::New { schema_type, text },
         (None, None, Some(path), None) => {
             let bytes = read_bounded(&path, SCHEMA_BYTES_MAX)
-                .map_err(|error| ToolError::Failed(format!("cannot read {path}: {error}")))?;
+                .map_err(|error| ToolError::failed(format!("cannot read {path}: {error}")))?;
             SchemaChoice::New { schema_type, text: properties_text(&bytes) }
         }
         (None, None, None, Some(class)) if class.trim().ends_with("StringSerializer") => SchemaChoice::Plain,

@@ -9,7 +9,6 @@ use super::encode::{EncodePlan, SchemaChoice};
 use super::format::{LineFormat, TextFormat};
 use super::schema_options;
 use crate::protocol::batch::Compression;
-use crate::tools::command::properties;
 use crate::tools::options::Options;
 use crate::tools::{ToolError, output};
 
@@ -46,29 +45,15 @@ pub(super) struct ProducePlan {
 
 /// Builds the plan for `streamkeeper produce`.
 pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
-    let (is_json, separator) = (options.has("json"), options.value("key-separator"));
-    for (first, second) in
-        [("key-separator", "json"), ("key", "json"), ("key", "key-separator"), ("by-key", "partition")]
-    {
-        if options.has(first) && options.has(second) {
-            return Err(usage_error(&format!("Option \"[{first}]\" can't be used with option \"[{second}]\"")));
-        }
-    }
-    if !is_json && !options.has("topic") {
-        return Err(usage_error("Missing topic. Example: streamkeeper produce orders"));
-    }
-    if options.values("topic").len() > 1 {
-        return Err(usage_error("Only one topic is allowed; use --json to set a topic per record"));
-    }
-    let separator = separator.map(|text| text.replace("\\t", "\t"));
+    let separator = options.value("key-separator").map(|text| text.replace("\\t", "\t"));
     let encoding = schema_options::native(options)?;
     let text = TextFormat {
         has_key: separator.is_some(),
-        skips_blank: separator.is_some() || encodes_values(encoding.as_ref()) && !options.has("tombstone"),
+        skips_blank: separator.is_some() || (encodes_values(encoding.as_ref()) && !options.has("tombstone")),
         key_separator: separator.unwrap_or_default(),
         ..TextFormat::default()
     };
-    let format = if is_json { LineFormat::Json } else { LineFormat::Text(check_separators(text)?) };
+    let format = if options.has("json") { LineFormat::Json } else { LineFormat::Text(check_separators(text)?) };
     Ok(ProducePlan {
         partition: options.number("partition")?,
         keeps_partitions: !options.has("by-key"),
@@ -115,7 +100,10 @@ fn bytes(text: &str) -> Bytes {
 
 /// Parses `name=value` (kcat), `name:value` (rpk), or a bare name for a null value.
 fn header(text: &str) -> Result<(Bytes, Option<Bytes>), ToolError> {
-    let (name, value) = text.split_once(['=', ':']).map_or((text, None), |(name, value)| (name, Some(value)));
+    let (name, value) = match text.split_once(['=', ':']) {
+        Some((name, value)) => (name, Some(value)),
+        None => (text, None),
+    };
     if name.is_empty() {
         return Err(usage_error(&format!("The header '{text}' has no name; write it as name=value")));
     }
@@ -124,9 +112,6 @@ fn header(text: &str) -> Result<(Bytes, Option<Bytes>), ToolError> {
 
 /// Builds the plan for `kafka-console-producer`.
 pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
-    if !options.has("topic") {
-        return Err(usage_error("Missing required argument \"[topic]\""));
-    }
     if options.has("message-send-max-retries") {
         output::eprint_now("WARN --message-send-max-retries has no effect: a batch is retried until the timeout");
     }
@@ -139,9 +124,13 @@ pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
             return Err(usage_error(&format!("Invalid value {other} for configuration acks: {reason}")));
         }
     }
-    let codec_name = options.has("compression-codec").then(|| options.value("compression-codec").unwrap_or("gzip"));
-    let codec = codec_name.map(|name| codec("compression.type", name)).transpose()?;
-    let mut properties = properties(options, "reader-config", &["property", "reader-property"])?;
+
+    let codec = match options.value("compression-codec") {
+        Some(name) => Some(codec("compression.type", name)?),
+        None if options.has("compression-codec") => Some(Compression::Gzip),
+        None => None,
+    };
+    let mut properties = options.properties("reader-config", &["property", "reader-property"])?;
     let encoding = schema_options::console(options, &mut properties)?;
     let mut text = text_format(&properties)?;
     text.skips_blank = encodes_values(encoding.as_ref()) && text.null_marker.as_deref() != Some("");
@@ -150,7 +139,8 @@ pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
     if !text.has_key && encoding.as_ref().is_some_and(has_key_schema) {
         return Err(usage_error("A key schema requires the property parse.key=true"));
     }
-    Ok(ProducePlan { encoding, ..base_plan(options, codec, LineFormat::Text(check_separators(text)?))? })
+    let format = LineFormat::Text(check_separators(text)?);
+    Ok(ProducePlan { encoding, ..base_plan(options, codec, format)? })
 }
 
 fn codec(option: &str, name: &str) -> Result<Compression, ToolError> {

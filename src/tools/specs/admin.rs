@@ -1,7 +1,10 @@
 //! The options and `--help` texts of `kafka-configs`, `kafka-acls` and `streamkeeper configs`, `acls` and `users`.
 
 use super::{ACTIONS_TITLE, CONNECTION};
+use crate::tools::configs;
+use crate::tools::rules::Rule::{self, All, Check, Conflicts, ExactlyOne, Excludes, Requires, Unless};
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::style::Style;
 
 const UNSUPPORTED: Section = Section {
     title: "",
@@ -71,11 +74,24 @@ const CONFIGS_SECTIONS: &[&Section] = &[
     &UNSUPPORTED,
 ];
 
+const CONFIGS_ACTION_RULES: &[Rule] = &[
+    ExactlyOne(&["describe", "alter"], "Command must include exactly one action: --describe, --alter"),
+    Conflicts("describe", &["add-config", "delete-config", "add-config-file"]),
+];
+const ONE_CONFIG_SOURCE: Rule =
+    Excludes("add-config", &["add-config-file"], "Only one of --add-config or --add-config-file must be specified");
+
 /// The spec of `kafka-configs`.
 pub(in crate::tools) const KAFKA_CONFIGS: CommandSpec = CommandSpec {
     command: "kafka-configs",
     about: "Describe and alter configs, client quotas and SCRAM credentials.",
     sections: CONFIGS_SECTIONS,
+    rules: &[
+        All(CONFIGS_ACTION_RULES),
+        Check(|options| configs::check_entity(Style::Kafka, options)),
+        ONE_CONFIG_SOURCE,
+    ],
+    shares_code_with: &[],
     examples: &[
         ("Set a topic's retention to one day", "--alter --topic orders --add-config retention.ms=86400000"),
         ("Show the quotas and credentials of all users", "--describe --entity-type users"),
@@ -94,6 +110,12 @@ pub(in crate::tools) const CONFIGS: CommandSpec = CommandSpec {
 TYPE is topic, group, broker, broker-logger, client-metrics, user, client or ip. An entity option can
 replace TYPE and NAME. The options are those of kafka-configs, whose syntax is also accepted.",
     sections: CONFIGS_SECTIONS,
+    rules: &[
+        All(CONFIGS_ACTION_RULES),
+        Check(|options| configs::check_entity(Style::Native, options)),
+        ONE_CONFIG_SOURCE,
+    ],
+    shares_code_with: &[],
     examples: &[
         (
             "Compact a topic and keep records for a day",
@@ -178,11 +200,28 @@ const ACLS_SECTIONS: &[&Section] = &[
     &UNSUPPORTED,
 ];
 
+const ACLS_RULES: &[Rule] = &[
+    ExactlyOne(&["list", "add", "remove"], "Command must include exactly one action: --list, --add, --remove. "),
+    Conflicts("list", &["producer", "consumer", "allow-host", "allow-principal", "deny-host", "deny-principal"]),
+    Conflicts("producer", &["operation", "deny-principal", "deny-host"]),
+    Conflicts("consumer", &["operation", "deny-principal", "deny-host"]),
+    Requires("principal", &["list"], "The --principal option is only available if --list is set"),
+    Requires("producer", &["topic"], "With --producer you must specify a --topic"),
+    Requires("idempotent", &["producer"], "The --idempotent option is only available if --producer is set"),
+    Requires("consumer", &["topic"], CONSUMER_RESOURCES),
+    Requires("consumer", &["group"], CONSUMER_RESOURCES),
+    Unless(&["producer"], &[Excludes("consumer", &["cluster", "transactional-id"], CONSUMER_RESOURCES)]),
+];
+const CONSUMER_RESOURCES: &str = "With --consumer you must specify a --topic and a --group and no --cluster or \
+                                  --transactional-id option should be specified.";
+
 /// The spec of `kafka-acls`.
 pub(in crate::tools) const KAFKA_ACLS: CommandSpec = CommandSpec {
     command: "kafka-acls",
     about: "List, add and remove ACLs.",
     sections: ACLS_SECTIONS,
+    rules: ACLS_RULES,
+    shares_code_with: &[],
     examples: &[
         ("Let a user consume a topic", "--add --allow-principal User:alice --consumer --topic orders --group billing"),
         ("List every ACL that applies to a topic", "--list --topic orders --resource-pattern-type match"),
@@ -202,12 +241,36 @@ pub(in crate::tools) const ACLS: CommandSpec = CommandSpec {
 A principal without a type is a user, and --operation accepts a comma-separated list. The options
 are those of kafka-acls, whose syntax is also accepted.",
     sections: ACLS_SECTIONS,
+    rules: ACLS_RULES,
+    shares_code_with: &[],
     examples: &[
         ("Let a user consume a topic", "allow alice --consumer --topic orders --group billing"),
         ("List every ACL that applies to a topic", "list --topic orders --resource-pattern-type match"),
         ("Revoke a permission", "remove --allow-principal alice --operation read --topic orders"),
     ],
 };
+
+const USERS_ACTIONS: Section = Section {
+    title: "",
+    options: &[&[
+        OptionSpec::positional("list"),
+        OptionSpec::positional("create"),
+        OptionSpec::positional("alter"),
+        OptionSpec::positional("delete"),
+    ]],
+};
+
+const USERS_RULES: &[Rule] = &[
+    Requires("password-file", &["create", "alter"], "--password-file can be used only with create or alter"),
+    Requires("iterations", &["create", "alter"], "--iterations can be used only with create or alter"),
+    Requires(
+        "mechanism",
+        &["create", "alter", "delete"],
+        "--mechanism can be used only with create or alter or delete",
+    ),
+    Requires("if-not-exists", &["create"], "--if-not-exists can be used only with create"),
+    Requires("if-exists", &["delete"], "--if-exists can be used only with delete"),
+];
 
 /// The spec of `streamkeeper users`.
 pub(in crate::tools) const USERS: CommandSpec = CommandSpec {
@@ -221,6 +284,7 @@ pub(in crate::tools) const USERS: CommandSpec = CommandSpec {
 
 The password is read from --password-file, or else from stdin. A terminal prompts for it twice.",
     sections: &[
+        &USERS_ACTIONS,
         &Section {
             title: "User and credentials",
             options: &[&[
@@ -244,6 +308,8 @@ The password is read from --password-file, or else from stdin. A terminal prompt
         },
         &CONNECTION,
     ],
+    rules: USERS_RULES,
+    shares_code_with: &[],
     examples: &[
         ("Create a user, with a prompt for the password", "create alice"),
         ("Change the password from a script", "alter alice --password-file /run/secrets/alice"),

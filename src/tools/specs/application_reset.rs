@@ -1,7 +1,19 @@
 //! The options and `--help` texts of `kafka-streams-application-reset` and `streamkeeper groups reset-application`.
 
 use super::CONNECTION;
+use crate::tools::options::Options;
+use crate::tools::rules::Rule::{self, Check, Exclusive};
+use crate::tools::rules::reject_if;
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::{ToolError, application_reset};
+
+const RULES: &[Rule] =
+    &[Check(has_application_id), Exclusive(application_reset::TARGETS), Exclusive(&["config-file", "command-config"])];
+
+fn has_application_id(options: &Options) -> Result<(), ToolError> {
+    let is_missing = options.value("application-id").is_none_or(str::is_empty);
+    reject_if(is_missing, "Missing required option(s) [application-id]")
+}
 
 const APPLICATION: Section = Section {
     title: "Application and topics",
@@ -55,6 +67,8 @@ pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
 Resets the offsets of the input topics and deletes the internal topics. This cannot be undone.
 Before you restart an instance, delete its local state (state.dir) or call KafkaStreams#cleanUp().",
     sections: &[&APPLICATION, &TARGETS, &CONNECTION],
+    rules: RULES,
+    shares_code_with: &super::groups::ALL,
     examples: &[("Preview a reset", "--application-id word-count --input-topics lines --dry-run")],
 };
 

@@ -1,6 +1,7 @@
 //! The options and `--help` texts of `kafka-get-offsets`, `kafka-delete-records` and their native forms.
 
 use super::CONNECTION;
+use crate::tools::rules::Rule::{Excludes, Required};
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
 
 /// The spec of `kafka-get-offsets`.
@@ -39,6 +40,12 @@ pub(in crate::tools) const GET_OFFSETS: CommandSpec = CommandSpec {
         },
         &CONNECTION,
     ],
+    rules: &[Excludes(
+        "topic-partitions",
+        &["topic", "partitions"],
+        "Error occurred: --topic-partitions cannot be used with --topic or --partitions",
+    )],
+    shares_code_with: &[],
     examples: &[
         ("Print the log end offsets of a topic", "--topic orders"),
         ("Print the log start offsets of its first three partitions", "--topic-partitions orders:0-3 --time earliest"),
@@ -72,6 +79,8 @@ pub(in crate::tools) const DELETE_RECORDS: CommandSpec = CommandSpec {
         },
         &CONNECTION,
     ],
+    rules: &[Required(&["offset-json-file"], "Missing required argument \"[offset-json-file]\"")],
+    shares_code_with: &[],
     examples: &[("Delete the records that a file selects", "--offset-json-file offsets.json")],
 };
 

@@ -1,6 +1,10 @@
 //! The options and `--help` texts of the produce and consume commands, both native and Kafka-compatible.
 
+use crate::tools::options::Options;
+use crate::tools::rules::Rule::{self, Check, Conflicts, ExactlyOne, Excludes, Required, Requires, When};
+use crate::tools::rules::reject_if;
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::{ToolError, consume, produce};
 
 const CLIENT: &[OptionSpec] = &[
     OptionSpec::value("bootstrap-server", Arity::One("host:port"), "Comma-separated list of brokers to connect to."),
@@ -23,8 +27,32 @@ const SKIP_ERRORS: OptionSpec =
 const DEPRECATED_ALIAS: &str = "Deprecated alias for the corresponding option above.";
 const NO_EFFECT: &str = "Accepted, no effect: records are sent in large batches, and every batch must be acknowledged.";
 
+const PRODUCE_RULES: &[Rule] = &[
+    Conflicts("key-separator", &["json"]),
+    Conflicts("key", &["json", "key-separator"]),
+    Conflicts("by-key", &["partition"]),
+    Required(&["topic", "json"], "Missing topic. Example: streamkeeper produce orders"),
+    Check(single_topic),
+    Requires("plain-key", KEYS, "--plain-key requires keys: use --key, --key-separator or --json"),
+    Requires("key-schema-id", KEYS, "--key-schema-id requires keys: use --key, --key-separator or --json"),
+    Requires("key-subject", KEYS, "--key-subject requires keys: use --key, --key-separator or --json"),
+    Requires("key-version", KEYS, "--key-version requires keys: use --key, --key-separator or --json"),
+    Requires("key-message", KEYS, "--key-message requires keys: use --key, --key-separator or --json"),
+    Conflicts("plain-key", &["key-schema-id", "key-subject", "key-version", "key-message"]),
+    Conflicts("key-schema-id", &["key-subject", "key-version"]),
+    Check(produce::check_key_schema),
+    Conflicts("plain-value", &["value-schema-id", "value-subject", "value-version", "value-message"]),
+    Conflicts("value-schema-id", &["value-subject", "value-version"]),
+];
+/// The options that give records a key.
+const KEYS: &[&str] = &["key", "key-separator", "json"];
+
+fn single_topic(options: &Options) -> Result<(), ToolError> {
+    reject_if(options.values("topic").len() > 1, "Only one topic is allowed; use --json to set a topic per record")
+}
+
 /// The spec of `streamkeeper produce`.
-pub(in crate::tools) const PRODUCE: CommandSpec = CommandSpec {
+pub(in crate::tools) static PRODUCE: CommandSpec = CommandSpec {
     command: "streamkeeper produce",
     about: "Write each line of stdin as a record to a topic in any Kafka cluster: produce TOPIC.
 Exits with code 0 only if every record was acknowledged.",
@@ -115,6 +143,8 @@ Exits with code 0 only if every record was acknowledged.",
         },
         &Section { title: "Connection", options: &[CLIENT, PROPERTIES, HELP_AND_VERSION] },
     ],
+    rules: PRODUCE_RULES,
+    shares_code_with: &[&CONSOLE_PRODUCER],
     examples: &[
         ("Write one record", "orders <<< hello"),
         ("Write a record with a key and a header", "orders --key 42 --header source=cli <<< hello"),
@@ -125,7 +155,7 @@ Exits with code 0 only if every record was acknowledged.",
 };
 
 /// The spec of `kafka-console-producer`.
-pub(in crate::tools) const CONSOLE_PRODUCER: CommandSpec = CommandSpec {
+pub(in crate::tools) static CONSOLE_PRODUCER: CommandSpec = CommandSpec {
     command: "kafka-console-producer",
     about: "Write each line of stdin as a record. Exits with code 0 only if every record was acknowledged.",
     sections: &[
@@ -197,11 +227,21 @@ pub(in crate::tools) const CONSOLE_PRODUCER: CommandSpec = CommandSpec {
             ],
         },
     ],
+    rules: &[Required(&["topic"], "Missing required argument \"[topic]\"")],
+    shares_code_with: &[&PRODUCE],
     examples: &[
         ("Write the lines of a file", "--topic orders < orders.txt"),
         ("Write key:value lines", "--topic orders --reader-property parse.key=true --reader-property key.separator=:"),
     ],
 };
+
+const CONSUME_RULES: &[Rule] = &[
+    Required(&["topic"], "Missing topic. Example: streamkeeper consume orders"),
+    Conflicts("from", &["last"]),
+    Conflicts("from-beginning", &["from", "last"]),
+    Conflicts("group", &["partition", "last"]),
+    Conflicts("json", &["key-separator"]),
+];
 
 /// The spec of `streamkeeper consume`.
 pub(in crate::tools) const CONSUME: CommandSpec = CommandSpec {
@@ -279,6 +319,8 @@ Exits after reading the existing records, unless --follow is given.",
         },
         &Section { title: "Connection", options: &[CLIENT, PROPERTIES, HELP_AND_VERSION] },
     ],
+    rules: CONSUME_RULES,
+    shares_code_with: &[],
     examples: &[
         ("Print the last ten records", "orders --last 10"),
         (
@@ -289,6 +331,22 @@ Exits after reading the existing records, unless --follow is given.",
         ("Print Avro, Protobuf or JSON Schema records as JSON", "orders --schema-registry localhost:8081"),
     ],
 };
+
+const CONSOLE_CONSUMER_RULES: &[Rule] = &[
+    Check(|options| options.client().map(drop)),
+    ExactlyOne(&["topic", "include"], "Exactly one of the following arguments is required: [topic], [include]"),
+    Check(|options| options.number::<i32>("partition").map(drop)),
+    Check(|options| consume::console_group(options).map(drop)),
+    Requires("partition", &["topic"], "The topic is required when partition is specified."),
+    When("partition", &[Check(no_group)]),
+    Requires("offset", &["partition"], "The partition is required when offset is specified."),
+    Excludes("offset", &["from-beginning"], "Options from-beginning and offset cannot be specified together."),
+];
+
+/// Rejects `--group` and the property `group.id`.
+fn no_group(options: &Options) -> Result<(), ToolError> {
+    reject_if(consume::console_group(options)?.is_some(), "Options group and partition cannot be specified together.")
+}
 
 /// The spec of `kafka-console-consumer`.
 pub(in crate::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
@@ -375,6 +433,8 @@ pub(in crate::tools) const CONSOLE_CONSUMER: CommandSpec = CommandSpec {
             ],
         },
     ],
+    rules: CONSOLE_CONSUMER_RULES,
+    shares_code_with: &[],
     examples: &[
         ("Print all records with their keys", "--topic orders --from-beginning --formatter-property print.key=true"),
         ("Consume in a group", "--topic orders --group billing"),

@@ -1,7 +1,9 @@
 //! The options and `--help` texts of `kafka-topics` and `streamkeeper topics`.
 
 use super::CONNECTION;
+use crate::tools::rules::Rule::{self, All, Conflicts, ExactlyOne, Excludes, Requires};
 use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+use crate::tools::topics;
 
 const ACTIONS: Section = Section {
     title: "Actions (choose one)",
@@ -69,6 +71,52 @@ const UNSUPPORTED: Section = Section {
     ]],
 };
 
+const RULES: &[Rule] = &[
+    ExactlyOne(
+        &topics::ACTIONS,
+        "Command must include exactly one action: --list, --describe, --create, --alter or --delete",
+    ),
+    Conflicts("partitions", &["list", "describe", "delete"]),
+    Conflicts("replication-factor", ALL_BUT_CREATE),
+    Conflicts("config", &["list", "describe", "delete"]),
+    Conflicts("delete-config", &["list", "describe", "create", "delete"]),
+    Conflicts("if-not-exists", ALL_BUT_CREATE),
+    Conflicts("if-exists", &["list", "create"]),
+    Conflicts("exclude-internal", &["create", "alter", "delete"]),
+    Conflicts("topic-id", ALL_BUT_DESCRIBE),
+    Conflicts(OVERRIDES, ALL_BUT_DESCRIBE),
+    Conflicts(UNAVAILABLE, ALL_BUT_DESCRIBE),
+    Conflicts(UNDER_REPLICATED, ALL_BUT_DESCRIBE),
+    Conflicts(UNDER_MIN_ISR, ALL_BUT_DESCRIBE),
+    Conflicts(AT_MIN_ISR, ALL_BUT_DESCRIBE),
+    // The filters are mutually exclusive. Kafka's message names the later one first.
+    Conflicts(UNAVAILABLE, &[OVERRIDES]),
+    Conflicts(UNDER_REPLICATED, &[OVERRIDES, UNAVAILABLE]),
+    Conflicts(UNDER_MIN_ISR, &[OVERRIDES, UNAVAILABLE, UNDER_REPLICATED]),
+    Conflicts(AT_MIN_ISR, &[OVERRIDES, UNAVAILABLE, UNDER_REPLICATED, UNDER_MIN_ISR]),
+    Conflicts("topic-id", &["topic"]),
+    Requires("create", &["topic"], MISSING_TOPIC),
+    Requires("alter", &["topic"], MISSING_TOPIC),
+    Requires("delete", &["topic"], MISSING_TOPIC),
+];
+const NO_CONFIG_WITH_ALTER: Rule = Excludes(
+    "config",
+    &["alter"],
+    "Option \"[config]\" can't be used with option \"[alter]\" (To alter topic configurations, the streamkeeper \
+     configs or streamkeeper topics alter command can be used.)",
+);
+const ALTER_NEEDS_CHANGE: Rule =
+    Requires("alter", &["partitions", "config", "delete-config"], "Missing required argument \"[partitions]\"");
+
+const ALL_BUT_CREATE: &[&str] = &["list", "describe", "alter", "delete"];
+const ALL_BUT_DESCRIBE: &[&str] = &["list", "create", "alter", "delete"];
+const OVERRIDES: &str = "topics-with-overrides";
+const UNAVAILABLE: &str = "unavailable-partitions";
+const UNDER_REPLICATED: &str = "under-replicated-partitions";
+const UNDER_MIN_ISR: &str = "under-min-isr-partitions";
+const AT_MIN_ISR: &str = "at-min-isr-partitions";
+const MISSING_TOPIC: &str = "Missing required argument \"[topic]\"";
+
 /// The spec of `kafka-topics`.
 pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
     command: "kafka-topics",
@@ -97,6 +145,8 @@ pub(in crate::tools) const KAFKA: CommandSpec = CommandSpec {
         &CONNECTION,
         &UNSUPPORTED,
     ],
+    rules: &[All(RULES), NO_CONFIG_WITH_ALTER, ALTER_NEEDS_CHANGE],
+    shares_code_with: &[],
     examples: &[
         ("Create a topic", "--create --topic orders --partitions 6"),
         ("Show a topic's partitions", "--describe --topic orders"),
@@ -143,6 +193,8 @@ The last two commands have their own --help.",
         &CONNECTION,
         &UNSUPPORTED,
     ],
+    rules: &[All(RULES), ALTER_NEEDS_CHANGE],
+    shares_code_with: &[],
     examples: &[
         ("Create two topics, one of them compacted", "create orders:6 prices:1:cleanup.policy=compact"),
         ("Set the retention to one day", "alter orders --config retention.ms=86400000"),

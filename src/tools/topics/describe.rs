@@ -19,10 +19,11 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     if let Some(id) = options.value("topic-id") {
         topics.retain(|topic| Some(topic.topic_id) == TopicId::parse(id));
         if topics.is_empty() && !options.has("if-exists") {
-            return Err(ToolError::Failed(format!("TopicId '{id}' does not exist as expected")));
+            return Err(ToolError::failed(format!("TopicId '{id}' does not exist as expected")));
         }
     }
     topics.retain(|topic| !(topic.is_internal && options.has("exclude-internal")));
+
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
     let mut configs = all(session.admin.topic_configs(&names).await?)?;
     for topic in &topics {
@@ -35,10 +36,10 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
             .iter()
             .filter(|(_, partition)| matches_filters(&session.options, partition, min_isr))
             .collect();
-        let has_partition_filter = PARTITION_FILTERS.iter().any(|filter| session.options.has(filter));
-        if session.options.has("topics-with-overrides") && overrides.is_empty()
-            || has_partition_filter && partitions.is_empty()
-        {
+        let has_partition_filter = session.options.has_any(&PARTITION_FILTERS);
+        let lacks_overrides = session.options.has("topics-with-overrides") && overrides.is_empty();
+        let lacks_partitions = has_partition_filter && partitions.is_empty();
+        if lacks_overrides || lacks_partitions {
             continue;
         }
         if session.output.format() == Format::Json {
@@ -63,10 +64,18 @@ const PARTITION_FILTERS: [&str; 4] =
 
 fn matches_filters(options: &Options, partition: &PartitionDescription, min_isr: usize) -> bool {
     let in_sync = partition.in_sync_replicas.len();
-    !(options.has("unavailable-partitions") && partition.leader.is_some()
-        || options.has("under-replicated-partitions") && in_sync >= partition.replicas.len()
-        || options.has("under-min-isr-partitions") && in_sync >= min_isr
-        || options.has("at-min-isr-partitions") && in_sync != min_isr)
+    // The filters are mutually exclusive.
+    if options.has("unavailable-partitions") {
+        partition.leader.is_none()
+    } else if options.has("under-replicated-partitions") {
+        in_sync < partition.replicas.len()
+    } else if options.has("under-min-isr-partitions") {
+        in_sync < min_isr
+    } else if options.has("at-min-isr-partitions") {
+        in_sync == min_isr
+    } else {
+        true
+    }
 }
 
 fn replication_factor(topic: &TopicDescription) -> usize {
@@ -88,7 +97,8 @@ fn topic_line(topic: &TopicDescription, configs: &[&ConfigEntry]) -> String {
 
 fn partition_line(name: &str, index: i32, partition: &PartitionDescription) -> String {
     let leader = partition.leader.as_ref().map_or_else(|| "none".to_owned(), |leader| leader.id.to_string());
-    let (replicas, in_sync) = (comma_separated(&partition.replicas), comma_separated(&partition.in_sync_replicas));
+    let replicas = comma_separated(&partition.replicas);
+    let in_sync = comma_separated(&partition.in_sync_replicas);
     format!("\tTopic: {name}\tPartition: {index}\tLeader: {leader}\tReplicas: {replicas}\tIsr: {in_sync}\n")
 }
 

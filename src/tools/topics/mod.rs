@@ -6,22 +6,15 @@ mod usage;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use super::command::{self, Runner, no_positional};
+use super::ToolError;
+use super::command::{self, Invocation, Runner, no_positional};
 use super::exceptions::message;
 use super::options::Options;
 use super::scope::whole_name_regex;
-use super::specs::topics as specs;
+use super::style::Style;
 use super::table::{Table, Width};
-use super::{DEFAULT_BOOTSTRAP, ToolError, delete_records, get_offsets};
 use crate::client::admin::{ByTopic, TopicDescription};
 use crate::types::ErrorCode;
-
-/// Whether the command runs as `kafka-topics` or as `streamkeeper topics`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Style {
-    Kafka,
-    Native,
-}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Action {
@@ -34,14 +27,14 @@ enum Action {
 
 type Session = command::Session<Style>;
 
-/// Runs the command with the given arguments.
-pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
-    let (name, spec, bootstrap, positional): (_, _, _, fn(&mut Options) -> _) = match style {
-        Style::Kafka => ("kafka-topics", &specs::KAFKA, None, no_positional),
-        Style::Native => ("streamkeeper-topics", &specs::NATIVE, Some(DEFAULT_BOOTSTRAP), action_and_topics),
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let style = invocation.style;
+    let runner = match style {
+        Style::Kafka => Runner::new(invocation, "kafka-topics", no_positional),
+        Style::Native => Runner::new(invocation, "streamkeeper-topics", action_and_topics),
     };
-    let runner = Runner { name, spec, bootstrap, timeout_option: "timeout", positional };
-    runner.run(arguments, |options, output| {
+    runner.run(|options, output| {
         let action = usage::check(style, &options)?;
         let (mut output, result) =
             runner.with_admin(style, options, output, async |session| execute(session, action).await)?;
@@ -52,31 +45,12 @@ pub(super) fn run(style: Style, arguments: &[String]) -> ExitCode {
     })
 }
 
-/// Runs `streamkeeper topics`, including the subcommands that have options of their own.
-pub(super) fn run_native(arguments: &[String]) -> ExitCode {
-    for (index, argument) in arguments.iter().enumerate() {
-        let subcommand = match argument.as_str() {
-            "offsets" => get_offsets::run,
-            "delete-records" => delete_records::run,
-            _ => continue,
-        };
-        // Options may precede the subcommand. With an action, or as the value of an option, the word is a topic.
-        let (before, rest) = arguments.split_at(index);
-        let has_action = |options: Options| ACTIONS.iter().any(|action| options.has(action));
-        if Options::parse(&specs::NATIVE, before).is_ok_and(|options| options.positional.is_empty())
-            && !Options::parse(&specs::NATIVE, arguments).is_ok_and(has_action)
-        {
-            return subcommand(Style::Native, &before.iter().chain(rest.iter().skip(1)).cloned().collect::<Vec<_>>());
-        }
-    }
-    run(Style::Native, arguments)
-}
-
-const ACTIONS: [&str; 5] = ["list", "describe", "create", "alter", "delete"];
+/// The options that select the action.
+pub(super) const ACTIONS: [&str; 5] = ["list", "describe", "create", "alter", "delete"];
 
 /// Interprets positional arguments such as `delete a b`: an action followed by topics. The default action is `list`.
 fn action_and_topics(options: &mut Options) -> Result<(), ToolError> {
-    if let Some(flag) = ACTIONS.iter().find(|action| options.has(action)) {
+    if let Some(flag) = options.given(&ACTIONS).first() {
         // Without this check, `alter orders --delete retention.ms` would treat all three arguments as topics to delete.
         if let Some(word) = options.positional.first().filter(|word| ACTIONS.contains(&word.as_str())) {
             let text = format!("'{word}' and --{flag} are both actions; use --topic for a topic named {word}");
@@ -176,7 +150,7 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
     let mut topics = BTreeMap::new();
     for (argument, matched) in match_topics(all_topics, session.options.values("topic"))? {
         if matched.is_empty() && !session.options.has("if-exists") && !argument.is_empty() {
-            return Err(ToolError::Failed(format!("Topic '{argument}' does not exist as expected")));
+            return Err(ToolError::failed(format!("Topic '{argument}' does not exist as expected")));
         }
         topics.extend(matched.into_iter().map(|topic| (topic.name.clone(), topic)));
     }
@@ -198,7 +172,7 @@ fn match_topics(
             vec![topic.clone()]
         } else {
             let pattern = whole_name_regex(argument)
-                .map_err(|_| ToolError::Failed(format!("{argument} is not a valid regular expression.")))?;
+                .map_err(|_| ToolError::failed(format!("{argument} is not a valid regular expression.")))?;
             all_topics.values().filter(|topic| pattern.is_match(&topic.name)).cloned().collect()
         };
         matched.insert(argument.to_owned(), topics);

@@ -7,24 +7,17 @@ mod password;
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use super::admin_command::{fitted_table, reject_if, runner};
+use super::ToolError;
+use super::admin_command::fitted_table;
+use super::command::{self, Invocation, Runner};
 use super::options::Options;
-use super::specs::admin as specs;
-use super::{ToolError, command};
+use super::rules::reject_if;
 use crate::client::admin::NewCredential;
 use crate::types::{ErrorCode, ScramMechanism};
 
 type Session = command::Session<()>;
 
-const ACTIONS: [&str; 4] = ["list", "create", "alter", "delete"];
-/// Options that are valid only with certain actions.
-const ONLY_WITH: [(&str, &[&str]); 5] = [
-    ("password-file", &["create", "alter"]),
-    ("iterations", &["create", "alter"]),
-    ("mechanism", &["create", "alter", "delete"]),
-    ("if-not-exists", &["create"]),
-    ("if-exists", &["delete"]),
-];
+pub(super) const ACTIONS: [&str; 4] = ["list", "create", "alter", "delete"];
 
 /// The user and credentials that the options select.
 struct Selection {
@@ -33,10 +26,10 @@ struct Selection {
     iterations: Option<i32>,
 }
 
-/// Runs the command with the given arguments.
-pub(super) fn run(arguments: &[String]) -> ExitCode {
-    let runner = runner("streamkeeper-users", &specs::USERS, action_and_user);
-    runner.run(arguments, |options, output| {
+/// Runs the command.
+pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
+    let runner = Runner::new(invocation, "streamkeeper-users", action_and_user);
+    runner.run(|options, output| {
         let selection = check(&options)?;
         let (mut output, result) = runner.with_admin((), options, output, async |session| {
             if session.options.has("list") {
@@ -72,32 +65,36 @@ fn action_and_user(options: &mut Options) -> Result<(), ToolError> {
 }
 
 fn check(options: &Options) -> Result<Selection, ToolError> {
-    for (option, actions) in ONLY_WITH {
-        let is_misplaced = options.has(option) && !actions.iter().any(|action| options.has(action));
-        reject_if(is_misplaced, &format!("--{option} can be used only with {}", actions.join(" or ")))?;
-    }
     let user = options.value("user").unwrap_or_default().to_owned();
-    reject_if(user.is_empty() && (options.has("user") || !options.has("list")), "The user name is missing")?;
-    let mechanism = options.value("mechanism").map(|name| {
-        let invalid = || ToolError::Usage(format!("'{name}' is not SCRAM-SHA-256 or SCRAM-SHA-512"));
-        ScramMechanism::from_name(&name.to_uppercase()).ok_or_else(invalid)
-    });
-    let (iterations, range) = (options.number("iterations")?, NewCredential::ITERATIONS);
+    let needs_user = options.has("user") || !options.has("list");
+    reject_if(needs_user && user.is_empty(), "The user name is missing")?;
+
+    let iterations = options.number("iterations")?;
+    let range = NewCredential::ITERATIONS;
     reject_if(
         iterations.is_some_and(|count| !range.contains(&count)),
         &format!("--iterations must be from {} to {}", range.start(), range.end()),
     )?;
-    Ok(Selection { user, mechanism: mechanism.transpose()?, iterations })
+
+    let mechanism = options.value("mechanism").map(parse_mechanism).transpose()?;
+    Ok(Selection { user, mechanism, iterations })
+}
+
+fn parse_mechanism(name: &str) -> Result<ScramMechanism, ToolError> {
+    let invalid = || ToolError::Usage(format!("'{name}' is not SCRAM-SHA-256 or SCRAM-SHA-512"));
+    ScramMechanism::from_name(&name.to_uppercase()).ok_or_else(invalid)
 }
 
 fn not_found(user: &str) -> ToolError {
-    ToolError::Failed(format!("User '{user}' does not exist."))
+    ToolError::failed(format!("User '{user}' does not exist."))
 }
 
 async fn list(session: &mut Session) -> Result<(), ToolError> {
     let name = session.options.value("user");
     let users = session.admin.describe_credentials(name).await?;
-    if let Some(name) = name.filter(|_| users.is_empty()) {
+    if let Some(name) = name
+        && users.is_empty()
+    {
         return Err(not_found(name));
     }
     let mut table = fitted_table(&["USER", "MECHANISM", "ITERATIONS"]);
@@ -112,23 +109,29 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
 
 /// Runs `create` or `alter`.
 async fn set_password(session: &mut Session, selection: &Selection) -> Result<(), ToolError> {
-    let (user, is_create) = (selection.user.as_str(), session.options.has("create"));
+    let user = selection.user.as_str();
+    let is_create = session.options.has("create");
     let current: BTreeMap<_, _> =
         session.admin.describe_credentials(Some(user)).await?.remove(user).unwrap_or_default();
-    match (is_create, current.is_empty()) {
-        (true, false) if session.options.has("if-not-exists") => return Ok(()),
-        (true, false) => {
-            return Err(ToolError::Failed(format!(
-                "User '{user}' already exists. Use 'users alter' to change the password."
-            )));
+    let exists = !current.is_empty();
+    if is_create && exists {
+        if session.options.has("if-not-exists") {
+            return Ok(());
         }
-        (false, true) => return Err(not_found(user)),
-        _ => {}
+        let message = format!("User '{user}' already exists. Use 'users alter' to change the password.");
+        return Err(ToolError::failed(message));
+    }
+    if !is_create && !exists {
+        return Err(not_found(user));
     }
     let password = password::read(session.options.value("password-file"), user)?;
     let mut changed = Vec::new();
     for mechanism in ScramMechanism::ALL {
-        if selection.mechanism.map_or(is_create || current.contains_key(&mechanism), |only| only == mechanism) {
+        let is_selected = match selection.mechanism {
+            Some(only) => only == mechanism,
+            None => is_create || current.contains_key(&mechanism),
+        };
+        if is_selected {
             let iterations = selection.iterations.or(current.get(&mechanism).copied());
             let iterations = iterations.unwrap_or(*NewCredential::ITERATIONS.start());
             let change = (mechanism, Some(NewCredential { password: password.clone(), iterations }));
@@ -143,6 +146,7 @@ async fn set_password(session: &mut Session, selection: &Selection) -> Result<()
             session.output.warning(format_args!("WARN The previous password still works with {}.", mechanism.name()));
         }
     }
+
     let verb = if is_create { "Created" } else { "Changed the password of" };
     session.output.notice(format_args!("{verb} user {user} ({}).", changed.join(", ")));
     Ok(())
@@ -151,9 +155,10 @@ async fn set_password(session: &mut Session, selection: &Selection) -> Result<()
 async fn delete(session: &mut Session, selection: &Selection) -> Result<(), ToolError> {
     let user = selection.user.as_str();
     let mut deleted = Vec::new();
-    for mechanism in
-        ScramMechanism::ALL.into_iter().filter(|known| selection.mechanism.is_none_or(|only| only == *known))
-    {
+    for mechanism in ScramMechanism::ALL {
+        if selection.mechanism.is_some_and(|only| only != mechanism) {
+            continue;
+        }
         match session.admin.alter_credentials(user, &[(mechanism, None)]).await {
             Ok(()) => deleted.push(mechanism.name()),
             Err(error) if error.code() == Some(ErrorCode::ResourceNotFound) => {}
@@ -163,9 +168,10 @@ async fn delete(session: &mut Session, selection: &Selection) -> Result<(), Tool
     if !deleted.is_empty() {
         session.output.notice(format_args!("Deleted the credentials of user {user} ({}).", deleted.join(", ")));
     } else if !session.options.has("if-exists") {
-        let missing =
-            |only: ScramMechanism| ToolError::Failed(format!("User '{user}' has no {} credential.", only.name()));
-        return Err(selection.mechanism.map_or_else(|| not_found(user), missing));
+        return Err(match selection.mechanism {
+            Some(only) => ToolError::failed(format!("User '{user}' has no {} credential.", only.name())),
+            None => not_found(user),
+        });
     }
     Ok(())
 }

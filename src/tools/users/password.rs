@@ -19,7 +19,7 @@ pub(super) fn read(file: Option<&str>, user: &str) -> Result<String, ToolError> 
         None => read_line(io::stdin()),
     };
     let source = file.unwrap_or("stdin");
-    password.map_err(|error| ToolError::Failed(format!("Cannot read the password from {source}: {error}")))
+    password.map_err(|error| ToolError::failed(format!("Cannot read the password from {source}: {error}")))
 }
 
 /// Reads input that consists of one line. Spaces are part of the password, but line endings are not.

@@ -42,7 +42,7 @@ fn completions_and_man_page_have_every_option() {
     let commands = commands();
     assert!(commands.iter().any(|command| command == "groups copy-offsets"), "{commands:?}");
     for command in commands {
-        let hint = "add the command to TOOLS in src/tools/command_tree.rs";
+        let hint = "add the command to TOOLS in src/tools/catalog.rs";
         let section = page.split(".SS\n").find(|section| section.starts_with(&format!("streamkeeper {command}\n")));
         let section = section.unwrap_or_else(|| panic!("{command}: {hint}"));
         let condition = match command.split_once(' ') {

@@ -55,7 +55,8 @@ pub(in crate::cli) fn undo(path: &Path, options: RestoreOptions, arguments: &Und
     if path == Path::new("-") || path.is_file() {
         return Err(rejected(&"--topic and --group need a backup directory; extract an archive with `tar -xf` first"));
     }
-    let (topic, group) = (arguments.topic.as_deref(), arguments.group.as_deref());
+    let topic = arguments.topic.as_deref();
+    let group = arguments.group.as_deref();
     let backup = Backup::open(path, options, topic, group)?;
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(|error| rejected(&error))?;
@@ -81,8 +82,9 @@ impl Backup {
     ) -> Result<Self, BackupError> {
         let dir = BackupDir::open(path)?;
         let manifest = dir.select(options.number, &mut ProgressBar::unlimited())?;
-        let filter =
-            |group_id: &str, name: &str| group.is_none_or(|id| id == group_id) && topic.is_none_or(|it| it == name);
+        let filter = |group_id: &str, name: &str| {
+            group.is_none_or(|group| group == group_id) && topic.is_none_or(|topic| topic == name)
+        };
         let contents = dir.contents(&manifest, &filter, &mut ProgressBar::unlimited())?;
         let has_offsets = |id: &str| contents.groups.get(id).is_some_and(|group| !group.offsets.is_empty());
         let missing = match (topic, group) {

@@ -34,8 +34,9 @@ pub(super) async fn restore_group(admin: &mut Admin, backup: &Backup, group_id: 
                 if survey.differs || !survey.is_complete() {
                     skip("which has been created again and does not have the backup's records");
                 } else {
-                    let new_offset =
-                        |topic: &str, index, offset| survey.new_offset(index, offset).filter(|_| topic == name);
+                    let new_offset = |topic: &str, index, offset| {
+                        if topic == name { survey.new_offset(index, offset) } else { None }
+                    };
                     offsets.extend(translate(group, new_offset));
                 }
             }
@@ -53,21 +54,7 @@ pub(super) async fn restore_group(admin: &mut Admin, backup: &Backup, group_id: 
 pub(super) async fn restore_in_topic(admin: &mut Admin, backup: &Backup, survey: &Survey) -> Result<(), BackupError> {
     let mut failure_count = 0;
     for (group_id, group) in backup.contents.groups.iter().filter(|(_, group)| !group.offsets.is_empty()) {
-        let mut offsets = translate(group, |_, index, offset| survey.new_offset(index, offset));
-        let restored = async {
-            let current = current_offsets(admin, group_id, group).await?;
-            let has_consumed = |partition: &TopicPartition| {
-                let written = survey.partitions.get(&partition.partition).map_or(0, |surveyed| surveyed.written);
-                current.get(partition).is_some_and(|offset| (1..=written).contains(offset))
-            };
-            let kept = offsets.extract_if(.., |partition, _| has_consumed(partition)).count();
-            if kept > 0 {
-                let id = printable(group_id);
-                print_text(format_args!("group {id} keeps its current offsets in {kept} of the topic's partitions\n"))?;
-            }
-            if offsets.is_empty() { Ok(()) } else { commit(admin, group_id, group, &offsets).await }
-        };
-        if let Err(error) = restored.await {
+        if let Err(error) = restore_group_in_topic(admin, group_id, group, survey).await {
             ProgressBar::unlimited().warn(&error.to_string());
             failure_count += 1;
         }
@@ -80,6 +67,26 @@ pub(super) async fn restore_in_topic(admin: &mut Admin, backup: &Backup, survey:
     }
 }
 
+async fn restore_group_in_topic(
+    admin: &mut Admin,
+    group_id: &str,
+    group: &StoredGroup,
+    survey: &Survey,
+) -> Result<(), BackupError> {
+    let mut offsets = translate(group, |_, index, offset| survey.new_offset(index, offset));
+    let current = current_offsets(admin, group_id, group).await?;
+    let has_consumed = |partition: &TopicPartition| {
+        let written = survey.partitions.get(&partition.partition).map_or(0, |surveyed| surveyed.written);
+        current.get(partition).is_some_and(|offset| (1..=written).contains(offset))
+    };
+    let kept = offsets.extract_if(.., |partition, _| has_consumed(partition)).count();
+    if kept > 0 {
+        let id = printable(group_id);
+        print_text(format_args!("group {id} keeps its current offsets in {kept} of the topic's partitions\n"))?;
+    }
+    if offsets.is_empty() { Ok(()) } else { commit(admin, group_id, group, &offsets).await }
+}
+
 impl Survey {
     fn new_offset(&self, partition: i32, offset: i64) -> Option<i64> {
         self.partitions.get(&partition)?.new_offsets.get(&offset).copied()
@@ -89,12 +96,13 @@ impl Survey {
 /// The group's offsets for which `new_offset` has a result. The metadata, where Kafka Streams keeps its stream time, is
 /// kept.
 fn translate(group: &StoredGroup, new_offset: impl Fn(&str, i32, i64) -> Option<i64>) -> Offsets {
-    let translated = group.offsets.iter().filter_map(|((topic, index), (offset, metadata))| {
-        let offset =
-            CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(new_offset(topic, *index, *offset)?) };
-        Some((TopicPartition::new(&**topic, *index), offset))
-    });
-    translated.collect()
+    let mut offsets = Offsets::new();
+    for ((topic, index), (offset, metadata)) in &group.offsets {
+        let Some(offset) = new_offset(topic, *index, *offset) else { continue };
+        let committed = CommittedOffset { metadata: metadata.clone(), ..CommittedOffset::new(offset) };
+        offsets.insert(TopicPartition::new(&**topic, *index), committed);
+    }
+    offsets
 }
 
 async fn current_offsets(

@@ -49,15 +49,20 @@ impl Survey {
             Some(target) => end_offsets(admin, &target.name, target.partitions.keys().copied()).await?,
             None => BTreeMap::new(),
         };
-        let (mut survey, mut progress) = (Self::default(), ProgressBar::unlimited());
+        let mut survey = Self::default();
+        let mut progress = ProgressBar::unlimited();
         progress.begin("checking", None);
         for index in 0..topic.partition_count {
             let written = ends.remove(&index).unwrap_or(0);
             let last_common = survey.read_partition(backup, topic, index, written, &mut progress)?;
-            if let Some((target, (offset, record))) = target.zip(last_common) {
-                survey.differs |= fetch(admin, TopicPartition::new(&target.name, index), offset).await? != Some(record);
+            if let Some(target) = target
+                && let Some((offset, record)) = last_common
+            {
+                let present = fetch(admin, TopicPartition::new(&target.name, index), offset).await?;
+                survey.differs |= present != Some(record);
             }
         }
+
         // Newer records may follow the restored ones only after all partitions are complete.
         let has_newer = survey.partitions.values().any(|partition| partition.written > partition.count);
         let has_common = survey.partitions.values().any(|partition| partition.written.min(partition.count) > 0);
@@ -90,13 +95,17 @@ impl Survey {
         let key = (topic.name.clone(), index);
         let offsets = backup.contents.groups.values().filter_map(|group| group.offsets.get(&key));
         let mut committed: BTreeSet<i64> = offsets.map(|(offset, _)| *offset).collect();
-        let (mut partition, mut last_common) = (PartitionSurvey { written, ..PartitionSurvey::default() }, None);
+        let mut partition = PartitionSurvey { written, ..PartitionSurvey::default() };
+        let mut last_common = None;
         let mut records = backup.records(topic, index);
         while let Some(batch) = records.next_batch()? {
             progress.advance(batch.iter().map(|(_, record)| record.size_estimate() as u64).sum());
             for (offset, record) in batch {
-                while committed.first().is_some_and(|first| *first <= offset.0) {
-                    partition.new_offsets.extend(committed.pop_first().map(|first| (first, partition.count)));
+                while let Some(&first) = committed.first()
+                    && first <= offset.0
+                {
+                    committed.remove(&first);
+                    partition.new_offsets.insert(first, partition.count);
                 }
                 self.is_renumbered |= offset.0 != partition.count;
                 if record.timestamp.0 >= 0 && self.oldest_timestamp.is_none_or(|oldest| record.timestamp < oldest) {
@@ -108,6 +117,7 @@ impl Survey {
                 partition.count += 1;
             }
         }
+
         partition.new_offsets.extend(committed.into_iter().map(|offset| (offset, partition.count)));
         self.is_renumbered |=
             topic.partitions.get(&index).is_some_and(|stored| stored.offsets.end.0 != partition.count);
@@ -135,7 +145,8 @@ pub(super) async fn end_offsets(
 
 /// Fetches the record at `offset`, if there is one.
 async fn fetch(admin: &mut Admin, partition: TopicPartition, offset: i64) -> Result<Option<Record>, BackupError> {
-    let (mut reader, mut record) = (RecordReader::new(Isolation::ReadUncommitted), None);
+    let mut reader = RecordReader::new(Isolation::ReadUncommitted);
+    let mut record = None;
     reader.positions.insert(partition.clone(), offset);
     reader.ends.insert(partition, offset + 1);
     let polled = reader.poll(admin, Duration::ZERO, |fetched| {

@@ -52,6 +52,7 @@ pub(super) async fn restore(
         }
         _ => {}
     }
+
     let survey = Survey::take(admin, backup, topic, target.as_ref()).await?;
     if survey.differs {
         return conflict("exists and has, or had, other records than the backup");
@@ -61,7 +62,10 @@ pub(super) async fn restore(
     let records = if count == 1 { "1 record".to_owned() } else { format!("{count} records") };
     let source = format!("backup {} ({})", backup.manifest.number, describe(&backup.manifest));
     survey.losses.iter().try_for_each(print_loss)?;
-    if is_empty || !survey.is_complete() || config(admin, name, CLEANUP_POLICY).await?.is_empty() {
+
+    // An empty cleanup policy is left by an attempt that was interrupted.
+    let needs_restore = is_empty || !survey.is_complete() || config(admin, name, CLEANUP_POLICY).await?.is_empty();
+    if needs_restore {
         prepare(admin, topic, name, target.as_ref()).await?;
         let filled = async {
             copy_records(admin, backup, topic, name, &survey).await?;
@@ -117,10 +121,12 @@ async fn copy_records(
     if survey.is_complete() {
         return Ok(());
     }
-    let (mut producer, mut progress) = (Producer::new(survey.codec, 0, false), ProgressBar::unlimited());
+    let mut producer = Producer::new(survey.codec, 0, false);
+    let mut progress = ProgressBar::unlimited();
     progress.begin("restoring", None);
     for (index, partition) in &survey.partitions {
-        let (mut records, mut new_offset) = (backup.records(topic, *index), 0);
+        let mut records = backup.records(topic, *index);
+        let mut new_offset = 0;
         while let Some(batch) = records.next_batch()? {
             for (_, record) in batch {
                 if new_offset >= partition.written {
@@ -157,11 +163,14 @@ async fn finish_configs(
     let retention_ms: i64 = config(admin, name, RETENTION_MS).await?.parse().unwrap_or(-1);
     let age_ms = survey.oldest_timestamp.map_or(0, |oldest| Clock::system().wall().0.saturating_sub(oldest.0));
     let deletes = original(CLEANUP_POLICY).is_none_or(|policy| policy.contains("delete"));
-    let extended = (deletes && (0..age_ms).contains(&retention_ms))
-        .then(|| age_ms.saturating_add(retention_hold::HOURS * 3_600_000).to_string());
-    configs.extend(extended.as_deref().map(|ms| (RETENTION_MS, Some(ms))));
+    let expires_at_once = deletes && (0..age_ms).contains(&retention_ms);
+    if !expires_at_once {
+        return Ok(admin.alter_topic_configs(name, &configs).await?);
+    }
+
+    let extended = age_ms.saturating_add(retention_hold::HOURS * 3_600_000).to_string();
+    configs.insert(RETENTION_MS, Some(&extended));
     admin.alter_topic_configs(name, &configs).await?;
-    let Some(extended) = extended else { return Ok(()) };
     print_text(format_args!(
         "raised {RETENTION_MS} of {name} to {extended}, which keeps its expired records for {} hours; to undo this, run \
          `streamkeeper configs set topic {name} {RETENTION_MS}={retention_ms}`\n",

@@ -1,6 +1,6 @@
 //! Resolves the listeners' bind and advertised addresses. The command line overrides the settings.
 
-use super::serve::ServeArguments;
+use super::arguments::ServeArguments;
 use crate::config::{Address, Config, ConfigError, Listener, host_name};
 
 /// Returns all client listeners, with the main one first.
@@ -17,9 +17,12 @@ pub(super) fn listeners(arguments: &ServeArguments, config: &Config) -> Result<V
             first.address = address.clone();
         }
     }
-    if let Some((first, address)) = listeners.first_mut().zip(arguments.advertised_listener.as_ref()) {
+    if let Some(address) = &arguments.advertised_listener
+        && let Some(first) = listeners.first_mut()
+    {
         first.advertised = Some(address.clone());
     }
+
     let host = host_name();
     let mut resolved = Vec::<Listener>::new();
     for listener in listeners {
@@ -39,7 +42,9 @@ pub(super) fn listeners(arguments: &ServeArguments, config: &Config) -> Result<V
 /// Fills in the advertised address. As in Kafka, a listener without a host advertises this host's name, and one bound
 /// to 0.0.0.0 must have an explicit advertised address.
 fn resolve_advertised(mut listener: Listener, host: &str) -> Result<Listener, ConfigError> {
-    if let Some(advertised) = listener.advertised.as_mut().filter(|advertised| advertised.host.is_empty()) {
+    if let Some(advertised) = &mut listener.advertised
+        && advertised.host.is_empty()
+    {
         host.clone_into(&mut advertised.host);
     }
     let Address { host: bind_host, port } = &listener.address;

@@ -1,6 +1,7 @@
 //! The SCRAM users that `serve` creates at startup.
 
-use super::serve::{ServeArguments, ServeError};
+use super::arguments::ServeArguments;
+use super::error::ServeError;
 use crate::config::{Config, ConfigError, LIST_BYTES_MAX, properties_text, read_bounded};
 
 const USERS_SETTING: &str = "create.users";

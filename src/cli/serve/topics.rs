@@ -1,6 +1,7 @@
 //! The topics that `serve` creates at startup.
 
-use super::serve::{ServeArguments, ServeError};
+use super::arguments::ServeArguments;
+use super::error::ServeError;
 use crate::config::{Config, LIST_BYTES_MAX, NewTopic, properties_text, read_bounded};
 
 /// Collects topics from the settings, `--topics` files and `--topic`, in that order. For a repeated name the last entry

@@ -1,0 +1,20 @@
+//! The errors of `serve`.
+
+use crate::config::ConfigError;
+use crate::embed::{ServerFailed, StartError};
+use crate::runtime::Durability;
+
+/// The reason the broker failed to start or had to exit.
+#[derive(Debug, thiserror::Error)]
+pub(in crate::cli) enum ServeError {
+    #[error("cannot read {path}: {error}")]
+    File { path: String, error: std::io::Error },
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    #[error(transparent)]
+    Start(#[from] StartError),
+    #[error("cannot start: {0}")]
+    System(std::io::Error),
+    #[error("{0}. The server has stopped. {outlook}; restart the server", outlook = .1.after_failure())]
+    Failed(ServerFailed, Durability),
+}

@@ -1,0 +1,112 @@
+//! Builds the settings for connecting to a cluster from options and client properties.
+
+use std::time::Duration;
+
+use super::ToolError;
+use super::client_properties::ClientKind;
+use super::options::Options;
+use super::output;
+use super::style::Style;
+use crate::client::Security;
+use crate::client::admin::{Admin, AdminError, AdminOptions, bootstrap_addresses};
+
+/// The default address for native commands, which is the broker's default listener. Kafka's tools have no default.
+const DEFAULT_BOOTSTRAP: &str = "127.0.0.1:9092";
+/// Kafka's default for `--timeout`.
+const TIMEOUT: Duration = Duration::from_secs(30);
+/// The port for an address that has none, as in kcat and rpk.
+const DEFAULT_PORT: u16 = 9092;
+
+/// The settings for connecting to the cluster.
+pub(super) struct ConnectionConfig {
+    bootstrap: Vec<String>,
+    options: AdminOptions,
+    security: Security,
+}
+
+impl ConnectionConfig {
+    /// Reads the settings, and warns about properties that have no effect. `client_id` is the default `client.id`.
+    pub(super) fn read(style: Style, kind: ClientKind, client_id: &str, options: &Options) -> Result<Self, ToolError> {
+        let client = options.client()?;
+        let bootstrap = addresses(style, options)?;
+
+        let defaults = AdminOptions::default();
+        let admin = AdminOptions {
+            client_id: client.text("client.id").unwrap_or(client_id).to_owned(),
+            timeout: timeout(style, kind, options)?,
+            request_timeout: millis(options, "request-timeout-ms", "request.timeout.ms")?
+                .unwrap_or(defaults.request_timeout),
+            retry_backoff: millis(options, "retry-backoff-ms", "retry.backoff.ms")?.unwrap_or(defaults.retry_backoff),
+            retry_backoff_max: client.millis("retry.backoff.max.ms")?.unwrap_or(defaults.retry_backoff_max),
+            ..defaults
+        };
+
+        for warning in client.check(kind)? {
+            output::eprint_now(warning);
+        }
+        Ok(Self { bootstrap, options: admin, security: client.security()? })
+    }
+
+    pub(super) async fn connect(self) -> Result<Admin, AdminError> {
+        let timeout = self.options.timeout;
+        let on_retry = |error: &AdminError| output::eprint_now(format_args!("{error}; retrying for {timeout:?}"));
+        Admin::connect_reporting(&self.bootstrap, self.options, self.security, on_retry).await
+    }
+}
+
+/// Connects an admin client as the native commands do.
+pub(super) async fn connect(client_id: &str, options: &Options) -> Result<Admin, ToolError> {
+    let config = ConnectionConfig::read(Style::Native, ClientKind::Admin, client_id, options)?;
+    Ok(config.connect().await?)
+}
+
+/// Returns the timeout of each operation.
+fn timeout(style: Style, kind: ClientKind, options: &Options) -> Result<Duration, ToolError> {
+    let is_producer = kind == ClientKind::Producer;
+    // In Kafka's console producer, `--timeout` is the time to wait for a batch to fill.
+    let option = if is_producer && style == Style::Kafka { "max-block-ms" } else { "timeout" };
+    let mut timeout = millis(options, option, "default.api.timeout.ms")?;
+    if is_producer && !options.has(option) {
+        let client = options.client()?;
+        let delivery_timeout = client.millis("delivery.timeout.ms")?;
+        let max_block = client.millis("max.block.ms")?;
+        timeout = delivery_timeout.or(max_block).or(timeout);
+    }
+    Ok(timeout.unwrap_or(TIMEOUT))
+}
+
+/// Reads a duration from an option, or else from a client property.
+fn millis(options: &Options, option: &str, property: &str) -> Result<Option<Duration>, ToolError> {
+    match options.number(option)? {
+        Some(ms) => Ok(Some(Duration::from_millis(ms))),
+        None => options.client()?.millis(property),
+    }
+}
+
+/// Returns the addresses from `--bootstrap-server`, falling back to `bootstrap.servers` and then to the default.
+fn addresses(style: Style, options: &Options) -> Result<Vec<String>, ToolError> {
+    let property = options.client()?.text("bootstrap.servers");
+    let list = match options.value("bootstrap-server").or(property) {
+        Some(list) => list,
+        None if style == Style::Native => DEFAULT_BOOTSTRAP,
+        None => return Err(ToolError::Usage("Missing required argument \"[bootstrap-server]\"".to_owned())),
+    };
+
+    let mut addresses = Vec::new();
+    for address in bootstrap_addresses(list) {
+        let is_host_only = !address.contains(':') || address.ends_with(']');
+        if is_host_only && style == Style::Native {
+            addresses.push(format!("{address}:{DEFAULT_PORT}"));
+        } else {
+            addresses.push(address.to_owned());
+        }
+    }
+    if !addresses.iter().any(|address| has_port(address)) {
+        return Err(ToolError::Usage(format!("Invalid url in bootstrap.servers: '{list}' is not HOST:PORT")));
+    }
+    Ok(addresses)
+}
+
+fn has_port(address: &str) -> bool {
+    address.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+}

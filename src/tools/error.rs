@@ -1,0 +1,87 @@
+//! The errors of the tools.
+
+use std::fmt;
+
+use super::style::Style;
+
+/// The reason a command failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ToolError {
+    /// The command line is invalid.
+    #[error("{0}")]
+    Usage(String),
+    /// The command failed while running.
+    #[error("{0}")]
+    Failed(Failure),
+}
+
+impl ToolError {
+    /// Creates a failure without a Java exception.
+    pub(super) fn failed(message: impl Into<String>) -> Self {
+        Self::Failed(Failure::new(message))
+    }
+
+    /// Puts `context` before the message.
+    pub(super) fn in_context(self, context: &str) -> Self {
+        match self {
+            Self::Usage(message) => Self::Usage(format!("{context}: {message}")),
+            Self::Failed(failure) => {
+                Self::Failed(Failure { prefix: format!("{context}: {}", failure.prefix), ..failure })
+            }
+        }
+    }
+}
+
+impl From<Failure> for ToolError {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
+}
+
+/// The message of a failure, and the Java exception that Kafka's tool reports for it. `Display` omits the exception.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Failure {
+    /// The text before the exception's class.
+    prefix: String,
+    class: Option<String>,
+    message: String,
+}
+
+impl Failure {
+    pub(super) fn new(message: impl Into<String>) -> Self {
+        Self { prefix: String::new(), class: None, message: message.into() }
+    }
+
+    /// Creates a failure with the fully qualified name of a Java exception.
+    pub(super) fn exception(class: impl Into<String>, message: impl Into<String>) -> Self {
+        Self { class: Some(class.into()), ..Self::new(message) }
+    }
+
+    /// Formats the failure. Only Kafka's tools name the exception, which means nothing to users of native commands.
+    pub(super) fn text(&self, style: Style) -> String {
+        let Self { prefix, class, message } = self;
+        match (style, class) {
+            (Style::Kafka, Some(class)) => format!("{prefix}{class}: {message}"),
+            _ => format!("{prefix}{message}"),
+        }
+    }
+}
+
+impl fmt::Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text(Style::Native))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_kafka_tools_name_the_exception() {
+        let error = ToolError::from(Failure::exception("java.io.IOException", "no route")).in_context("target");
+        let ToolError::Failed(failure) = error else { panic!("{error:?}") };
+        assert_eq!(failure.text(Style::Kafka), "target: java.io.IOException: no route");
+        assert_eq!(failure.text(Style::Native), "target: no route");
+    }
+}

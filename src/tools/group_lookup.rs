@@ -1,0 +1,113 @@
+//! Looks up the groups that a command selects.
+
+use super::command::Session;
+use super::error::Failure;
+use super::exceptions::GROUP_ID_NOT_FOUND;
+use super::{GroupTool, ToolError};
+use crate::client::admin::{
+    DescribeGroupsOptions, GroupDetails, GroupListing, GroupState, GroupType, ListGroupsOptions,
+};
+
+/// The description of a group, or `None` if it does not exist.
+type Described = Result<Option<GroupDetails>, Failure>;
+
+impl Session<GroupTool> {
+    /// Returns the distinct IDs given with `--group`. With `--all-groups`, returns the IDs of all groups of this tool's
+    /// type.
+    pub(super) async fn group_ids(&mut self) -> Result<Vec<String>, ToolError> {
+        if self.options.has("all-groups") {
+            let groups = self.list_groups().await?;
+            return Ok(groups.into_iter().map(|group| group.group_id).collect());
+        }
+
+        let mut group_ids: Vec<String> = Vec::new();
+        for group_id in self.options.values("group") {
+            if !group_ids.contains(group_id) {
+                group_ids.push(group_id.clone());
+            }
+        }
+        Ok(group_ids)
+    }
+
+    /// Lists the groups of this tool's type.
+    pub(super) async fn list_groups(&mut self) -> Result<Vec<GroupListing>, ToolError> {
+        let mut groups = self.admin.list_groups(&ListGroupsOptions::default()).await?;
+        groups.retain(|group| self.tool.manages(type_of(group), &group.protocol));
+        Ok(groups)
+    }
+
+    /// Describes one group, like [`Session::describe`].
+    pub(super) async fn describe_one(&mut self, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
+        let mut described = self.describe(&[group_id.to_owned()]).await?;
+        Ok(described.pop().and_then(|(_, details)| details))
+    }
+
+    /// Describes groups in the given order. A group that does not exist yields `None`, and a group of another type is
+    /// an error.
+    pub(super) async fn describe(
+        &mut self,
+        group_ids: &[String],
+    ) -> Result<Vec<(String, Option<GroupDetails>)>, ToolError> {
+        let mut groups = Vec::new();
+        for (group_id, described) in self.describe_each(group_ids).await? {
+            groups.push((group_id, described?));
+        }
+        Ok(groups)
+    }
+
+    /// Like [`Session::describe`], but returns a separate result for each group.
+    pub(super) async fn describe_each(&mut self, group_ids: &[String]) -> Result<Vec<(String, Described)>, ToolError> {
+        let ids: Vec<&str> = group_ids.iter().map(String::as_str).collect();
+        let options =
+            DescribeGroupsOptions { include_topology_description: self.options.has("topology"), ..Default::default() };
+        let mut responses = self.admin.describe_groups_in_detail(&ids, &options).await?;
+
+        let mut groups = Vec::new();
+        for group_id in group_ids {
+            let described = match responses.remove(group_id) {
+                Some(Err(error)) if !error.is_group_not_found() => Err(Failure::from(&error)),
+                Some(Ok(details)) if details.group.state != GroupState::Dead => {
+                    self.check_type(&details).map(|()| Some(details))
+                }
+                _ => Ok(None),
+            };
+            groups.push((group_id.clone(), described));
+        }
+        Ok(groups)
+    }
+
+    /// Rejects a group that this tool does not manage. The error names the group's actual type.
+    pub(super) fn check_type(&self, details: &GroupDetails) -> Result<(), Failure> {
+        let GroupDetails { group, protocol, .. } = details;
+        if self.tool.manages(group.group_type, protocol) {
+            return Ok(());
+        }
+
+        let actual = match group.group_type {
+            GroupType::Classic if !protocol.is_empty() => format!("classic group with protocol type '{protocol}'"),
+            other => format!("{} group", other.name().to_lowercase()),
+        };
+        let message = format!("Group {} is not a {} group. It is a {actual}.", group.group_id, self.tool.kind());
+        Err(Failure::exception(GROUP_ID_NOT_FOUND, message))
+    }
+}
+
+/// Returns the group's type. Brokers that do not report a type have only classic groups.
+pub(super) fn type_of(group: &GroupListing) -> GroupType {
+    group.group_type.unwrap_or(GroupType::Classic)
+}
+
+/// The error for a required group that does not exist.
+pub(super) fn not_found(group_id: &str) -> ToolError {
+    Failure::exception(GROUP_ID_NOT_FOUND, format!("Group {group_id} not found.")).into()
+}
+
+/// Rejects a group that has members.
+pub(super) fn check_inactive(group_id: &str, details: Option<&GroupDetails>) -> Result<(), ToolError> {
+    match details.map(|details| details.group.state) {
+        None | Some(GroupState::Empty) => Ok(()),
+        Some(state) => Err(ToolError::failed(format!(
+            "Assignments can only be reset if the group '{group_id}' is inactive, but the current state is {state}."
+        ))),
+    }
+}

@@ -1,0 +1,311 @@
+//! The options and `--help` texts of the group tools, both native and Kafka-compatible.
+
+use super::{ACTIONS_TITLE, BY_DURATION, CONNECTION, SHIFT_BY, TO_DATETIME, TO_LATEST, TO_OFFSET, group_rules};
+use crate::tools::mirror;
+use crate::tools::spec::{Arity, CommandSpec, OptionSpec, Section};
+
+/// The commands that share the code of the group tools.
+pub(super) static ALL: [&CommandSpec; 7] = [&CONSUMER, &SHARE, &STREAMS, &KAFKA_GROUPS, &NATIVE, &COPY, &IMPORT];
+
+const ACTIONS: &[OptionSpec] = &[
+    OptionSpec::flag("list", "List group IDs."),
+    OptionSpec::flag("describe", "Show the offsets, members or state of groups."),
+    OptionSpec::flag("export-offsets", "Print one group's offsets as CSV without changing the group."),
+    OptionSpec::flag("reset-offsets", "Reset the offsets of groups. The groups must have no active members."),
+    OptionSpec::flag("delete-offsets", "Delete one group's offsets for the given topics."),
+    OptionSpec::flag("delete", "Delete groups and their offsets. The groups must have no active members."),
+];
+const VALIDATE_REGEX: &[OptionSpec] = &[OptionSpec::value(
+    "validate-regex",
+    Arity::One("pattern"),
+    "Check that a topic regex is valid RE2 syntax. Does not connect to a broker.",
+)];
+
+const GROUPS: &[OptionSpec] = &[
+    OptionSpec::value(
+        "group",
+        Arity::Repeated("id"),
+        "The group to act on. May be repeated if the action supports several groups.",
+    ),
+    OptionSpec::flag("all-groups", "Act on all groups of this tool's type."),
+];
+
+const TOPIC: Arity = Arity::Repeated("topic[:partitions]");
+const TOPIC_HELP: &str = "The topic to act on, optionally with partitions (orders:0,1). May be repeated.";
+const TOPICS: &[OptionSpec] = &[
+    OptionSpec::value("topic", TOPIC, TOPIC_HELP),
+    OptionSpec::flag(
+        "all-topics",
+        "Act on all topics the group has offsets for (with --reset-offsets or --export-offsets).",
+    ),
+];
+const INPUT_TOPICS: &[OptionSpec] = &[
+    OptionSpec::value("input-topic", TOPIC, TOPIC_HELP),
+    OptionSpec::flag(
+        "all-input-topics",
+        "Act on all input topics the group has offsets for. Repartition topics are excluded.",
+    ),
+];
+
+const VIEWS: &[OptionSpec] = &[
+    OptionSpec::flag("offsets", "Show the offset and lag of each partition (the default for --describe)."),
+    OptionSpec::flag("members", "Show the members and their assignments."),
+    OptionSpec::value(
+        "state",
+        Arity::Optional("states"),
+        "Show the group state. With --list, optionally filter by state (case-insensitive), for example \
+         stable,empty.",
+    ),
+];
+const TYPES: &[OptionSpec] = &[OptionSpec::value(
+    "type",
+    Arity::Optional("types"),
+    "With --list, show the group type and optionally filter by it: classic, consumer or classic,consumer.",
+)];
+const TOPOLOGY: &[OptionSpec] =
+    &[OptionSpec::flag("topology", "Show the application's topology description, if the broker stores it.")];
+const VERBOSE: &[OptionSpec] = &[OptionSpec::flag("verbose", "With --describe, show extra columns such as epochs.")];
+
+const TARGETS: Section = Section {
+    title: "Target offset for a reset or export (choose one)",
+    options: &[&[
+        OptionSpec::flag("to-current", "Use the current offset, or the latest offset if the group has none."),
+        OptionSpec::flag("to-earliest", "Use the earliest available offset."),
+        TO_LATEST,
+        TO_OFFSET,
+        SHIFT_BY,
+        TO_DATETIME,
+        BY_DURATION,
+        OptionSpec::value("from-file", Arity::One("file"), "Read the offsets from a CSV file (--reset-offsets only)."),
+    ]],
+};
+
+const RESET: &[OptionSpec] = &[
+    OptionSpec::flag("dry-run", "Show the new offsets without applying them."),
+    OptionSpec::flag("execute", "Apply the new offsets."),
+    OptionSpec::flag(
+        "export",
+        "Print the new offsets as CSV. Deprecated (removed in Kafka 5.0): use --export-offsets.",
+    ),
+];
+const INTERNAL_TOPICS: &[OptionSpec] = &[
+    OptionSpec::value(
+        "delete-internal-topic",
+        Arity::Repeated("topic"),
+        "With --execute, also delete this repartition or changelog topic. May be repeated.",
+    ),
+    OptionSpec::flag(
+        "delete-all-internal-topics",
+        "With --execute or --delete, also delete all repartition and changelog topics.",
+    ),
+];
+
+const SCOPE_TITLE: &str = "Groups and topics";
+const VIEWS_TITLE: &str = "Display options";
+const RESET_TITLE: &str = "Reset options";
+
+/// The spec of `kafka-consumer-groups`.
+pub(in crate::tools) static CONSUMER: CommandSpec = CommandSpec {
+    command: "kafka-consumer-groups",
+    about: "Manage consumer groups that use the classic or the consumer group protocol.",
+    sections: &[
+        &Section { title: ACTIONS_TITLE, options: &[ACTIONS, VALIDATE_REGEX] },
+        &Section { title: SCOPE_TITLE, options: &[GROUPS, TOPICS] },
+        &Section { title: VIEWS_TITLE, options: &[VIEWS, TYPES, VERBOSE] },
+        &TARGETS,
+        &Section { title: RESET_TITLE, options: &[RESET] },
+        &CONNECTION,
+    ],
+    rules: group_rules::CONSUMER,
+    shares_code_with: &ALL,
+    examples: &[
+        ("Show the lag of all groups", "--describe --all-groups"),
+        (
+            "Reprocess the last hour of a topic",
+            "--reset-offsets --group billing --topic orders --by-duration PT1H --execute",
+        ),
+        (
+            "Save a group's offsets to a file",
+            "--export-offsets --group billing --all-topics --to-current > billing.csv",
+        ),
+    ],
+};
+
+/// The spec of `kafka-share-groups`.
+pub(in crate::tools) static SHARE: CommandSpec = CommandSpec {
+    command: "kafka-share-groups",
+    about: "Manage share groups.",
+    sections: &[
+        &Section { title: ACTIONS_TITLE, options: &[ACTIONS] },
+        &Section { title: SCOPE_TITLE, options: &[GROUPS, TOPICS] },
+        &Section { title: VIEWS_TITLE, options: &[VIEWS, VERBOSE] },
+        &TARGETS,
+        &Section { title: RESET_TITLE, options: &[RESET] },
+        &CONNECTION,
+    ],
+    rules: group_rules::SHARE,
+    shares_code_with: &ALL,
+    examples: &[
+        ("List the members of a group", "--describe --group mails --members"),
+        (
+            "Preview a reset to the earliest offsets",
+            "--reset-offsets --group mails --all-topics --to-earliest --dry-run",
+        ),
+    ],
+};
+
+/// The spec of `kafka-streams-groups`.
+pub(in crate::tools) static STREAMS: CommandSpec = CommandSpec {
+    command: "kafka-streams-groups",
+    about: "Manage the groups of Kafka Streams applications (group.protocol=streams).",
+    sections: &[
+        &Section { title: ACTIONS_TITLE, options: &[ACTIONS] },
+        &Section { title: SCOPE_TITLE, options: &[GROUPS, INPUT_TOPICS] },
+        &Section { title: VIEWS_TITLE, options: &[VIEWS, TOPOLOGY, VERBOSE] },
+        &TARGETS,
+        &Section { title: RESET_TITLE, options: &[RESET, INTERNAL_TOPICS] },
+        &CONNECTION,
+    ],
+    rules: group_rules::STREAMS,
+    shares_code_with: &ALL,
+    examples: &[
+        ("Show the tasks assigned to each member", "--describe --group counts --members"),
+        (
+            "Reset an application to reprocess all of its input",
+            "--reset-offsets --group counts --all-input-topics --to-earliest --delete-all-internal-topics --execute",
+        ),
+    ],
+};
+
+const KAFKA_GROUPS_ACTIONS: Section = Section {
+    title: "Actions",
+    options: &[&[OptionSpec::flag("list", "List the ID, type and protocol of each group.")]],
+};
+const FILTERS: Section = Section {
+    title: "Filters (only --group-type and --protocol can be combined)",
+    options: &[&[
+        OptionSpec::flag(
+            "consumer",
+            "List consumer groups of either protocol, including groups that only store offsets.",
+        ),
+        OptionSpec::flag("share", "List share groups."),
+        OptionSpec::flag("streams", "List streams groups."),
+        OptionSpec::value(
+            "group-type",
+            Arity::One("type"),
+            "List groups of this type: classic, consumer, share or streams.",
+        ),
+        OptionSpec::value("protocol", Arity::One("protocol"), "List groups that use this protocol, such as connect."),
+    ]],
+};
+
+/// The spec of `kafka-groups`.
+pub(in crate::tools) static KAFKA_GROUPS: CommandSpec = CommandSpec {
+    command: "kafka-groups",
+    about: "List groups of all types.",
+    sections: &[&KAFKA_GROUPS_ACTIONS, &FILTERS, &CONNECTION],
+    rules: group_rules::KAFKA_GROUPS,
+    shares_code_with: &ALL,
+    examples: &[("List Kafka Connect groups", "--list --protocol connect")],
+};
+
+/// The spec of `streamkeeper groups`.
+pub(in crate::tools) static NATIVE: CommandSpec = CommandSpec {
+    command: "streamkeeper groups",
+    about: "Manage the groups of any Kafka cluster, using the same options as Kafka's tools.
+
+  groups                   List groups of all types, like kafka-groups
+  groups describe GROUP …  Show offsets and lag, members or state
+  groups delete GROUP …    Delete groups and their offsets
+  groups consumer …        Manage consumer groups, like kafka-consumer-groups
+  groups share …           Manage share groups, like kafka-share-groups
+  groups streams …         Manage streams groups, like kafka-streams-groups
+  groups copy-offsets …    Copy offsets to another group or cluster
+  groups import-offsets …  Import offsets from a CSV file
+  groups reset-application ID …
+                           Reset a Kafka Streams application, like kafka-streams-application-reset
+
+The options below apply to the first three commands. The others have their own --help.",
+    sections: &[
+        &KAFKA_GROUPS_ACTIONS,
+        &FILTERS,
+        &Section {
+            title: "Describe and delete options (all groups must be of the same type)",
+            options: &[
+                &[
+                    OptionSpec::flag("describe", "Same as 'groups describe'."),
+                    OptionSpec::flag("delete", "Same as 'groups delete'. The groups must have no active members."),
+                    OptionSpec::value(
+                        "group",
+                        Arity::Repeated("id"),
+                        "The group to act on, instead of the GROUP argument.",
+                    ),
+                ],
+                VIEWS,
+                VERBOSE,
+            ],
+        },
+        &CONNECTION,
+    ],
+    rules: group_rules::ANY_TYPE,
+    shares_code_with: &ALL,
+    examples: &[("List all groups", "list"), ("Show the lag of a group", "describe billing")],
+};
+
+/// The spec of `streamkeeper groups copy-offsets`.
+pub(in crate::tools) static COPY: CommandSpec = CommandSpec {
+    command: "streamkeeper groups copy-offsets",
+    about: "Copy offsets from one group to another. If any offset is invalid, nothing is copied.",
+    sections: &[
+        &Section {
+            title: "Options",
+            options: &[&[
+                OptionSpec::value("from", Arity::One("id"), "The group to copy offsets from."),
+                OptionSpec::value(
+                    "to",
+                    Arity::One("id"),
+                    "The group to copy offsets to. It must have no active members, and is created if needed.",
+                ),
+                OptionSpec::value(
+                    "topic",
+                    TOPIC,
+                    "Copy only this topic, optionally with partitions (orders:0,1). May be repeated.",
+                ),
+                OptionSpec::flag("dry-run", "Validate and show the offsets without applying them."),
+            ]],
+        },
+        &mirror::options::TARGET_CLUSTER,
+        &CONNECTION,
+    ],
+    rules: group_rules::COPY,
+    shares_code_with: &ALL,
+    examples: &[
+        ("Start a new group where an existing one left off", "--from billing --to billing-2"),
+        ("Move a group to another cluster", "--from billing --target-bootstrap-server kafka:9092"),
+    ],
+};
+
+/// The spec of `streamkeeper groups import-offsets`.
+pub(in crate::tools) static IMPORT: CommandSpec = CommandSpec {
+    command: "streamkeeper groups import-offsets",
+    about: "Import offsets from a CSV file: import-offsets FILE. If any row is invalid, nothing is imported.",
+    sections: &[
+        &Section {
+            title: "Options",
+            options: &[&[
+                OptionSpec::value("file", Arity::One("file"), "The file to import, instead of the FILE argument."),
+                OptionSpec::value(
+                    "group",
+                    Arity::Repeated("id"),
+                    "The group to import into. If the file has a group column, repeat this option to list the allowed \
+                     groups; a row for any other group is an error.",
+                ),
+                OptionSpec::flag("dry-run", "Validate and show the offsets without applying them."),
+            ]],
+        },
+        &CONNECTION,
+    ],
+    rules: group_rules::IMPORT,
+    shares_code_with: &ALL,
+    examples: &[("Restore a group's offsets from a file", "--file billing.csv --group billing")],
+};
