@@ -229,7 +229,8 @@ impl Host {
         self.snapshots.check(name)?;
         let active = self.active.lock().await;
         let instance = &active.as_ref().ok_or_else(stopped_error)?.instance;
-        let (data_dir, shift) = (instance.dir.path().to_owned(), self.options.clock.shift());
+        let data_dir = instance.dir.path().to_owned();
+        let shift = self.options.clock.shift();
         let paused = instance.runtime.handle().pause().await?;
         let snapshot =
             instance.runtime.handle().with_store(move |store| Snapshot::take(&data_dir, store, shift)).await?;
@@ -253,7 +254,8 @@ impl Host {
         let shift = snapshot.as_ref().map(|snapshot| snapshot.shift).unwrap_or_default();
         let dir = self.active.lock().await.as_ref().map(|active| Arc::clone(&active.instance.dir));
         let location = dir.ok_or_else(stopped_error)?;
-        let (is_temporary, is_reset) = (location.is_temporary(), snapshot.is_none());
+        let is_temporary = location.is_temporary();
+        let is_reset = snapshot.is_none();
         let recreate = move || location.recreate(snapshot.as_ref().map(|snapshot| snapshot.path()));
         // Create the new directory first, so that the server keeps running if the disk is full.
         let new_dir = if is_temporary { Some(blocking(recreate.clone()).await?) } else { None };
@@ -395,7 +397,8 @@ impl Host {
         LocalAccess::publish(self.options.backup_access.as_ref(), &data_dir);
         opened.reuse_topic_ids(predecessor.map(|predecessor| predecessor.topic_ids).unwrap_or_default());
         let instance = Instance { runtime: opened.start(), dir };
-        let (handle, loaded) = (instance.runtime.handle().clone(), instance.runtime.loaded());
+        let handle = instance.runtime.handle().clone();
+        let loaded = instance.runtime.loaded();
         topics::create_missing(&handle, &self.options.topics).await?;
         self.options.users.create_missing(&handle).await?;
         let ready_after = started.elapsed();

@@ -24,7 +24,9 @@ pub(super) async fn submit<R>(
     request: R,
     input: fn(RequestContext<R>) -> Input,
 ) -> Result<Response, Unavailable> {
-    let (client_id, client_host, authorizer) = ("streamkeeper".into(), "".into(), Authorizer::default());
+    let client_id = "streamkeeper".into();
+    let client_host = "".into();
+    let authorizer = Authorizer::default();
     let context = |to| RequestContext { to, version, client_id, client_host, authorizer, request };
     handle.reserve().await?.submit(|to| input(context(to))).await
 }

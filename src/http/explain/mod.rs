@@ -170,7 +170,8 @@ pub(super) fn to_explanation(handle: &Handle, group: &str, explained: &GroupExpl
 
 /// Explains a group, including warnings.
 pub(super) async fn explain(handle: &Handle, sampler: &Sampler, group: &str) -> Result<Explanation, ExplainError> {
-    let (image, lookups) = (handle.image(), sampler.lookups());
+    let image = handle.image();
+    let lookups = sampler.lookups();
     let Some(mut explanation) = to_explanation(handle, group, &query_group(handle, group).await?) else {
         let message =
             with_suggestion(format!("group {group} does not exist"), nearest_group(handle, group).await?.as_deref());

@@ -107,7 +107,8 @@ impl RegistryApi {
 
 /// Updates the metrics of the registry's contents before a scrape.
 pub(super) fn refresh_metrics(running: &Running) {
-    let (image, config) = (running.handle.registry(), running.handle.config());
+    let image = running.handle.registry();
+    let config = running.handle.config();
     let limit_bytes = if config.schema_registry_listen.is_some() { config.schema_registry_max_bytes } else { 0 };
     running.metrics.schema_registry.set_contents(image.counts(), image.bytes, limit_bytes);
 }

@@ -120,7 +120,8 @@ impl Sample {
                 if let Some(remaining) =
                     series_left.checked_sub(group.topics.iter().map(|topic| topic.partition_count).sum())
                 {
-                    (series_left, group.has_partition_series) = (remaining, true);
+                    series_left = remaining;
+                    group.has_partition_series = true;
                 } else if !recently_viewed.contains(&group.stats.id) {
                     group.topics.iter_mut().for_each(|topic| topic.partitions = Vec::new());
                 }
@@ -198,7 +199,9 @@ impl TopicSample {
         let partitions = (0..topic.partition_count).map(|partition| {
             let log = logs.get(TopicPartition { topic_id: topic.id, partition });
             let (bounds, bytes) = log.map(|log| (log.bounds(), log.size_bytes())).unwrap_or_default();
-            let (start, end, last_stable) = (bounds.log_start.0, bounds.high_watermark.0, bounds.last_stable_offset.0);
+            let start = bounds.log_start.0;
+            let end = bounds.high_watermark.0;
+            let last_stable = bounds.last_stable_offset.0;
             LogSample { partition, start, end, last_stable, bytes }
         });
         Self { partitions: partitions.collect() }
