@@ -111,15 +111,17 @@ impl Sample {
                 lookups::attribute_missing_topics(&mut stats.findings, lookups, image);
                 sample.weight += stats.weight();
                 let mut group = GroupSample::of(stats, &sample.topics, sample.now);
+
                 let reason = group.stats.health.not_ready;
-                let previous =
-                    reason.and(previous_sample).and_then(|previous_sample| previous_sample.group(&group.stats.id));
-                if let Some(unchanged) = previous.filter(|previous| previous.stats.health.not_ready == reason) {
-                    group.not_ready_since = unchanged.not_ready_since;
-                }
-                if let Some(remaining) =
-                    series_left.checked_sub(group.topics.iter().map(|topic| topic.partition_count).sum())
+                if reason.is_some()
+                    && let Some(previous) = previous_sample.and_then(|sample| sample.group(&group.stats.id))
+                    && previous.stats.health.not_ready == reason
                 {
+                    group.not_ready_since = previous.not_ready_since;
+                }
+
+                let partition_count = group.topics.iter().map(|topic| topic.partition_count).sum();
+                if let Some(remaining) = series_left.checked_sub(partition_count) {
                     series_left = remaining;
                     group.has_partition_series = true;
                 } else if !recently_viewed.contains(&group.stats.id) {
