@@ -10,8 +10,8 @@ use super::parameters::{GROUP, Parameter, ParameterValue};
 use super::responses::{HttpError, HttpResponse, HttpResult, ok, text, with_content_type};
 use crate::metrics::StateNames;
 use crate::runtime::Status;
-use crate::server::ServerState;
 use crate::server::limits::{connections_max, limit_reached};
+use crate::server::{Running, ServerState};
 
 pub(super) const STATES: Parameter<Option<RequestedStateNames>> = Parameter::new("states")
     .description("`kafka` uses the group state names of Kafka's exporter, and `both` adds them to the default names.");
@@ -91,7 +91,7 @@ pub(super) fn metrics(call: &Call<'_>) -> HttpResult {
     let state = call.state();
     let rendered = match &state {
         ServerState::Running(running) => {
-            super::registry::refresh_metrics(running);
+            refresh_registry_metrics(running);
             let sampler = &call.context.ui.sampler;
             running.metrics.text_with(names).map(|text| sampler.append_metrics(text, running.handle.config()))
         }
@@ -116,4 +116,12 @@ pub(super) async fn explain_group(call: &Call<'_>) -> HttpResult {
         Err(error @ ExplainError::UnknownGroup(_)) => text(StatusCode::NOT_FOUND, &format!("{error}\n")),
         Err(error) => text(StatusCode::SERVICE_UNAVAILABLE, &format!("{error}\n")),
     })
+}
+
+/// Updates the metrics of the schema registry's contents before a scrape.
+fn refresh_registry_metrics(running: &Running) {
+    let image = running.handle.registry();
+    let config = running.handle.config();
+    let limit_bytes = if config.schema_registry_listen.is_some() { config.schema_registry_max_bytes } else { 0 };
+    running.metrics.schema_registry.set_contents(image.counts(), image.bytes, limit_bytes);
 }

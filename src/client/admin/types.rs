@@ -1,6 +1,6 @@
 //! Types shared by the admin client's results: brokers, partitions, group types and states, and ACL operations.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fmt;
 
 /// A topic name and partition index. Displayed as `topic-0`.

@@ -77,10 +77,6 @@ impl Work {
         self.0.set(self.0.get() + steps as u64 * STEP_WORK);
     }
 
-    pub(super) fn reset(&self) {
-        self.0.set(0);
-    }
-
     pub(crate) fn done(&self) -> u64 {
         self.0.get()
     }

@@ -8,6 +8,7 @@ mod candidate;
 mod checks;
 mod config;
 mod contract;
+mod errors;
 mod fingerprints;
 mod import;
 mod limits;
@@ -37,7 +38,7 @@ use crate::memory::{Pool, Purpose};
 use crate::runtime::{self, Handle, Unavailable};
 use crate::schema::SchemaError;
 use crate::schema::wire::SchemaKey;
-use crate::server::{Running, ServerState};
+use crate::server::ServerState;
 use crate::state::registry::{Change, CompatibilityLevel, Outcome, RegistryError, RegistryImage, SubjectVersionValue};
 use crate::storage::disk::DescriptorBudget;
 use fingerprints::Fingerprints;
@@ -80,22 +81,23 @@ impl RegistryApi {
     async fn handle(&self, request: Request<Incoming>) -> Handled {
         // Browsers send `Origin` with every request that can change something, also after DNS rebinding.
         if request.headers().contains_key(ORIGIN) && ![Method::GET, Method::HEAD].contains(request.method()) {
-            return Err(RegistryError::new(40301, "The schema registry does not accept changes from web pages"));
+            return Err(RegistryError::new(errors::FORBIDDEN, "The schema registry does not accept changes from web pages"));
         }
         // The lock comes before any memory. Otherwise a request could wait behind a reset, which waits for a request
         // that needs this memory.
         let _no_replacement = self.replacement.read().await;
         let registry = self.running().await?;
-        routes::dispatch(&registry, Call::receive(request, registry.memory()).await?).await
+        let call = Call::receive(request, registry.memory()).await?;
+        routes::dispatch(&registry, call).await
     }
 
     /// Waits until the data is loaded.
     async fn running(&self) -> Result<Registry<'_>, Unavailable> {
         let mut state = self.state.clone();
         let loaded = state.wait_for(|state| !matches!(state, ServerState::Loading));
-        let loaded = self.stop.run_until_cancelled(loaded).await.and_then(Result::ok);
-        let handle = loaded.and_then(|state| state.running().map(|running| running.handle.clone()));
-        Ok(Registry { api: self, handle: handle.ok_or(Unavailable::Stopping)? })
+        let Some(Ok(state)) = self.stop.run_until_cancelled(loaded).await else { return Err(Unavailable::Stopping) };
+        let running = state.running().ok_or(Unavailable::Stopping)?;
+        Ok(Registry { api: self, handle: running.handle.clone() })
     }
 
     fn count_response(&self, error: Option<&RegistryError>) {
@@ -103,14 +105,6 @@ impl RegistryApi {
             running.metrics.schema_registry.record_response(error.map(|error| error.error_code));
         }
     }
-}
-
-/// Updates the metrics of the registry's contents before a scrape.
-pub(super) fn refresh_metrics(running: &Running) {
-    let image = running.handle.registry();
-    let config = running.handle.config();
-    let limit_bytes = if config.schema_registry_listen.is_some() { config.schema_registry_max_bytes } else { 0 };
-    running.metrics.schema_registry.set_contents(image.counts(), image.bytes, limit_bytes);
 }
 
 impl Service for RegistryApi {
@@ -208,7 +202,7 @@ impl Registry<'_> {
 
 impl From<Unavailable> for RegistryError {
     fn from(reason: Unavailable) -> Self {
-        Self::new(50001, format!("Error in the backend data store: {reason}"))
+        Self::new(errors::STORE_ERROR, format!("Error in the backend data store: {reason}"))
     }
 }
 
@@ -223,6 +217,7 @@ fn to_json(body: &impl Serialize) -> Result<Vec<u8>, RegistryError> {
 
 fn error_response(error: &RegistryError) -> HttpResponse {
     let mut response = with_content_type(CONTENT_TYPE, serde_json::to_vec(error).unwrap_or_default().into());
+    // An error code is an HTTP status, optionally followed by two more digits.
     let status = if error.error_code < 1000 { error.error_code } else { error.error_code / 100 };
     *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     response

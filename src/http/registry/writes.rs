@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use serde_json::json;
-use tokio::sync::{Mutex, OwnedMutexGuard};
 
 use super::candidate::{Candidate, Checked};
 use super::contract::{Metadata, with_version};
@@ -20,29 +19,18 @@ use crate::state::registry::{
 /// A version, and an image that has it.
 type StoredVersion = (Arc<RegistryImage>, Version);
 
-/// The result of a registration's first pass, which never waits for the writer lock.
-enum FirstPass {
-    Existing(Version),
-    /// The schema is new and the lock was free, so the checks have run.
-    Checked(Result<Checked, RegistryError>, OwnedMutexGuard<()>),
-    /// The schema is new, and another change holds the lock. The schema is parsed again once the lock is free, because
-    /// only a request that occupies a worker may hold the memory of a parsed schema.
-    WriterBusy,
-}
-
 /// `POST /subjects/SUBJECT/versions`
 pub(super) async fn register(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
-    let (image, version) = match register_without_waiting(registry, &call, &subject).await? {
-        Some(stored) => stored,
-        None => register_in_turn(registry, &call, &subject).await?,
+    let (image, version) = match find_existing(registry, &call, &subject).await? {
+        Some(existing) => existing,
+        None => add_version(registry, &call, &subject).await?,
     };
     call.release_body();
     describe_version(registry, &call, &image, &subject, version, Form::Json).await
 }
 
-/// Serializers register their schemas at every startup. They need not wait for the checks of new schemas. Returns `None`
-/// if the registration must wait for the writer lock.
-async fn register_without_waiting(
+/// Serializers register their schemas at every startup. They need not wait for the checks of new schemas.
+async fn find_existing(
     registry: &Registry<'_>,
     call: &Call,
     subject: &Subject,
@@ -50,65 +38,30 @@ async fn register_without_waiting(
     if registry.image().mode(subject) == Mode::Import {
         return Ok(None);
     }
-    let writer = Arc::clone(&registry.api.writer);
-    let (image, pass) = with_candidate(registry, call, subject, |candidate| first_pass(&candidate, writer)).await?;
-    match pass {
-        FirstPass::Existing(version) => Ok(Some((image, version))),
-        // The image is older than the lock, so the checks count only if nothing has changed in between.
-        FirstPass::Checked(checked, _writer) if registry.image().lsn == image.lsn => {
-            store(registry, image, checked?).await
-        }
-        FirstPass::Checked(..) | FirstPass::WriterBusy => Ok(None),
-    }
+    let (image, version) = with_candidate(registry, call, subject, |candidate| candidate.existing()).await?;
+    Ok(version.map(|version| (image, version)))
 }
 
-fn first_pass(candidate: &Candidate<'_>, writer: Arc<Mutex<()>>) -> Result<FirstPass, RegistryError> {
-    if let Some(version) = candidate.existing()? {
-        return Ok(FirstPass::Existing(version));
-    }
-    let Ok(writer) = writer.try_lock_owned() else { return Ok(FirstPass::WriterBusy) };
-    // The search may have indexed the subject. The verdict must not depend on that work.
-    candidate.context.work.reset();
-    Ok(FirstPass::Checked(check_registration(candidate), writer))
-}
-
-/// Waits for the writer lock, and then checks and stores the schema.
-async fn register_in_turn(
-    registry: &Registry<'_>,
-    call: &Call,
-    subject: &Subject,
-) -> Result<StoredVersion, RegistryError> {
+/// Checks and stores a new schema. It is parsed again once the writer lock is held, because only a request that occupies
+/// a worker may hold the memory of a parsed schema.
+async fn add_version(registry: &Registry<'_>, call: &Call, subject: &Subject) -> Result<StoredVersion, RegistryError> {
     let _writer = registry.api.writer.lock().await;
     loop {
         let check = with_candidate(registry, call, subject, |candidate| check_registration(&candidate));
-        let (image, checked) = check.await?;
-        if let Some(stored) = store(registry, image, checked).await? {
-            return Ok(stored);
-        }
-    }
-}
+        let registration = match check.await? {
+            (image, Checked::Existing(version)) => return Ok((image, version)),
+            (_, Checked::New(registration)) => registration,
+        };
 
-/// Stores a version that was checked against `image`. Returns `None` if the checks are stale. The caller must hold the
-/// writer lock.
-async fn store(
-    registry: &Registry<'_>,
-    image: Arc<RegistryImage>,
-    checked: Checked,
-) -> Result<Option<StoredVersion>, RegistryError> {
-    let registration = match checked {
-        Checked::Existing(version) => return Ok(Some((image, version))),
-        Checked::New(registration) => registration,
-    };
-    drop(image);
-
-    let deleted = registration.deleted;
-    match registry.submit(Change::Register(registration)).await? {
-        Outcome::Registered { id, version } => {
-            Ok(Some((registry.image(), (version, SubjectVersionValue { id, deleted }))))
+        let deleted = registration.deleted;
+        match registry.submit(Change::Register(registration)).await? {
+            Outcome::Registered { id, version } => {
+                return Ok((registry.image(), (version, SubjectVersionValue { id, deleted })));
+            }
+            // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
+            Outcome::Stale => {}
+            _ => return Err(Unavailable::Panicked.into()),
         }
-        // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
-        Outcome::Stale => Ok(None),
-        _ => Err(Unavailable::Panicked.into()),
     }
 }
 

@@ -259,7 +259,7 @@ impl ShareFetch {
     /// poll is interrupted.
     async fn wait(&self, logs: &[Log], readable: &[(TopicPartition, Range<i64>)], wake: impl Future) {
         let watcher = Watcher::default();
-        let mut watches = Vec::with_capacity(logs.len());
+        let mut registrations = Vec::with_capacity(logs.len());
         for (index, ((_, log), (_, before))) in logs.iter().zip(readable).enumerate() {
             let bounds = log.bounds();
             if self.readable_range(bounds) != *before {
@@ -267,7 +267,7 @@ impl ShareFetch {
             }
             // A deleted log changes no more, but a watch on it would end every wait at once.
             if !log.is_deleted() {
-                watches.push(log.watch(bounds, &watcher, index));
+                registrations.push(log.watch(bounds, &watcher, index));
             }
         }
 
