@@ -37,33 +37,50 @@
 //! - [`assignor::TaskAssignor`] is the trait for custom task assignors of streams groups.
 //! - [`torture`] is the crash test behind `streamkeeper torture`.
 //!
+//! # Features
+//!
+//! Both are on by default. A test that only embeds the broker builds faster with `default-features = false`.
+//!
+//! - `registry`: the schema registry, with the parsers of Avro, Protobuf and JSON Schema. Without it, a server that is
+//!   configured with a schema registry fails to start. Stored schemas are kept.
+//! - `cli`: the `streamkeeper` binary and [`torture`]. It includes `registry`.
+//!
 //! `ARCHITECTURE.md` in the repository describes the private modules.
+
+// Shared modules keep the items that only an optional module uses. The default build finds code that nothing uses.
+#![cfg_attr(not(feature = "cli"), allow(unused))]
 
 pub mod assignor;
 #[doc(hidden)]
+#[cfg(feature = "cli")]
 pub mod cli;
 pub mod client;
 pub mod config;
 pub mod protocol;
 #[doc(hidden)]
 pub mod schema;
+#[cfg(feature = "cli")]
 pub mod torture;
 pub mod types;
 
 mod backup;
 mod embed;
+#[cfg(feature = "cli")]
 mod gateway;
 mod http;
 mod memory;
 mod metrics;
+#[cfg(feature = "cli")]
 mod offline;
 mod platform;
 mod runtime;
 mod security;
 mod server;
 mod state;
+#[cfg(feature = "cli")]
 mod stdout;
 mod storage;
+#[cfg(feature = "cli")]
 mod tools;
 
 pub use config::{Config, NewTopic};

@@ -4,10 +4,12 @@
 //! backups. They do not depend on it. The rest of the broker's side is in `runtime/backup/` and `http/backup.rs`.
 
 mod access;
+#[cfg(feature = "cli")]
 mod client;
 mod listing;
 
 pub(crate) use access::LocalAccess;
+#[cfg(feature = "cli")]
 pub(crate) use client::{
     BackupDir, BackupError, CommittedRecords, Loss, Manifest, Options, Progress, RestoreOptions, Scrub, Source,
     StoredBackup, Summary, restore, verify, write_archive,

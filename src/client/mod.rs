@@ -10,6 +10,7 @@ pub mod admin;
 pub mod draft;
 pub(crate) mod http;
 pub(crate) mod records;
+#[cfg(feature = "cli")]
 pub(crate) mod registry;
 pub(crate) mod security;
 

@@ -18,6 +18,7 @@ use super::{ServerFailed, StartError, commands};
 use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::http::control::Control;
+#[cfg(feature = "registry")]
 use crate::http::registry::{ParsedSchemas, RegistryApi};
 use crate::http::ui::{UiAccess, WebUi};
 use crate::http::{self, HttpAuth};
@@ -77,6 +78,7 @@ impl HttpListener {
     }
 
     /// Serves the schema registry on this listener until `stop` is cancelled.
+    #[cfg(feature = "registry")]
     fn serve_registry(
         self,
         state: &watch::Receiver<ServerState>,
@@ -315,15 +317,22 @@ impl ServerBuilder {
 
         let (state_tx, state_rx) = watch::channel(ServerState::Loading);
         let stop = CancellationToken::new();
+        let mut http_tasks = Vec::new();
+        #[cfg(feature = "registry")]
         let schemas = Arc::<ParsedSchemas>::default();
-        let registry_task =
-            schema_registry.map(|listener| listener.serve_registry(&state_rx, &replacement, &stop, &schemas));
-        let http_task = http.map(|listener| {
+        #[cfg(feature = "registry")]
+        if let Some(listener) = schema_registry {
+            http_tasks.push(listener.serve_registry(&state_rx, &replacement, &stop, &schemas));
+        }
+        if let Some(listener) = http {
             let own_addresses = addresses.iter().chain(&builder.http);
             let access = UiAccess::new(&builder.config, listener.address, requires_auth, &listeners, own_addresses);
             let web_ui = WebUi::new(access, Arc::clone(&registry));
-            listener.serve_routes(http::HttpContext::new(state_rx, control, stop.clone(), web_ui).with_schemas(schemas))
-        });
+            let context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
+            #[cfg(feature = "registry")]
+            let context = context.with_schemas(schemas);
+            http_tasks.push(listener.serve_routes(context));
+        }
 
         let options = HostOptions {
             config: builder.config,
@@ -343,7 +352,6 @@ impl ServerBuilder {
         if let Some(receiver) = command_receiver {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
-        let http_tasks = http_task.into_iter().chain(registry_task).collect();
         Ok(Server { host, addresses, http_address, schema_registry: schema_registry_url, http_tasks })
     }
 
@@ -351,9 +359,15 @@ impl ServerBuilder {
     async fn bind_schema_registry(&mut self) -> Result<Option<HttpListener>, StartError> {
         let address = self.schema_registry.take().or(self.config.schema_registry_listen.take());
         self.config.schema_registry_listen = address.filter(|address| !address.is_empty());
-        if self.config.schema_registry_listen.is_some() {
-            self.config.fit_registry_to_memory();
+        let Some(address) = &self.config.schema_registry_listen else { return Ok(None) };
+        if !cfg!(feature = "registry") {
+            let reason =
+                "the schema registry is not in this build; enable the Cargo feature `registry` of streamkeeper";
+            let source = std::io::Error::new(std::io::ErrorKind::Unsupported, reason);
+            return Err(StartError::Listen { address: address.clone(), source });
         }
+
+        self.config.fit_registry_to_memory();
         let address = self.config.schema_registry_listen.as_deref();
         let listener = HttpListener::bind(address, &self.config, "schema registry").await?;
         if let Some(HttpListener { address, auth, .. }) = &listener {

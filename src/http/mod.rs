@@ -16,6 +16,7 @@ mod offsets_topic;
 mod parameters;
 mod query;
 mod record_reads;
+#[cfg(feature = "registry")]
 pub(crate) mod registry;
 pub(crate) mod requests;
 mod responses;
@@ -50,6 +51,7 @@ pub(crate) use control::expire::{end_transaction, fence};
 pub use control_error::ControlError;
 pub use members::GroupMember;
 use record_reads::{HoldsMemory, RecordReads};
+#[cfg(feature = "registry")]
 use registry::ParsedSchemas;
 use responses::HttpResponse;
 use ui::WebUi;
@@ -84,6 +86,7 @@ pub(crate) struct HttpContext {
     ui: WebUi,
     record_reads: RecordReads,
     backups: Arc<backup::Sessions>,
+    #[cfg(feature = "registry")]
     schemas: Arc<ParsedSchemas>,
 }
 
@@ -103,6 +106,7 @@ impl HttpContext {
             ui,
             record_reads: RecordReads::new(),
             backups: Arc::default(),
+            #[cfg(feature = "registry")]
             schemas: Arc::default(),
         }
     }
@@ -118,6 +122,7 @@ impl HttpContext {
     }
 
     /// Shares the schema registry's cache.
+    #[cfg(feature = "registry")]
     pub(crate) fn with_schemas(self, schemas: Arc<ParsedSchemas>) -> Self {
         Self { schemas, ..self }
     }

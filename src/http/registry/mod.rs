@@ -81,7 +81,10 @@ impl RegistryApi {
     async fn handle(&self, request: Request<Incoming>) -> Handled {
         // Browsers send `Origin` with every request that can change something, also after DNS rebinding.
         if request.headers().contains_key(ORIGIN) && ![Method::GET, Method::HEAD].contains(request.method()) {
-            return Err(RegistryError::new(errors::FORBIDDEN, "The schema registry does not accept changes from web pages"));
+            return Err(RegistryError::new(
+                errors::FORBIDDEN,
+                "The schema registry does not accept changes from web pages",
+            ));
         }
         // The lock comes before any memory. Otherwise a request could wait behind a reset, which waits for a request
         // that needs this memory.

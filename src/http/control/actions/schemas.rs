@@ -3,10 +3,13 @@
 use serde::Deserialize;
 
 use crate::http::HttpContext;
+#[cfg(feature = "registry")]
 use crate::http::registry::{Work, has_rules};
 use crate::runtime::Handle;
 use crate::schema::wire::{self, SchemaKey};
 use crate::state::registry::{Deleted, VersionSelector};
+
+const REGISTRY_IS_OFF: &str = "the schema registry is off; start the server with --schema-registry";
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -20,10 +23,17 @@ pub(super) struct SchemaInput {
 }
 
 impl SchemaInput {
+    #[cfg(not(feature = "registry"))]
+    #[expect(clippy::unused_self, reason = "the signature is that of a build with the registry")]
+    pub(super) fn serialize(&self, _: &HttpContext, _: &Handle) -> Result<Vec<u8>, String> {
+        Err(REGISTRY_IS_OFF.to_owned())
+    }
+
     /// Returns the payload, framed with the schema's id.
+    #[cfg(feature = "registry")]
     pub(super) fn serialize(&self, context: &HttpContext, handle: &Handle) -> Result<Vec<u8>, String> {
         if handle.config().schema_registry_listen.is_none() {
-            return Err("the schema registry is off; start the server with --schema-registry".to_owned());
+            return Err(REGISTRY_IS_OFF.to_owned());
         }
 
         let image = handle.registry();

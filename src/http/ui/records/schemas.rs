@@ -6,10 +6,13 @@ use std::sync::Arc;
 use super::decoded::Decoded;
 use super::reader::RawField;
 use crate::http::HttpContext;
+#[cfg(feature = "registry")]
 use crate::http::registry::{ParsedSchemas, Work};
 use crate::runtime::Handle;
+#[cfg(feature = "registry")]
+use crate::schema::Schema;
 use crate::schema::wire::{self, SchemaKey};
-use crate::schema::{Schema, SchemaError, SchemaType};
+use crate::schema::{SchemaError, SchemaType};
 use crate::state::registry::{Deleted, RegistryImage};
 
 /// Maximum number of schemas whose errors a request remembers.
@@ -27,6 +30,7 @@ const WORK_MAX: usize = 256 * 1024 * 1024;
 /// The registry, as a request for one topic sees it.
 pub(super) struct TopicSchemas {
     image: Arc<RegistryImage>,
+    #[cfg(feature = "registry")]
     parsed: Arc<ParsedSchemas>,
     /// Whether the subjects `TOPIC-key` and `TOPIC-value` exist.
     pub(super) has_key_subject: bool,
@@ -41,7 +45,13 @@ impl TopicSchemas {
         let exists = |subject: &str| image.versions(subject, Deleted::Included).next().is_some();
         let has_key_subject = exists(&format!("{topic}-key"));
         let has_value_subject = exists(&format!("{topic}-value"));
-        Some(Self { image, parsed: Arc::clone(&context.schemas), has_key_subject, has_value_subject })
+        Some(Self {
+            image,
+            #[cfg(feature = "registry")]
+            parsed: Arc::clone(&context.schemas),
+            has_key_subject,
+            has_value_subject,
+        })
     }
 }
 
@@ -68,11 +78,26 @@ impl<'a> SchemaDecoder<'a> {
         if key == SchemaKey::Id(0) {
             return None;
         }
-        let Some(TopicSchemas { image, parsed, .. }) = self.registry else {
-            return Some(Decoded::failed(raw, "it may have a schema, but the schema registry is off"));
-        };
+        #[cfg(feature = "registry")]
+        if let Some(registry) = self.registry {
+            return Some(self.decode_by_schema(registry, raw, key, &payload));
+        }
+        Some(Decoded::failed(raw, "it may have a schema, but the schema registry is off"))
+    }
+}
+
+#[cfg(feature = "registry")]
+impl SchemaDecoder<'_> {
+    fn decode_by_schema<'c>(
+        &mut self,
+        registry: &TopicSchemas,
+        raw: RawField<'c>,
+        key: SchemaKey,
+        payload: &[u8],
+    ) -> Decoded<'c> {
+        let TopicSchemas { image, parsed, .. } = registry;
         let Ok((id, stored)) = image.schema(key) else {
-            return Some(Decoded::failed(raw, format!("schema {key} is not registered")));
+            return Decoded::failed(raw, format!("schema {key} is not registered"));
         };
 
         let format = match stored.schema_type {
@@ -86,12 +111,12 @@ impl<'a> SchemaDecoder<'a> {
             Decoded::failed(raw, "this page has too much data to decode; open the record")
         } else {
             match self.schema(image, parsed, key) {
-                Ok(schema) => self.decode_payload(raw, format, &schema, &payload),
+                Ok(schema) => self.decode_payload(raw, format, &schema, payload),
                 Err(error) => Decoded::failed(raw, error.to_string()),
             }
         };
         self.work += decoded.text.as_ref().map_or(FAILURE_WORK, |json| json.len());
-        Some(Decoded { schema: Some(id), ..decoded })
+        Decoded { schema: Some(id), ..decoded }
     }
 
     fn schema(
