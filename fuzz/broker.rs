@@ -152,8 +152,8 @@ impl<'a> Client<'a> {
             }
             _ => (matches!(api, ApiKey::JoinGroup | ApiKey::SyncGroup), false),
         };
-        let max_wait = if may_wait { self.max_wait } else { HANG_TIMEOUT };
-        match timeout(max_wait, exchange(&mut self.stream, &frame)).await {
+        let limit = if may_wait { self.max_wait } else { HANG_TIMEOUT };
+        match timeout(limit, exchange(&mut self.stream, &frame)).await {
             Ok(Some(response)) => {
                 let (id, response) = Response::decode(api, version, response.into()).expect("the response decodes");
                 assert_eq!(id, correlation_id);

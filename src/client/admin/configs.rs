@@ -71,12 +71,11 @@ impl Admin {
         name: &str,
         configs: &BTreeMap<&str, Option<&str>>,
     ) -> Result<(), AdminError> {
-        let config = |(name, value): (&&str, &Option<&str>)| alterable_config(name, *value);
         let build = |_, _| {
             let resource = message!(AlterConfigsResource {
                 resource_type: TOPIC,
                 resource_name: name.into(),
-                configs: configs.iter().map(config).collect(),
+                configs: configs.iter().map(|(name, value)| alterable_config(name, *value)).collect(),
             });
             message!(IncrementalAlterConfigsRequest { resources: vec![resource] })
         };

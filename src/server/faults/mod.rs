@@ -56,6 +56,9 @@ pub struct Faults {
     pub(crate) chaos: ChaosControl,
 }
 
+// Part of the released API. The locks of `parking_lot` lack the marker only because they are never poisoned.
+impl std::panic::RefUnwindSafe for Faults {}
+
 #[derive(Debug, Default)]
 struct PendingFaults {
     last_id: u64,

@@ -66,13 +66,14 @@ fn describe_partition(
 ) -> PartitionResponse {
     let mut response = message!(PartitionResponse { partition_index: index, error_message: None });
     match outcome {
-        Ok(producers) => match meter.collect(producers.iter().map(producer_state)) {
-            Ok(producers) => response.active_producers = producers,
-            Err(TooLarge) => {
+        Ok(producers) => {
+            if let Ok(producers) = meter.collect(producers.iter().map(producer_state)) {
+                response.active_producers = producers;
+            } else {
                 response.error_code = TooLarge::CODE.code();
                 response.error_message = meter.message();
             }
-        },
+        }
         Err(error) => {
             response.error_code = error.code();
             if error == ErrorCode::UnknownTopicOrPartition {

@@ -154,6 +154,7 @@ impl PartitionLog {
 
     /// Returns a receiver that is notified when the bounds change, and once when the topic is deleted. After the
     /// deletion, reads fail with `Deleted`.
+    #[cfg(test)]
     pub(crate) fn subscribe(&self) -> watch::Receiver<Bounds> {
         self.bounds.subscribe()
     }

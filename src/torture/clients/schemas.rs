@@ -327,7 +327,7 @@ impl Worker for Schemas {
     }
 
     fn set_registry(&mut self, address: &str) {
-        self.address = address.to_owned();
+        address.clone_into(&mut self.address);
         self.registry = Registry::new(address);
     }
 }

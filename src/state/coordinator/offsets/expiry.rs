@@ -149,12 +149,10 @@ impl<'a> Sweep<'a> {
     }
 
     fn is_expired(&self, offset: &CommittedOffset, retention_start: TimestampMs) -> bool {
-        match offset.expire_timestamp() {
-            Some(expire_timestamp) => self.wall >= expire_timestamp,
-            None => {
-                let retained_since = offset.commit_timestamp.max(retention_start);
-                self.wall.0.saturating_sub(retained_since.0) >= self.retention_ms
-            }
+        if let Some(expire_timestamp) = offset.expire_timestamp() {
+            return self.wall >= expire_timestamp;
         }
+        let retained_since = offset.commit_timestamp.max(retention_start);
+        self.wall.0.saturating_sub(retained_since.0) >= self.retention_ms
     }
 }

@@ -11,6 +11,7 @@ use proptest::prelude::*;
 use super::compaction::{COMPACTION, ConsumedRecord, build_batch, records_in};
 use super::*;
 use crate::protocol::batch::{Compression, split};
+use crate::storage::log::segment_info::SegmentInfo;
 use crate::types::{ProducerEpoch, ProducerId};
 
 #[derive(Clone, Debug)]
