@@ -395,7 +395,7 @@ fn each_kafka_api_is_served_or_has_a_documented_reason() {
         let (min, max) = api.advertised();
         (api.code(), Some(format!("{} {min}–{max}", api.name())))
     });
-    assert_eq!(listed, offered.collect(), "docs/apis.md and src/protocol/apis.rs");
+    assert_eq!(listed, offered.collect(), "docs/apis.md and src/protocol/apis/mod.rs");
 }
 
 #[path = "support/settings_page.rs"]

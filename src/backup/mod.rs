@@ -1,4 +1,4 @@
-//! Backups of a running broker. `migrations/backups.md` specifies the routes and the format.
+//! Backups of a running broker. `migrations/backups.md` specifies the format.
 //!
 //! [`access`] and [`listing`] are what the broker shares with the [`client`], which takes, verifies and restores
 //! backups. They do not depend on it. The rest of the broker's side is in `runtime/backup/` and `http/backup.rs`.
