@@ -85,7 +85,8 @@ macro_rules! routes {
 ///
 /// The frame is freed during the wait. `stub` keeps the fields that an error response needs.
 fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending: Pending<Response>) -> Work<T> {
-    let (stop, version) = (context.stop.clone(), context.version);
+    let stop = context.stop.clone();
+    let version = context.version;
     Work::relaying(async move {
         let outcome = tokio::select! {
             biased;

@@ -39,7 +39,7 @@ use super::offload::{self, LONG_COST};
 use super::registry::Registration;
 use super::throttle::Throttle;
 use super::work::{Outcome, Work};
-use super::{cost, dispatch, member_size, rejection_log, unavailable};
+use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
 use crate::memory::{Pool, Purpose, Reservation};
 use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
@@ -457,7 +457,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     ) -> Result<Work, WireError> {
         let busy = self.throttle.busy.start();
         let decoded = decode()?;
-        let cost = cost::of_state(&self.context, &decoded);
+        let cost = state_cost::of(&self.context, &decoded);
         // The wait for a thread does not count against the client's quota.
         drop(busy);
         request.is_long |= cost > LONG_COST;

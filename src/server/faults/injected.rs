@@ -72,7 +72,7 @@ impl InjectedFault {
     }
 
     /// Applies `fault` to a whole request.
-    pub(in crate::server) fn whole(fault: &Fault, context: &Context, request: &Request) -> Option<Self> {
+    pub(super) fn whole(fault: &Fault, context: &Context, request: &Request) -> Option<Self> {
         Self::apply(fault, context, request, None).map(|applied| applied.injected)
     }
 

@@ -1,5 +1,6 @@
 //! Fault injection for tests: makes the next requests of an API fail, or delays or drops their responses.
 
+pub(crate) mod chaos;
 mod coordinator;
 mod fault;
 mod injected;
@@ -12,13 +13,13 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use chaos::ChaosControl;
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
 pub(crate) use fault::{FaultEffect, FaultTarget};
 pub(super) use injected::{Handling, InjectedFault};
 pub(crate) use selector::Selector;
 
-use super::chaos::ChaosControl;
 use super::context::Context;
 use crate::protocol::{ApiKey, Request};
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};

@@ -20,10 +20,10 @@ pub use options::{Chaos, ChaosIntensity, ChaosKind};
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use schedule::{Schedule, Scheduled};
 
-use super::Fault;
-use super::context::Context;
-use super::faults::InjectedFault;
+use super::fault::Fault;
+use super::injected::InjectedFault;
 use crate::protocol::{ApiKey, Request};
+use crate::server::context::Context;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
 /// How long the request that triggers a crash keeps its connection open. The crash closes it much earlier. Without this

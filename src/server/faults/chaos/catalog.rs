@@ -9,7 +9,8 @@ use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{FetchRequest, ProduceRequest};
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Expiry;
-use crate::server::{CoordinatorState, Fault};
+use crate::server::faults::coordinator::CoordinatorState;
+use crate::server::faults::fault::Fault;
 use crate::types::ErrorCode::{
     self, ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, FetchSessionIdNotFound,
     NotCoordinator, NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut,
@@ -48,7 +49,7 @@ pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
         ChaosKind::Disconnect => 20,
         ChaosKind::Crash => 12,
     };
-    // Even idle clients keep sending periodic requests, which would use up the rate limits before a test's writes arrive.
+    // Even idle clients send periodic requests, which would use up the rate limits before a test's writes arrive.
     let is_periodic = api.traffic().is_some_and(Traffic::is_periodic);
     if is_periodic { chance / 4 } else { chance }
 }

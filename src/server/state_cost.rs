@@ -1,0 +1,64 @@
+//! Estimates the [`cost`](super::cost) of building a response from the broker's state.
+
+use super::context::Context;
+use super::cost::{ITEM_COST, of_items};
+use super::handlers::fetch;
+use super::offload::LONG_COST;
+use crate::protocol::apis::Payload;
+use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest};
+use crate::protocol::{Request, topic_id};
+use crate::types::{MetadataImage, TopicImage};
+
+/// No count needs to go on beyond this, because the work is long anyway.
+const ITEMS_MAX: usize = LONG_COST / ITEM_COST + 1;
+/// The number of items that the configs of one resource count as.
+const ITEMS_PER_CONFIG_RESOURCE: usize = 64;
+
+/// The cost of the response to a request that bypasses the runtime.
+pub(super) fn of(context: &Context, request: &Request) -> usize {
+    let handle = context.handle();
+    of_items(match request {
+        Request::Metadata(request) => metadata_items(&handle.image(), request, context.version),
+        Request::DescribeTopicPartitions(request) => described_items(&handle.image(), request),
+        Request::ElectLeaders(request) if request.topic_partitions.is_none() => all_topic_items(&handle.image()),
+        Request::DescribeConfigs(request) => request.resources.len().saturating_mul(ITEMS_PER_CONFIG_RESOURCE),
+        Request::ListConfigResources(_) => handle.image().topics.len() + handle.image().group_configs.len(),
+        Request::DescribeAcls(_) => handle.access().acls.counts().take(ITEMS_MAX).sum(),
+        Request::DescribeClientQuotas(_) => handle.access().quotas.len(),
+        Request::DescribeUserScramCredentials(_) => handle.access().users.len(),
+        Request::Fetch(request) => fetch::session_partition_count(context, request),
+        // The first lists only what the request names, and the second is built in the read pool.
+        Request::ElectLeaders(_) | Request::DescribeLogDirs(_) => 0,
+        other => match other.api().payload() {
+            // A listing without an estimate may be of any size.
+            Payload::Listing => ITEMS_MAX,
+            Payload::Records | Payload::Plain => 0,
+        },
+    })
+}
+
+fn metadata_items(image: &MetadataImage, request: &MetadataRequest, version: i16) -> usize {
+    let Some(topics) = &request.topics else { return all_topic_items(image) };
+    if topics.is_empty() && version == 0 {
+        return all_topic_items(image);
+    }
+    let by_name = topics.iter().filter_map(|topic| image.topic(topic.name.as_deref()?));
+    let by_id = topics.iter().filter_map(|topic| image.topic_by_id(topic_id(topic.topic_id)));
+    topic_items(by_name.chain(by_id).map(AsRef::as_ref))
+}
+
+fn described_items(image: &MetadataImage, request: &DescribeTopicPartitionsRequest) -> usize {
+    if request.topics.is_empty() {
+        return all_topic_items(image);
+    }
+    topic_items(request.topics.iter().filter_map(|topic| image.topic(&topic.name)).map(AsRef::as_ref))
+}
+
+fn all_topic_items(image: &MetadataImage) -> usize {
+    topic_items(image.topics.values().map(AsRef::as_ref))
+}
+
+fn topic_items<'a>(topics: impl Iterator<Item = &'a TopicImage>) -> usize {
+    let items = topics.take(ITEMS_MAX).map(|topic| 1 + usize::try_from(topic.partition_count).unwrap_or(0));
+    items.fold(0, usize::saturating_add)
+}
