@@ -10,3 +10,7 @@ pub(crate) const ADD_PARTITIONS_BATCHED_SINCE: i16 = 4;
 pub(crate) const DELETE_TOPICS_IDS_SINCE: i16 = 6;
 /// The first `OffsetCommit` and `OffsetFetch` version that identifies topics by id.
 pub(crate) const OFFSET_IDS_SINCE: i16 = 10;
+/// The first `TxnOffsetCommit` version that identifies topics by id.
+pub(crate) const TXN_OFFSET_IDS_SINCE: i16 = 6;
+/// The first `Produce` version that identifies topics by id.
+pub(crate) const PRODUCE_IDS_SINCE: i16 = 13;

@@ -3,17 +3,13 @@
 
 use super::partial::authorize_each;
 use super::{AuthzResult, RequestAuthorizer, Verdict};
-use crate::protocol::versions::OFFSET_IDS_SINCE;
+use crate::protocol::versions::{OFFSET_IDS_SINCE, PRODUCE_IDS_SINCE, TXN_OFFSET_IDS_SINCE};
 use crate::protocol::{Request, Response, any_of, topic_id};
 use crate::types::ErrorCode;
 use crate::types::access::Operation::{
     Alter, AlterConfigs, ClusterAction, Create, Delete, Describe, DescribeConfigs, IdempotentWrite, Read, Write,
 };
 use crate::types::access::ResourceType;
-
-// The first versions that identify topics by id.
-const PRODUCE_IDS_SINCE: i16 = 13;
-const TXN_OFFSET_IDS_SINCE: i16 = 6;
 
 const HIDDEN_TOPICS: &str = "The described group uses topics that the client is not authorized to describe.";
 

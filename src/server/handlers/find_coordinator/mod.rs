@@ -2,12 +2,11 @@
 
 use crate::protocol::messages::find_coordinator_response::Coordinator;
 use crate::protocol::messages::{FindCoordinatorRequest, FindCoordinatorResponse};
+use crate::protocol::versions::FIND_COORDINATOR_BATCHED_SINCE;
 use crate::protocol::{StrBytes, errors, message};
 use crate::server::context::Context;
 use crate::types::ErrorCode;
 
-/// First version with batched lookups (KIP-699).
-const BATCHED_SINCE: i16 = 4;
 /// First version with the `SHARE` key type (KIP-932).
 const SHARE_KEY_TYPE_SINCE: i16 = 6;
 
@@ -23,7 +22,7 @@ pub(in crate::server) fn handle(context: &Context, request: &FindCoordinatorRequ
         return errors::find_coordinator_error(request, context.version, ErrorCode::InvalidRequest);
     }
     let find = |key: &str| find_node(context, request.key_type, key);
-    if context.version >= BATCHED_SINCE {
+    if context.version >= FIND_COORDINATOR_BATCHED_SINCE {
         let coordinators = request.coordinator_keys.iter().map(|key| coordinator(key, find(key)));
         return message!(FindCoordinatorResponse { coordinators: coordinators.collect() });
     }

@@ -6,7 +6,7 @@ use crate::server::testing::Fixture;
 
 fn send(version: i16, key_type: i8, keys: &[&str]) -> FindCoordinatorResponse {
     let mut request = message!(FindCoordinatorRequest { key_type: key_type });
-    if version < BATCHED_SINCE {
+    if version < FIND_COORDINATOR_BATCHED_SINCE {
         request.key = keys[0].into();
     } else {
         request.coordinator_keys = keys.iter().map(|key| (*key).into()).collect();

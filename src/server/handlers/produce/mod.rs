@@ -27,6 +27,7 @@ use crate::protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
 };
 use crate::protocol::messages::{ProduceRequest, ProduceResponse, produce_request};
+use crate::protocol::versions::PRODUCE_IDS_SINCE;
 use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::runtime::{AppendReply, Call, Pending, Slot, Unavailable};
 use crate::server::context::Context;
@@ -37,8 +38,6 @@ use crate::state::{ReplyTo, partitions};
 use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, MetadataImage, TopicId, TopicPartition, TransactionalId};
 
-/// First version that identifies topics by id (KIP-516).
-const TOPIC_IDS_SINCE: i16 = 13;
 /// First version in which writing to a partition implicitly adds it to the transaction (KIP-890).
 const IMPLICIT_ADD_SINCE: i16 = 12;
 /// First version whose clients understand `TRANSACTION_ABORTABLE` (KIP-890).
@@ -151,7 +150,7 @@ fn header_of(data: &produce_request::PartitionProduceData) -> Option<BatchHeader
 }
 
 fn topic_ref<'a>(context: &Context, name: &'a str, id: TopicId) -> TopicRef<'a> {
-    if context.version >= TOPIC_IDS_SINCE { TopicRef::Id(id) } else { TopicRef::Name(name) }
+    if context.version >= PRODUCE_IDS_SINCE { TopicRef::Id(id) } else { TopicRef::Name(name) }
 }
 
 fn produce_pool(context: &Context) -> &Pool {

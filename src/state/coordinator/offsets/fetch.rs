@@ -15,13 +15,12 @@ use crate::protocol::messages::offset_fetch_response::{
     OffsetFetchResponseTopics,
 };
 use crate::protocol::messages::{OffsetFetchRequest, OffsetFetchResponse};
+use crate::protocol::versions::OFFSET_FETCH_BATCHED_SINCE;
 use crate::protocol::{ResponseMeter, StrBytes, TooLarge, message, topic_id, wire_uuid};
 use crate::state::coordinator::{Coordinator, Group};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, MetadataImage, TopicImage};
 
-/// The first version that can query several groups, each with its own error code.
-const FIRST_BATCHED_VERSION: i16 = 8;
 /// The first version with a top-level error code.
 const FIRST_VERSION_WITH_TOP_LEVEL_ERROR: i16 = 2;
 /// The offset and the leader epoch of a partition without a committed offset.
@@ -56,7 +55,7 @@ pub(crate) fn decide(
 
 /// Returns the requested groups. Before version 8 a request names a single group in its top-level fields.
 fn requested_groups(request: &OffsetFetchRequest, version: i16) -> Cow<'_, [OffsetFetchRequestGroup]> {
-    if version >= FIRST_BATCHED_VERSION {
+    if version >= OFFSET_FETCH_BATCHED_SINCE {
         return Cow::Borrowed(&request.groups);
     }
     let topics = request.topics.as_ref().map(|topics| {
@@ -228,7 +227,7 @@ fn group_error_response(request: &OffsetFetchRequestGroup, version: i16, code: E
 
 /// Builds the response for `version`: a list of groups, or the single group's result in the top-level fields.
 fn build_response(groups: Vec<OffsetFetchResponseGroup>, version: i16) -> OffsetFetchResponse {
-    if version >= FIRST_BATCHED_VERSION {
+    if version >= OFFSET_FETCH_BATCHED_SINCE {
         return message!(OffsetFetchResponse { groups: groups });
     }
     let mut response = OffsetFetchResponse::default();

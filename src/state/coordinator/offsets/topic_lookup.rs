@@ -4,10 +4,8 @@
 use std::sync::Arc;
 
 use crate::protocol::StrBytes;
+use crate::protocol::versions::OFFSET_IDS_SINCE;
 use crate::types::{ErrorCode, MetadataImage, TopicId, TopicImage};
-
-/// The first version of `OffsetCommit` and `OffsetFetch` that identifies topics by id.
-const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 10;
 
 /// How a request identifies its topics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +17,7 @@ pub(super) enum TopicLookup {
 impl TopicLookup {
     /// The lookup used by this version of `OffsetCommit` and `OffsetFetch`.
     pub(super) fn for_version(version: i16) -> Self {
-        if version >= FIRST_VERSION_WITH_TOPIC_IDS { Self::ById } else { Self::ByName }
+        if version >= OFFSET_IDS_SINCE { Self::ById } else { Self::ByName }
     }
 
     /// Returns the topic, or the error code to report for each of its partitions.

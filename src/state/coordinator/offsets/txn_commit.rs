@@ -13,12 +13,10 @@ use crate::protocol::messages::txn_offset_commit_response::{
 use crate::protocol::messages::{
     OffsetCommitRequest, OffsetCommitResponse, TxnOffsetCommitRequest, TxnOffsetCommitResponse,
 };
+use crate::protocol::versions::TXN_OFFSET_IDS_SINCE;
 use crate::state::coordinator::{Coordinator, Record, Soft};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, ProducerId};
-
-/// The first version that identifies topics by id.
-const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 6;
 
 /// Whether the transaction must be verified first: the request has a group id and at least one existing partition.
 pub(crate) fn needs_txn_verification(env: &Env, context: &RequestContext<TxnOffsetCommitRequest>) -> bool {
@@ -62,7 +60,7 @@ pub(crate) fn decide(
 }
 
 fn commit_handler<'a>(env: &'a Env, version: i16, request: &'a OffsetCommitRequest) -> CommitHandler<'a> {
-    let lookup = if version >= FIRST_VERSION_WITH_TOPIC_IDS { TopicLookup::ById } else { TopicLookup::ByName };
+    let lookup = if version >= TXN_OFFSET_IDS_SINCE { TopicLookup::ById } else { TopicLookup::ByName };
     CommitHandler { request, version, is_transactional: true, lookup, env }
 }
 
