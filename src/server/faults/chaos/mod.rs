@@ -42,6 +42,9 @@ pub struct ChaosControl {
     crash: watch::Sender<Option<Duration>>,
 }
 
+// Part of the public API. The locks of `parking_lot` lack the marker only because they are never poisoned.
+impl std::panic::RefUnwindSafe for ChaosControl {}
+
 #[derive(Debug)]
 struct Run {
     started: Instant,
