@@ -117,7 +117,9 @@ impl Server {
     /// # Errors
     /// Returns a [`WaitError`] that describes the unmet condition and its likely cause if `timeout` elapses first.
     pub async fn wait_until(&self, group: &str, wait: GroupWait, timeout: Duration) -> Result<(), WaitError> {
-        self.host.waiter(timeout).wait_for(WaitCondition::Group { group: group.to_owned(), wait }).await.map(drop)
+        let condition = WaitCondition::Group { group: group.to_owned(), wait };
+        self.host.waiter(timeout).wait_for(condition).await?;
+        Ok(())
     }
 
     /// Waits until a `read_committed` consumer can read at least `count` records from a topic.
@@ -125,7 +127,9 @@ impl Server {
     /// # Errors
     /// Returns a [`WaitError`] with the current record count if `timeout` elapses first.
     pub async fn wait_for_records(&self, topic: &str, count: u64, timeout: Duration) -> Result<(), WaitError> {
-        self.host.waiter(timeout).wait_for(WaitCondition::Records { topic: topic.to_owned(), count }).await.map(drop)
+        let condition = WaitCondition::Records { topic: topic.to_owned(), count };
+        self.host.waiter(timeout).wait_for(condition).await?;
+        Ok(())
     }
 
     /// Simulates a crash, then restarts the server with the same addresses and data directory.

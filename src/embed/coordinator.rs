@@ -62,11 +62,11 @@ macro_rules! requests {
             /// the response.
             pub async fn $method(&self, request: messages::$request) -> Result<messages::$response, CoordinatorError> {
                 let mut request = Request::from(request);
-                let response = match (request.normalize(), request) {
+                let validation = request.normalize();
+                let response = match (validation, request) {
                     (Ok(()), Request::$name(request)) => self.call_coordinator($version, *request, Input::$name).await?,
-                    (outcome, request) => {
-                        error_response(&request, $version, outcome.err().unwrap_or(ErrorCode::UnknownServerError))
-                    }
+                    (Ok(()), request) => error_response(&request, $version, ErrorCode::UnknownServerError),
+                    (Err(error), request) => error_response(&request, $version, error),
                 };
                 match response {
                     Response::$name(response) => Ok(*response),

@@ -16,8 +16,8 @@ const PREFIX: &str = "streamkeeper-ephemeral-";
 /// A temporary data directory, removed when dropped.
 #[derive(Debug)]
 pub(super) struct EphemeralDir {
-    /// Marks the directory as in use even while the server restarts after a simulated crash. Dropped first, because it
-    /// prevents the removal on Windows.
+    /// Marks the directory as in use even while the server restarts after a simulated crash. Declared before `dir` so
+    /// that it is dropped first: Windows cannot remove a directory that is still claimed.
     _claim: DirClaim,
     dir: TempDir,
 }
@@ -34,16 +34,17 @@ impl EphemeralDir {
     /// cluster id but no data.
     pub(super) fn create_sibling(&self, data: Option<&Path>) -> Result<Self, StartError> {
         let sibling = Self::create_in(self.path().parent().unwrap_or(Path::new("/")))?;
-        DataDir::copy(data.unwrap_or(self.path()), sibling.path(), data.is_some()).map_err(OpenError::from)?;
+        let source = data.unwrap_or(self.path());
+        let with_data = data.is_some();
+        DataDir::copy(source, sibling.path(), with_data).map_err(OpenError::from)?;
         Ok(sibling)
     }
 
     fn create_in(parent: &Path) -> Result<Self, StartError> {
-        let create = || {
-            let dir = private::temp_dir(parent, PREFIX)?;
-            Ok(Self { _claim: DirClaim::new(dir.path())?, dir })
-        };
-        create().map_err(|source| StartError::TemporaryFolder { parent: parent.to_owned(), source })
+        let to_error = |source| StartError::TemporaryFolder { parent: parent.to_owned(), source };
+        let dir = private::temp_dir(parent, PREFIX).map_err(to_error)?;
+        let claim = DirClaim::new(dir.path()).map_err(to_error)?;
+        Ok(Self { _claim: claim, dir })
     }
 
     pub(super) fn path(&self) -> &Path {

@@ -34,8 +34,7 @@ use crate::types::{Authorizer, MetadataImage, ProducerId, TopicId, TopicName};
 const STOPPING_MAX: usize = 4;
 /// An upper bound on the number of producer ids that one runtime allocates.
 const PRODUCER_IDS_MAX: i64 = 1 << 40;
-/// The maximum number of remembered topic ids. If there are more, a reset forgets them all before it remembers the ids
-/// of the topics that it deletes.
+/// The maximum number of remembered topic ids. Above this limit, a reset first forgets all ids from earlier resets.
 const TOPIC_IDS_MAX: usize = 10_000;
 
 type TopicIds = BTreeMap<TopicName, TopicId>;
@@ -162,7 +161,8 @@ impl Host {
 
     /// The current runtime, or an error if none is running.
     pub(super) fn running(&self) -> Result<Running, ControlError> {
-        Ok(self.state.borrow().running().cloned().ok_or_else(stopped_error)?)
+        let running = self.state.borrow().running().cloned();
+        running.ok_or_else(|| stopped_error().into())
     }
 
     /// Creates a waiter that fails after `timeout` or when the server stops.
@@ -183,7 +183,8 @@ impl Host {
     /// Stops the server and writes a final checkpoint.
     pub(super) async fn stop(&self) -> Result<(), ServerFailed> {
         self.close();
-        let Some(active) = self.active.lock().await.take() else { return Ok(()) };
+        let active = self.active.lock().await.take();
+        let Some(active) = active else { return Ok(()) };
         drop(active.listeners);
         active.connections.shut_down(Shutdown::Graceful).await;
         let (dir, outcome) = active.instance.shut_down(Shutdown::Graceful).await;
@@ -203,11 +204,8 @@ impl Host {
             // Ignore a write failure. The lost data was never acknowledged, and the new runtime may succeed.
             let (dir, _) = instance.shut_down(mode).await;
             if !downtime.is_zero() {
-                let _ = tokio::time::timeout(
-                    downtime,
-                    self.stop.run_until_cancelled(server::reject_connections(listeners)),
-                )
-                .await;
+                let rejecting = self.stop.run_until_cancelled(server::reject_connections(listeners));
+                let _ = tokio::time::timeout(downtime, rejecting).await;
             }
             Ok((dir, None))
         })
@@ -228,7 +226,7 @@ impl Host {
     pub(super) async fn take_snapshot(&self, name: &str) -> Result<(), ControlError> {
         self.snapshots.check(name)?;
         let active = self.active.lock().await;
-        let instance = &active.as_ref().ok_or_else(stopped_error)?.instance;
+        let Some(ActiveServer { instance, .. }) = &*active else { return Err(stopped_error().into()) };
         let data_dir = instance.dir.path().to_owned();
         let shift = self.options.clock.shift();
         let paused = instance.runtime.handle().pause().await?;
@@ -250,6 +248,7 @@ impl Host {
         self.snapshots.remove(name)
     }
 
+    /// Replaces the runtime with one that starts from `snapshot`, or from no data if `snapshot` is `None`.
     async fn replace_data(&self, snapshot: Option<Arc<Snapshot>>) -> Result<(), StartError> {
         let shift = snapshot.as_ref().map(|snapshot| snapshot.shift).unwrap_or_default();
         let dir = self.active.lock().await.as_ref().map(|active| Arc::clone(&active.instance.dir));
@@ -257,7 +256,8 @@ impl Host {
         let is_temporary = location.is_temporary();
         let is_reset = snapshot.is_none();
         let recreate = move || location.recreate(snapshot.as_ref().map(|snapshot| snapshot.path()));
-        // Create the new directory first, so that the server keeps running if the disk is full.
+        // A temporary directory is re-created before the shutdown, so that the server keeps running if the disk is
+        // full. A persistent directory is replaced in place, which has to wait until after the shutdown.
         let new_dir = if is_temporary { Some(blocking(recreate.clone()).await?) } else { None };
         self.replace_runtime(Shutdown::Crash, async |instance, _, stopping| {
             let state = self.predecessor_state(instance.runtime.handle()).await;
@@ -302,32 +302,11 @@ impl Host {
     /// Captures the leader epoch, producer ids and schemas that clients may have seen from the outgoing runtime.
     async fn predecessor_state(&self, handle: &Handle) -> PredecessorState {
         // Allocate a producer id to learn the first unused one.
-        let request = message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 0 });
-        let context = |to| RequestContext {
-            to,
-            version: 4,
-            client_id: "".into(),
-            client_host: "".into(),
-            authorizer: Authorizer::default(),
-            request,
-        };
-        let next_id = async {
-            match handle
-                .reserve()
-                .await
-                .ok()?
-                .submit(|to| Input::Transactions(transactions::Input::InitProducerId(context(to))))
-                .await
-                .ok()?
-            {
-                Response::InitProducerId(response) => Some(response.producer_id),
-                _ => None,
-            }
-        };
+        let next_id = allocate_producer_id(handle).await;
         // A failed runtime does not reply, so fall back to an id that is higher than any allocated so far.
-        let fallback =
-            i64::try_from(self.start_count.load(Ordering::Relaxed)).unwrap_or(0).saturating_mul(PRODUCER_IDS_MAX);
-        let producer_ids_below = ProducerId(next_id.await.unwrap_or(fallback));
+        let start_count = i64::try_from(self.start_count.load(Ordering::Relaxed)).unwrap_or(0);
+        let fallback = start_count.saturating_mul(PRODUCER_IDS_MAX);
+        let producer_ids_below = ProducerId(next_id.unwrap_or(fallback));
         // A reset invalidates consumers' positions. Topic ids stay the same, so consumers can detect this only from a
         // new leader epoch. A successor without data starts a new epoch only if the previous one is above 0, so report
         // at least 1.
@@ -363,9 +342,10 @@ impl Host {
             Ok((dir, predecessor)) => self.start_runtime(dir, listeners, stopping, predecessor).await,
             Err(error) => Err(error),
         };
-        let active =
-            started.inspect_err(|error| drop(self.state.send_replace(ServerState::ReloadFailed(error.to_string()))))?;
-        *slot = Some(active);
+        if let Err(error) = &started {
+            self.state.send_replace(ServerState::ReloadFailed(error.to_string()));
+        }
+        *slot = Some(started?);
         Ok(())
     }
 
@@ -405,16 +385,15 @@ impl Host {
         metrics.record_load(ready_after.as_secs_f64(), loaded.records);
 
         let serving = self.stop.child_token();
-        let seed = seed ^ random_seed();
-        let options = server::Options {
+        let server_options = server::Options {
             handle: handle.clone(),
             metrics: Arc::clone(&metrics),
-            seed,
+            seed: seed ^ random_seed(),
             faults: Arc::clone(&self.options.faults),
             registry: Arc::clone(&self.options.registry),
         };
         log_start(&listeners, &handle.image(), &data_dir, loaded.groups);
-        let task = tokio::spawn(server::serve(Arc::clone(&listeners), options, serving.clone()));
+        let task = tokio::spawn(server::serve(Arc::clone(&listeners), server_options, serving.clone()));
         // Publish the state here and not in a task, so that the server is ready when the caller returns.
         self.state.send_replace(ServerState::Running(Running { handle, metrics, loaded, ready_after, data_dir }));
         Ok(ActiveServer {
@@ -449,6 +428,25 @@ impl Instance {
             }
         };
         (dir, outcome)
+    }
+}
+
+/// Returns `None` if the runtime does not reply.
+async fn allocate_producer_id(handle: &Handle) -> Option<i64> {
+    let request = message!(InitProducerIdRequest { transactional_id: None, transaction_timeout_ms: 0 });
+    let context = |to| RequestContext {
+        to,
+        version: 4,
+        client_id: "".into(),
+        client_host: "".into(),
+        authorizer: Authorizer::default(),
+        request,
+    };
+    let slot = handle.reserve().await.ok()?;
+    let reply = slot.submit(|to| Input::Transactions(transactions::Input::InitProducerId(context(to)))).await;
+    match reply {
+        Ok(Response::InitProducerId(response)) => Some(response.producer_id),
+        _ => None,
     }
 }
 

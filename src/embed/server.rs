@@ -355,7 +355,8 @@ impl ServerBuilder {
         Ok(Server { host, addresses, http_address, schema_registry: schema_registry_url, http_tasks })
     }
 
-    /// Binds the schema registry's listener, if it is enabled, and records in the configuration whether it is.
+    /// Binds the schema registry's listener, if the registry is enabled. Also stores the effective address in the
+    /// configuration, where `None` means that the registry is disabled.
     async fn bind_schema_registry(&mut self) -> Result<Option<HttpListener>, StartError> {
         let address = self.schema_registry.take().or(self.config.schema_registry_listen.take());
         self.config.schema_registry_listen = address.filter(|address| !address.is_empty());
@@ -604,7 +605,7 @@ fn is_loopback(address: SocketAddr) -> bool {
 }
 
 fn local_address(listener: &TcpListener) -> SocketAddr {
-    // This cannot fail for a bound listener.
+    // `local_addr` cannot fail for a bound listener.
     listener.local_addr().unwrap_or_else(|_| SocketAddr::from(([127, 0, 0, 1], 0)))
 }
 

@@ -63,6 +63,7 @@ impl Snapshots {
     /// Stores a snapshot, replacing any snapshot with the same name.
     pub(super) fn insert(&self, name: &str, snapshot: Snapshot) {
         let older = self.0.lock().insert(name.to_owned(), Arc::new(snapshot));
+        // Dropping a snapshot deletes its directory, so do that after the lock is released.
         drop(older);
     }
 
@@ -74,6 +75,7 @@ impl Snapshots {
     pub(super) fn remove(&self, name: &str) -> Result<(), ControlError> {
         let mut snapshots = self.0.lock();
         let removed = snapshots.remove(name).ok_or_else(|| not_found(name, &snapshots))?;
+        // Dropping a snapshot deletes its directory, so release the lock first.
         drop(snapshots);
         drop(removed);
         Ok(())

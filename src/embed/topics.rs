@@ -19,12 +19,11 @@ pub(super) async fn create_missing(handle: &Handle, topics: &BTreeMap<String, Ne
         }
     }
     let Some(first) = missing.first() else { return Ok(()) };
+    let unavailable = |error: Unavailable| StartError::Topic { name: first.name.clone(), reason: error.to_string() };
     // `CreateTopics` is not atomic across topics, so validate all of them first.
     for validate_only in [true, false] {
-        let rejected = create_topics(handle, &missing, validate_only).await;
-        let unavailable =
-            |error: Unavailable| StartError::Topic { name: first.name.clone(), reason: error.to_string() };
-        if let Some(Rejection { name, reason, .. }) = rejected.map_err(unavailable)? {
+        let rejection = create_topics(handle, &missing, validate_only).await.map_err(unavailable)?;
+        if let Some(Rejection { name, reason, .. }) = rejection {
             return Err(StartError::Topic { name, reason });
         }
     }

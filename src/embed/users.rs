@@ -67,12 +67,13 @@ async fn create(handle: &Handle, name: &str, password: &str) -> Result<(), Strin
         authorizer: Authorizer::default(),
         request,
     };
-    let reply = async {
-        handle.reserve().await?.submit(|to| Input::Access(access::Input::AlterUserScramCredentials(context(to)))).await
-    };
-    let Response::AlterUserScramCredentials(response) = reply.await.map_err(|error| error.to_string())? else {
+    let slot = handle.reserve().await.map_err(|error| error.to_string())?;
+    let reply = slot.submit(|to| Input::Access(access::Input::AlterUserScramCredentials(context(to)))).await;
+    let Response::AlterUserScramCredentials(response) = reply.map_err(|error| error.to_string())? else {
         return Err(Unavailable::Panicked.to_string());
     };
-    let failed = response.results.iter().find(|result| result.error_code != 0);
-    failed.map_or(Ok(()), |failed| Err(failed.error_message.as_deref().unwrap_or_default().to_owned()))
+    if let Some(failed) = response.results.iter().find(|result| result.error_code != 0) {
+        return Err(failed.error_message.as_deref().unwrap_or_default().to_owned());
+    }
+    Ok(())
 }

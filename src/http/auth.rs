@@ -3,7 +3,7 @@
 //! Every configured method is required on all routes except `/healthz` and `/readyz`, which supervisors probe.
 //!
 //! A backup contains all data, so its routes are never open. They accept the secret in the data directory, which proves
-//! file access, and the configured methods only if `http.backup.enable` is set.
+//! file access. If `http.backup.enable` is set, they also accept the configured methods.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -129,7 +129,8 @@ impl HttpAuth {
         Some(denial.with_challenges(response))
     }
 
-    /// Like [`Self::rejection`], for a request that reads a backup.
+    /// Returns the error response for a backup request, or `None` if the request may proceed. The local secret always
+    /// suffices. The token and client certificates count only if `http.backup.enable` is set.
     pub(super) fn backup_rejection(&self, headers: &HeaderMap, has_certificate: bool) -> Option<HttpResponse> {
         if self.local_secret.as_deref().is_some_and(|secret| is_presented(headers, secret)) {
             return None;

@@ -50,7 +50,7 @@ impl ParameterValue for SessionId {
 #[derive(Default)]
 pub(super) struct Sessions {
     open: Mutex<BTreeMap<SessionId, Session>>,
-    /// Locked while a view is created, because each one exports the KV store.
+    /// Lets only one view be created at a time, because creating a view exports the whole KV store.
     beginning: tokio::sync::Mutex<()>,
 }
 
@@ -85,7 +85,8 @@ pub(super) async fn begin(call: &Call<'_>) -> HttpResult {
 pub(super) async fn file(call: &Call<'_>) -> HttpResult {
     let file = call.get(&FILE)?;
     let range = requested_range(call, READ_BYTES_MAX)?;
-    let view = call.context.backups.renew(call.get(&SESSION)?)?.lock_owned().await;
+    let id = call.get(&SESSION)?;
+    let view = call.context.backups.renew(id)?.lock_owned().await;
     let bytes = blocking(move || read(&view, file, range)).await??;
     Ok(with_content_type("application/octet-stream", bytes.into()))
 }
@@ -93,7 +94,8 @@ pub(super) async fn file(call: &Call<'_>) -> HttpResult {
 pub(super) async fn checksum(call: &Call<'_>) -> HttpResult {
     let file = call.get(&FILE)?;
     let range = requested_range(call, CHECKSUM_BYTES_MAX)?;
-    let view = call.context.backups.renew(call.get(&SESSION)?)?.lock_owned().await;
+    let id = call.get(&SESSION)?;
+    let view = call.context.backups.renew(id)?.lock_owned().await;
     let crc = blocking(move || crc_of(&view, file, range)).await??;
     Ok(ok(&crc))
 }
@@ -148,13 +150,14 @@ impl Sessions {
         Ok(Arc::clone(&session.view))
     }
 
-    /// Runs until the session has ended, and ends it if it times out.
+    /// Removes the session when it times out. Returns once the session no longer exists.
     async fn expire(self: Arc<Self>, id: SessionId) {
         loop {
             let Some(expires) = self.open.lock().get(&id).map(|session| session.expires) else { return };
             if expires <= Instant::now() {
                 self.remove(id);
-                return tracing::warn!("backup cancelled, because its client has stopped sending requests");
+                tracing::warn!("backup cancelled, because its client has stopped sending requests");
+                return;
             }
             tokio::time::sleep_until(expires).await;
         }

@@ -11,11 +11,11 @@ use super::responses::HttpError;
 use crate::memory::{Pool, Reservation};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Maximum size of a JSON body, far above that of any valid request without records.
+/// Maximum size of a JSON body without records. Valid requests are far smaller.
 const JSON_BYTES_MAX: usize = 64 * 1024;
 /// Maximum size of a JSON body with records.
 pub(crate) const RECORDS_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// A body with records is in memory as it is, parsed, in batches, and in the validated copies of those.
+/// A body's records are in memory four times: as raw JSON, parsed, as batches, and as validated batches.
 const RECORD_COPIES: usize = 4;
 
 #[derive(Debug, thiserror::Error)]
@@ -53,7 +53,7 @@ impl JsonBody {
         Ok(Self { json: read_body(body, JSON_BYTES_MAX).await?, _memory: None })
     }
 
-    /// Reads a body that may have records. A large one first waits for its memory in `pool`.
+    /// Reads a body that may have records. A large body first waits to reserve its memory in `pool`.
     pub(super) async fn receive_records(body: Incoming, pool: Option<Pool>) -> Result<Self, HttpError> {
         let declared_bytes = body.size_hint().upper().and_then(|bytes| usize::try_from(bytes).ok());
         let bytes = declared_bytes.unwrap_or(usize::MAX).min(RECORDS_BYTES_MAX);

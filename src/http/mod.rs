@@ -176,7 +176,8 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
     let permits = Arc::new(Semaphore::new(S::connections_max()));
     let connections = TaskTracker::new();
     let stop = context.stop().clone();
-    connections.spawn(stop.clone().run_until_cancelled_owned(Arc::clone(context.auth()).reload_periodically()));
+    let reloading = Arc::clone(context.auth()).reload_periodically();
+    connections.spawn(stop.clone().run_until_cancelled_owned(reloading));
     let handshakes = Offload::default();
     let requests = Offload::default();
     loop {
@@ -190,8 +191,9 @@ pub(crate) async fn serve<S: Service>(listener: TcpListener, context: Arc<S>) {
         let requests = requests.clone();
         connections.spawn(async move {
             let handshake = tokio::time::timeout(HEADER_TIMEOUT, context.auth().handshake(stream, &handshakes));
-            let Some(Ok(in_time)) = context.stop().run_until_cancelled(handshake).await else { return };
-            let Ok((stream, has_certificate)) = in_time else { return };
+            let Some(timed_result) = context.stop().run_until_cancelled(handshake).await else { return };
+            // Drop the connection if the handshake timed out or failed.
+            let Ok(Ok((stream, has_certificate))) = timed_result else { return };
             let permits = Arc::clone(permit.semaphore());
             requests.run(serve_connection(stream, has_certificate, context, permits)).await;
             drop(permit);
@@ -214,7 +216,8 @@ async fn serve_connection<S: Service>(
     let service = service_fn(|request: Request<Incoming>| {
         // Near the limit, idle keep-alive connections would make new clients wait.
         let is_crowded = permits.available_permits() < crowded_below;
-        // Nearly every route does work that grows with the broker's state or with the request's body.
+        // Only probes stay on the tokio worker. Nearly every other route does work that grows with the broker's state
+        // or with the request's body.
         let is_probe = routes::is_probe(request.uri().path());
         let responding = Box::pin(context.respond(request, has_certificate));
         async move {
@@ -234,7 +237,7 @@ async fn serve_connection<S: Service>(
         .max_buf_size(S::BUFFER_BYTES)
         .serve_connection(TokioIo::new(stream), service);
     let mut connection = pin!(connection);
-    // A response that holds memory is the last one of its connection.
+    // This timer is never reset, because a response that holds memory is the last one of its connection.
     let mut send_timeout = pin!(async {
         holds_memory.notified().await;
         tokio::time::sleep(record_reads::SEND_TIMEOUT).await;

@@ -9,11 +9,13 @@ pub(super) async fn refresh(handle: &Handle, topic: &str) -> Result<(), HttpErro
     if topic != OFFSETS_TOPIC {
         return Ok(());
     }
-    handle.refresh_offsets_topic().await.map_err(|_| {
-        let reason = match handle.low_disk_space() {
-            Some(low_space) => low_space.to_string(),
-            None => "try again".to_owned(),
-        };
-        HttpError::unavailable(format!("{OFFSETS_TOPIC} is not up to date yet: {reason}"))
-    })
+    let refreshed = handle.refresh_offsets_topic().await;
+    if refreshed.is_ok() {
+        return Ok(());
+    }
+    let reason = match handle.low_disk_space() {
+        Some(low_space) => low_space.to_string(),
+        None => "try again".to_owned(),
+    };
+    Err(HttpError::unavailable(format!("{OFFSETS_TOPIC} is not up to date yet: {reason}")))
 }

@@ -6,7 +6,7 @@ use super::responses::{HttpError, percent_decode};
 
 /// Decodes the names and values of a query as `application/x-www-form-urlencoded`. Unlike in a path, `+` is a space.
 pub(super) fn parameters(query: &str) -> Result<impl Iterator<Item = (String, String)>, HttpError> {
-    // `form_urlencoded` replaces invalid UTF-8, and the result would name a different group or subject.
+    // Reject invalid UTF-8 first. `form_urlencoded` would replace it, and so name a different group or subject.
     percent_decode(query)?;
     Ok(form_urlencoded::parse(query.as_bytes()).into_owned())
 }

@@ -1,4 +1,4 @@
-//! Keeps the routes that return records within the memory budget: those of the record browser and of the fixtures.
+//! Applies the memory budget to the routes that return records, in the record browser and in the fixtures.
 //!
 //! Their requests take turns on one blocking thread. Each reserves an *allowance* from the fetch pool and derives its
 //! limits from that. A large response keeps the turn until it is sent, so consumers always have the rest of the pool.
@@ -71,7 +71,8 @@ impl RecordReads {
     }
 }
 
-/// Makes sure that a client that stops reading a result of [`RecordReads::run`] does not keep its memory.
+/// Limits the time for sending a large response. Otherwise a client that stops reading would keep the memory that
+/// [`RecordReads::run`] reserved.
 pub(super) fn with_send_timeout(mut response: HttpResponse) -> HttpResponse {
     if response.body().size_hint().lower() <= UNRESERVED_RESPONSE_BYTES as u64 {
         return response;

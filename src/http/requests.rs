@@ -28,7 +28,8 @@ pub(super) async fn submit<R>(
     let client_host = "".into();
     let authorizer = Authorizer::default();
     let context = |to| RequestContext { to, version, client_id, client_host, authorizer, request };
-    handle.reserve().await?.submit(|to| input(context(to))).await
+    let slot = handle.reserve().await?;
+    slot.submit(|to| input(context(to))).await
 }
 
 /// Creates topics. Returns the first topic that was rejected, if any.
@@ -43,7 +44,8 @@ pub(crate) async fn create_topics(
     let Response::CreateTopics(response) = submit(handle, CREATE_TOPICS_VERSION, request, input).await? else {
         return Err(Unavailable::Panicked);
     };
-    Ok(response.topics.iter().find(|topic| topic.error_code != ErrorCode::None.code()).map(|topic| Rejection {
+    let rejected = response.topics.iter().find(|topic| topic.error_code != ErrorCode::None.code());
+    Ok(rejected.map(|topic| Rejection {
         name: topic.name.to_string(),
         reason: topic.error_message.as_ref().map(ToString::to_string).unwrap_or_default(),
         already_exists: topic.error_code == ErrorCode::TopicAlreadyExists.code(),

@@ -111,7 +111,8 @@ pub(super) async fn explain_group(call: &Call<'_>) -> HttpResult {
     let Ok(group) = call.get(&GROUP) else {
         return Ok(text(StatusCode::BAD_REQUEST, "the group id is not valid UTF-8\n"));
     };
-    Ok(match explain(&running.handle, &call.context.ui.sampler, &group).await {
+    let result = explain(&running.handle, &call.context.ui.sampler, &group).await;
+    Ok(match result {
         Ok(explanation) => ok(&explanation),
         Err(error @ ExplainError::UnknownGroup(_)) => text(StatusCode::NOT_FOUND, &format!("{error}\n")),
         Err(error) => text(StatusCode::SERVICE_UNAVAILABLE, &format!("{error}\n")),

@@ -35,6 +35,8 @@ impl Metrics {
                 "Static memberships acquired or reacquired",
             )?,
         };
-        Ok((Self::register(registry, &Registry::new())?, gateway))
+        let unexported_registry = Registry::new();
+        let metrics = Self::register(registry, &unexported_registry)?;
+        Ok((metrics, gateway))
     }
 }

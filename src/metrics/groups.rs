@@ -136,6 +136,7 @@ impl GroupMetrics {
         self.consumer_rebalances.set(counts.consumer_rebalances);
         self.streams_rebalances.set(counts.streams_rebalances);
         self.warmup_tasks.set(counts.warmup_tasks);
+        // A counter cannot be set, so add the difference.
         self.warmed_up_tasks.inc_by(counts.warmed_up_tasks.saturating_sub(self.warmed_up_tasks.get()));
         self.descriptions_stored.set(counts.descriptions_stored);
         self.descriptions_rejected.set(counts.descriptions_rejected);

@@ -58,9 +58,9 @@ impl MemoryMetrics {
     /// Updates the metrics and returns their new values.
     pub(super) fn refresh(&self) -> Vec<PoolSnapshot> {
         let mut observed = self.observed.lock();
-        let Some((budget, last)) = &mut *observed else { return Vec::new() };
+        let Some((budget, last_usages)) = &mut *observed else { return Vec::new() };
         let mut pools = Vec::new();
-        for (purpose, last) in Purpose::ALL.into_iter().zip(last) {
+        for (purpose, last) in Purpose::ALL.into_iter().zip(last_usages) {
             let usage = budget.pool(purpose).usage();
             self.update_pool(purpose, usage, *last);
             *last = usage;

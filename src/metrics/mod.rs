@@ -255,6 +255,7 @@ fn time_to_stable(registry: &Registry) -> Result<HistogramVec, prometheus::Error
     let options = HistogramOpts::new("streamkeeper_group_time_to_stable_seconds", help)
         .buckets(vec![0.1, 0.5, 1.0, 2.5, 5.0, 10.0, 20.0, 60.0, 300.0, 1800.0]);
     let histogram = HistogramVec::new(options, &["protocol"])?;
+    // Create each series now, so that it exists from the first scrape.
     for protocol in PROTOCOLS {
         histogram.with_label_values(&[protocol]);
     }

@@ -61,6 +61,7 @@ impl ShareMetrics {
         self.sessions.set(counts.sessions);
         self.in_flight.set(counts.in_flight);
         for (counter, count) in self.events.iter().zip(counts.events) {
+            // A counter cannot be set, so add the difference.
             counter.inc_by(count.unsigned_abs().saturating_sub(counter.get()));
         }
     }

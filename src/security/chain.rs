@@ -85,8 +85,8 @@ pub(super) fn verify(
     }
 }
 
-/// The position of the first candidate that has issued `certificate` and is allowed to. If there is none, the error is
-/// that of the last candidate with the issuer's name.
+/// Returns the position of the first candidate that signed `certificate` and whose constraints permit that. If no
+/// candidate qualifies, returns the error of the last candidate that has the issuer's name.
 fn find_issuer<'a>(
     certificate: &X509Certificate<'_>,
     candidates: impl Iterator<Item = &'a X509Certificate<'a>>,

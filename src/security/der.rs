@@ -13,7 +13,8 @@ pub(super) const EXPLICIT_1: u8 = 0xa1;
 
 /// The content of the element at `index` of a sequence, without its tag and length.
 pub(super) fn element(sequence: &[u8], index: usize) -> Option<&[u8]> {
-    Vec::<AnyRef<'_>>::from_der(sequence).ok()?.into_iter().nth(index).map(AnyRef::value)
+    let elements = Vec::<AnyRef<'_>>::from_der(sequence).ok()?;
+    elements.into_iter().nth(index).map(AnyRef::value)
 }
 
 /// Encodes one value whose content is the concatenation of `parts`.
@@ -22,7 +23,7 @@ pub(super) fn encode(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     [&[tag], &*encode_length(content.len()), &content].concat()
 }
 
-/// A length below 128 is one byte. A longer one starts with a byte that holds the number of bytes that follow.
+/// A length below 128 takes one byte. A larger length starts with a byte that holds the number of bytes that follow.
 fn encode_length(length: usize) -> Vec<u8> {
     const LONG_FORM: u8 = 0x80;
     if let Ok(short) = u8::try_from(length)
@@ -31,7 +32,7 @@ fn encode_length(length: usize) -> Vec<u8> {
         return vec![short];
     }
     let mut bytes: Vec<u8> = length.to_be_bytes().into_iter().skip_while(|byte| *byte == 0).collect();
-    let count = u8::try_from(bytes.len()).expect("a `usize` has few bytes");
+    let count = u8::try_from(bytes.len()).expect("a `usize` has few bytes, so their count fits in a `u8`");
     bytes.insert(0, LONG_FORM | count);
     bytes
 }

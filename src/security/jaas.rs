@@ -47,7 +47,8 @@ pub(crate) fn plain_users(settings: &Settings, listener: &str) -> Result<Option<
     }
     let file_users = server_section(settings, listener)?.map(users);
     if file_users.as_ref().is_none_or(Options::is_empty) {
-        return Ok(inline_entries(settings)?.map(users).or(file_users));
+        let inline_users = inline_entries(settings)?.map(users);
+        return Ok(inline_users.or(file_users));
     }
     if has_inline {
         let reason = format!(
@@ -94,7 +95,8 @@ fn server_section(settings: &Settings, listener: &str) -> Result<Option<Vec<Entr
 fn section(settings: &Settings, names: &[&str]) -> Result<Option<Vec<Entry>>, ConfigError> {
     let Some(path) = settings.text(JAAS_FILE) else { return Ok(None) };
     let unreadable = || settings.error(JAAS_FILE, format!("{path}: {SYNTAX_ERROR} within Section {{ }};"));
-    let entries = parse(&settings.read_text(JAAS_FILE, path)?).ok_or_else(unreadable)?;
+    let text = settings.read_text(JAAS_FILE, path)?;
+    let entries = parse(&text).ok_or_else(unreadable)?;
     for name in names {
         if entries.iter().any(|entry| entry.section == *name) {
             return Ok(Some(entries.into_iter().filter(|entry| entry.section == *name).collect()));
@@ -105,7 +107,9 @@ fn section(settings: &Settings, names: &[&str]) -> Result<Option<Vec<Entry>>, Co
 
 /// The options of the modules whose names end with `module`. If several modules set an option, the first one wins.
 fn options(entries: Vec<Entry>, module: &str) -> Options {
-    entries.into_iter().rev().filter(|entry| entry.module.ends_with(module)).flat_map(|entry| entry.options).collect()
+    let matching = entries.into_iter().filter(|entry| entry.module.ends_with(module));
+    // A map keeps the last value of a key, so collect in reverse.
+    matching.rev().flat_map(|entry| entry.options).collect()
 }
 
 fn parse(text: &str) -> Option<Vec<Entry>> {
@@ -151,7 +155,10 @@ fn tokens(text: &str) -> Option<Vec<Token>> {
             Some(symbol @ ('=' | ';' | '{' | '}')) => tokens.push(Token::Symbol(symbol)),
             Some(quote @ ('"' | '\'')) => tokens.push(Token::Word(quoted(&mut chars, quote)?)),
             Some(_) if rest.starts_with("//") => chars = rest.trim_start_matches(|char| !"\r\n".contains(char)).chars(),
-            Some(_) if rest.starts_with("/*") => chars = rest.split_once("*/")?.1.chars(),
+            Some(_) if rest.starts_with("/*") => {
+                let (_comment, tail) = rest.split_once("*/")?;
+                chars = tail.chars();
+            }
             Some(_) => {
                 let end = rest.find(|char: char| char.is_whitespace() || "=;{}\"'".contains(char));
                 let (word, tail) = rest.split_at(end.unwrap_or(rest.len()));
@@ -165,16 +172,19 @@ fn tokens(text: &str) -> Option<Vec<Token>> {
 fn quoted(chars: &mut std::str::Chars<'_>, quote: char) -> Option<String> {
     let mut word = String::new();
     loop {
-        word.push(match chars.next()? {
+        match chars.next()? {
             end if end == quote => return Some(word),
-            '\\' => match chars.next()? {
-                'n' => '\n',
-                'r' => '\r',
-                't' => '\t',
-                other => other,
-            },
-            other => other,
-        });
+            '\\' => {
+                let unescaped = match chars.next()? {
+                    'n' => '\n',
+                    'r' => '\r',
+                    't' => '\t',
+                    other => other,
+                };
+                word.push(unescaped);
+            }
+            other => word.push(other),
+        }
     }
 }
 

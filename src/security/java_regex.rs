@@ -122,6 +122,7 @@ impl Translator<'_> {
                 if self.eat("?") {
                     self.out.push('?');
                 } else {
+                    // Drop the mark of a possessive quantifier, which makes the quantifier greedy.
                     self.eat("+");
                 }
             }

@@ -63,7 +63,8 @@ fn entries(content: &[u8]) -> Option<(Store, Option<&[u8]>)> {
 
 /// Reads a field that starts with its length, which takes `length_bytes` bytes.
 fn field<'a>(rest: &mut &'a [u8], length_bytes: usize) -> Option<&'a [u8]> {
-    let length = usize::try_from(rest.try_get_uint(length_bytes).ok()?).ok()?;
+    let length = rest.try_get_uint(length_bytes).ok()?;
+    let length = usize::try_from(length).ok()?;
     rest.split_off(..length)
 }
 
@@ -76,7 +77,8 @@ fn certificate(rest: &mut &[u8]) -> Option<CertificateDer<'static>> {
 /// SHA-1 hashes that starts from the salt.
 fn decrypt_key(encrypted: &[u8], password: &str) -> Option<PrivateKeyDer<'static>> {
     // Skip the algorithm identifier, because JKS has only one algorithm.
-    let data = Vec::<AnyRef<'_>>::from_der(encrypted).ok()?.pop()?;
+    let mut elements = Vec::<AnyRef<'_>>::from_der(encrypted).ok()?;
+    let data = elements.pop()?;
     let (salt, rest) = data.value().split_first_chunk::<SHA1_OUTPUT_LEN>()?;
     let (ciphertext, checksum) = rest.split_last_chunk::<SHA1_OUTPUT_LEN>()?;
     let keystream =

@@ -57,7 +57,8 @@ impl Issuer {
         let no_file =
             || settings.error(JWKS_URL, "OAUTHBEARER needs the issuer's keys in a file, as in file:/etc/jwks.json");
         let path = settings.text(JWKS_URL).and_then(file_of_url).ok_or_else(no_file)?;
-        let KeySet { mut keys } = serde_json::from_str(&settings.read_text(JWKS_URL, &path)?).map_err(|error| {
+        let json = settings.read_text(JWKS_URL, &path)?;
+        let KeySet { mut keys } = serde_json::from_str(&json).map_err(|error| {
             settings.error(JWKS_URL, format!("{} is not a JSON Web Key Set: {error}", path.display()))
         })?;
         keys.retain(|key| key.purpose.as_ref().is_none_or(|purpose| purpose == "sig"));
@@ -107,6 +108,7 @@ impl Issuer {
             return Err("the token has no subject in the claim named by sasl.oauthbearer.sub.claim.name");
         }
 
+        // A token that has expired within the clock skew lasts for the rest of the skew.
         let lifetime = if remaining > 0.0 { remaining } else { remaining + self.skew_seconds };
         Ok((subject.to_owned(), Duration::try_from_secs_f64(lifetime).unwrap_or(Duration::MAX)))
     }
@@ -132,6 +134,7 @@ impl Issuer {
         let header: Header = serde_json::from_slice(&decode_base64(header)).map_err(|_| MALFORMED)?;
         let signature = decode_base64(signature);
         let mut keys = self.keys.iter().filter(|key| header.kid.is_none() || key.kid == header.kid);
+        // `crit` lists extensions that a verifier must understand. None is supported, so such a token is rejected.
         if header.crit.is_some() || !keys.any(|key| key.verifies(&header.alg, signed.as_bytes(), &signature)) {
             return Err("the token is not signed by any key in the JWKS file");
         }

@@ -54,7 +54,12 @@ pub(super) fn signing_key(
     key: &PrivateKeyDer<'_>,
     public: &SubjectPublicKeyInfo<'_>,
 ) -> Result<Arc<dyn SigningKey>, String> {
-    let loaded = any_supported_type(key).ok().or_else(|| any_supported_type(&with_public_point(key, public)?).ok());
+    let mut loaded = any_supported_type(key).ok();
+    if loaded.is_none()
+        && let Some(rebuilt) = with_public_point(key, public)
+    {
+        loaded = any_supported_type(&rebuilt).ok();
+    }
     let Some(loaded) = loaded else {
         return Err(match unsupported_type(public) {
             Some(kind) => format!(
@@ -78,8 +83,11 @@ fn with_public_point(key: &PrivateKeyDer<'_>, public: &SubjectPublicKeyInfo<'_>)
     };
     let point = &*public.subject_public_key.data;
     // Some versions of Java encode the scalar as a signed number, without padding.
-    let scalar: Vec<u8> = der::element(sec1, 1)?.iter().copied().skip_while(|byte| *byte == 0).collect();
-    let padding = vec![0; (point.len() / 2).checked_sub(scalar.len())?];
+    let encoded_scalar = der::element(sec1, 1)?;
+    let scalar: Vec<u8> = encoded_scalar.iter().copied().skip_while(|byte| *byte == 0).collect();
+    // The scalar must be as long as one of the point's two coordinates.
+    let padding_len = (point.len() / 2).checked_sub(scalar.len())?;
+    let padding = vec![0; padding_len];
     let fields = [
         encode(INTEGER, &[&[1]]),
         encode(OCTET_STRING, &[&padding, &scalar]),

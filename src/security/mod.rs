@@ -43,7 +43,7 @@ pub(crate) fn is_placeholder(secret: &str) -> bool {
     secret.starts_with("${") && secret.ends_with('}')
 }
 
-/// Compares two secrets in constant time. Both are hashed first, so that a difference in length does not leak either.
+/// Compares two secrets in constant time. Both are hashed first, so that their lengths do not leak.
 pub(crate) fn is_same_secret(left: &[u8], right: &[u8]) -> bool {
     digest(&SHA256, left).as_ref().ct_eq(digest(&SHA256, right).as_ref()).into()
 }

@@ -60,7 +60,8 @@ pub(crate) fn read_bearer(message: &str) -> Option<(Option<String>, &str)> {
 
 /// Parses a GS2 header without channel binding (RFC 5801). Returns the authorization id and the rest of the message.
 pub(super) fn read_gs2_header(message: &str) -> Option<(Option<String>, &str)> {
-    let (name, rest) = message.strip_prefix(['n', 'y'])?.strip_prefix(',')?.split_once(',')?;
+    let after_binding_flag = message.strip_prefix("n,").or_else(|| message.strip_prefix("y,"))?;
+    let (name, rest) = after_binding_flag.split_once(',')?;
     if name.is_empty() {
         return Some((None, rest));
     }

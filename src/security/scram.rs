@@ -66,10 +66,11 @@ pub(crate) fn credential(mechanism: ScramMechanism, salted: &[u8], salt: Vec<u8>
     ScramCredential { salt, stored_key, server_key: sign(mechanism, salted, "Server Key"), iterations }
 }
 
-/// The values of a message's leading attributes, or `None` unless their prefixes match `names`.
+/// The values of a message's leading attributes. Returns `None` if their prefixes do not match `names`.
 fn attributes<'a, const N: usize>(message: &'a str, names: [&str; N]) -> Option<[&'a str; N]> {
     let values = message.split(',').zip(names).map(|(attribute, name)| attribute.strip_prefix(name));
-    values.collect::<Option<Vec<_>>>()?.try_into().ok()
+    let values = values.collect::<Option<Vec<_>>>()?;
+    values.try_into().ok()
 }
 
 /// The server's state between the client-first and client-final messages.
@@ -104,14 +105,22 @@ impl Challenge {
             return None;
         }
 
+        // Derive the decoy's salt from the user name, so that it stays the same across attempts, as a real salt does.
         let salt = base36(&sign(mechanism, SECRET.as_bytes(), &user)).into_bytes();
         let decoy = ScramCredential { salt, stored_key: vec![], server_key: vec![], iterations: ITERATIONS.into() };
         let credential = find_credential(&user).unwrap_or(decoy);
 
         let encoded_gs2_header = BASE64_STANDARD.encode(message.strip_suffix(bare)?);
         let salt = BASE64_STANDARD.encode(&credential.salt);
-        let message = format!("r={nonce}{server_nonce},s={salt},i={}", credential.iterations);
-        Some(Self { user, message, mechanism, credential, encoded_gs2_header, client_first_bare: bare.to_owned() })
+        let server_first = format!("r={nonce}{server_nonce},s={salt},i={}", credential.iterations);
+        Some(Self {
+            user,
+            message: server_first,
+            mechanism,
+            credential,
+            encoded_gs2_header,
+            client_first_bare: bare.to_owned(),
+        })
     }
 
     /// Whether the challenge was created for this credential. If not, the password has changed during the exchange.
@@ -129,7 +138,7 @@ impl Challenge {
 
         let auth_message = format!("{},{},{without_proof}", self.client_first_bare, self.message);
         let signature = sign(mechanism, &credential.stored_key, &auth_message);
-        // Older librdkafka releases prepend the client nonce a second time.
+        // Compare only the end of the nonce, because older librdkafka releases prepend the client nonce a second time.
         let is_same_exchange = header == self.encoded_gs2_header && nonce.ends_with(expected_nonce);
         if !is_same_exchange || proof.len() != signature.len() {
             return None;

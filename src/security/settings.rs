@@ -64,6 +64,7 @@ impl Settings {
 
         let narrowed = Self { prefixes, mechanism_prefix_count, ..self.clone() };
         let result = read(&narrowed);
+        // Keep the stamps of the files that `read` has loaded through the view.
         self.files.swap(&narrowed.files);
         result
     }
@@ -155,7 +156,7 @@ impl Settings {
         read(path).map_err(|error| self.error(key, format!("cannot read {}: {error}", path.display())))
     }
 
-    /// Like `read`, but returns the content as trimmed text.
+    /// Reads the file that `key` refers to as trimmed text, and records its stamp to detect changes.
     pub(crate) fn read_text(&self, key: &str, path: impl AsRef<Path>) -> Result<String, ConfigError> {
         Ok(properties_text(&self.read(key, path)?).trim().to_owned())
     }

@@ -70,11 +70,11 @@ fn open<T>(
     passwords: &Passwords,
     convert: fn(Store) -> Result<T, String>,
 ) -> Result<Option<T>, ConfigError> {
-    let load = |bytes: &[u8]| convert(read(bytes, passwords).map_err(|error| error.to_string())?);
+    let load = |bytes: &[u8]| read(bytes, passwords).map_err(|error| error.to_string()).and_then(convert);
     let file = store_file(settings, store);
 
     if let Some(inline_key) = inline_keys.iter().find(|key| settings.text(key).is_some()) {
-        // If both are set, the one with the listener's prefix wins.
+        // If a file is set too, the setting with the listener's prefix wins. A tie is an error.
         let is_prefixed = settings.is_prefixed(inline_key);
         if let Some((file_key, _)) = &file
             && is_prefixed == settings.is_prefixed(file_key)

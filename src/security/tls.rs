@@ -59,7 +59,7 @@ impl ServerTls {
         let builder = if client_auth == ClientAuth::None {
             builder.with_no_client_auth()
         } else {
-            // Java would fall back to the public CAs, which issue certificates to anyone.
+            // Require a trust store. Java would fall back to the public CAs, which issue certificates to anyone.
             let no_trust_store =
                 || settings.error(CLIENT_AUTH, "set ssl.truststore.location to specify the trusted certificates");
             let trusted = stores::trusted(settings)?.ok_or_else(no_trust_store)?;
@@ -151,7 +151,8 @@ fn config_builder<S: ConfigSide>(
 
 /// Describes a TLS failure for the user. Returns `None` if the error is a network error.
 pub(crate) fn describe_failure(error: &std::io::Error) -> Option<String> {
-    let error: &Error = error.get_ref()?.downcast_ref()?;
+    let inner = error.get_ref()?;
+    let error: &Error = inner.downcast_ref()?;
     let fallback = error.to_string();
     let message = match error {
         Error::InvalidMessage(_) | Error::InappropriateMessage { .. } => "the peer does not use TLS",

@@ -222,7 +222,8 @@ impl ClientCertVerifier for ClientVerifier {
     ) -> Result<ClientCertVerified, Error> {
         self.store.verify(leaf, intermediates, Role::Client, now, || {
             let standard = self.standard.as_ref().ok_or(CertificateError::UnknownIssuer)?;
-            standard.verify_client_cert(leaf, intermediates, now).map(drop)
+            standard.verify_client_cert(leaf, intermediates, now)?;
+            Ok(())
         })?;
         let parsed = parse(leaf)?;
         if parsed.is_ca() || self.store.anchors.iter().any(|anchor| anchor == leaf) {

@@ -104,7 +104,8 @@ async fn execute(call: &Call<'_>, command: Command) -> Result<(), HttpError> {
     let stopping = || HttpError::unavailable("the server is stopping");
     let (sender, receiver) = oneshot::channel();
     let request = CommandRequest { command, done: sender };
-    enabled(call.context)?.commands.send(request).await.map_err(|_| stopping())?;
+    let control = enabled(call.context)?;
+    control.commands.send(request).await.map_err(|_| stopping())?;
     let outcome = receiver.await.map_err(|_| stopping())?;
     Ok(outcome?)
 }

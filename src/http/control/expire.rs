@@ -34,13 +34,18 @@ struct EndTxnBody {
 
 pub(in crate::http) async fn member(call: &Call<'_>) -> HttpResult {
     let NoFields {} = call.body.parse()?;
-    fence(&call.running()?, &call.get(&GROUP)?, &call.get(&MEMBER)?).await?;
+    let running = call.running()?;
+    let group = call.get(&GROUP)?;
+    let member = call.get(&MEMBER)?;
+    fence(&running, &group, &member).await?;
     Ok(done())
 }
 
 pub(in crate::http) async fn transaction(call: &Call<'_>) -> HttpResult {
     let EndTxnBody { commit } = call.body.parse()?;
-    end_transaction(&call.running()?, &call.get(&TRANSACTIONAL_ID)?, commit).await?;
+    let running = call.running()?;
+    let id = call.get(&TRANSACTIONAL_ID)?;
+    end_transaction(&running, &id, commit).await?;
     Ok(done())
 }
 
@@ -48,10 +53,14 @@ pub(in crate::http) async fn transaction(call: &Call<'_>) -> HttpResult {
 pub(crate) async fn fence(running: &Running, group: &str, member: &str) -> Result<(), ControlError> {
     let handle = &running.handle;
     let session = Expiry::Session(GroupId::from(group), MemberId::from(member));
-    if handle.expire_now(session).await? {
+    let is_fenced = handle.expire_now(session).await?;
+    if is_fenced {
         return Ok(());
     }
-    let Some(explanation) = to_explanation(handle, group, &query_group(handle, group).await?) else {
+
+    // Find out whether the group or only the member is missing.
+    let explained = query_group(handle, group).await?;
+    let Some(explanation) = to_explanation(handle, group, &explained) else {
         return Err(ControlError::NotFound(format!("group {group} does not exist")));
     };
     let members: Vec<&str> = explanation.members.iter().take(LISTED_MEMBERS_MAX).map(|member| &*member.id).collect();
@@ -78,10 +87,10 @@ pub(crate) async fn end_transaction(running: &Running, id: &str, is_commit: bool
 async fn commit(handle: &Handle, id: &str) -> Result<bool, Unavailable> {
     let describe = message!(DescribeTransactionsRequest { transactional_ids: vec![id.into()] });
     let input = |context| Input::Transactions(transactions::Input::DescribeTransactions(context));
-    let txn_state = match submit(handle, 0, describe, input).await? {
-        Response::DescribeTransactions(response) => response.transaction_states.into_iter().next().unwrap_or_default(),
-        _ => return Err(Unavailable::Panicked),
+    let Response::DescribeTransactions(response) = submit(handle, 0, describe, input).await? else {
+        return Err(Unavailable::Panicked);
     };
+    let txn_state = response.transaction_states.into_iter().next().unwrap_or_default();
     if &*txn_state.transaction_state != transactions::State::Ongoing.name() {
         return Ok(false);
     }

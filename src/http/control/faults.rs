@@ -106,7 +106,9 @@ impl From<FaultError> for HttpError {
 
 pub(in crate::http) fn add(call: &Call<'_>) -> HttpResult {
     let request: FaultRequest = call.body.parse()?;
-    let id = enabled(call.context)?.faults.try_add(request.into_fault()?)?;
+    let control = enabled(call.context)?;
+    let fault = request.into_fault()?;
+    let id = control.faults.try_add(fault)?;
     Ok(ok(&FaultIdResponse { id }))
 }
 
@@ -195,7 +197,8 @@ impl FaultRequest {
 
         if let Some(name) = &self.error {
             let errors: Vec<ErrorCode> = ErrorCode::ALL.iter().copied().filter(|error| !error.is_none()).collect();
-            Ok(Some(FaultEffect::Error(find_by_name("error", name, &errors, ErrorCode::name)?)))
+            let code = find_by_name("error", name, &errors, ErrorCode::name)?;
+            Ok(Some(FaultEffect::Error(code)))
         } else if self.disconnect {
             Ok(Some(FaultEffect::Disconnect))
         } else if self.lost_answer {

@@ -41,7 +41,7 @@ pub(crate) struct Control {
     pub(crate) replacement: Arc<RwLock<()>>,
 }
 
-/// What a test control route affects. All but the first are also available under the [`shared`] prefix.
+/// What a test control route affects. Routes that are not `Exclusive` also exist under the [`shared`] prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ControlRule {
     /// The whole broker.

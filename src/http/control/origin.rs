@@ -21,7 +21,8 @@ pub(super) fn check(headers: &HeaderMap, requires_auth: bool) -> Result<(), Http
     check_host(headers, requires_auth)
 }
 
-/// Like [`check`], but also accepts requests from this server's own web UI.
+/// Rejects requests from other sites, but accepts those from this server's own web UI. Also requires a JSON content
+/// type, and checks `Host` as [`check`] does.
 pub(super) fn check_same_origin(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError> {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
     // Browsers send `Sec-Fetch-Site` only to HTTPS and loopback addresses. Unlike `Host`, it survives a reverse proxy.

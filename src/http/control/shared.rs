@@ -1,7 +1,8 @@
 //! The routes under `/test/v1/shared`, for tests that share a broker. They are the test control routes that affect only
 //! the topic, group or transaction that they name.
 //!
-//! The restriction is a path prefix and not a header, so that a broker that does not know it rejects the request.
+//! A client requests this restriction with a path prefix. An older broker rejects the unknown path, whereas it would
+//! ignore an unknown header.
 
 use std::borrow::Cow;
 
@@ -28,7 +29,7 @@ pub(in crate::http) fn with_prefix(path: &str) -> String {
     path.replacen(PREFIX, SHARED_PREFIX, 1)
 }
 
-/// Fails if the path of a route that could disturb other tests has the shared prefix.
+/// Fails if `path` has the shared prefix. Called for the routes that could disturb other tests.
 pub(super) fn reject_prefix(path: &str) -> Result<(), HttpError> {
     let Some(rest) = after_prefix(path) else { return Ok(()) };
     let operation = rest.split('/').nth(1).unwrap_or_default();

@@ -127,9 +127,9 @@ pub(crate) struct SharePartitionProgress {
     pub(crate) end_offset: i64,
     /// The number of records that are not yet acknowledged or archived.
     pub(crate) lag: i64,
-    /// How many of those records are currently acquired by members.
+    /// How many of the `lag` records are currently acquired by members.
     pub(crate) in_flight: i64,
-    /// How many of those records have been released for redelivery at least once.
+    /// How many of the `lag` records have been released for redelivery at least once.
     pub(crate) returned: i64,
 }
 
@@ -172,13 +172,15 @@ pub(super) fn to_explanation(handle: &Handle, group: &str, explained: &GroupExpl
 pub(super) async fn explain(handle: &Handle, sampler: &Sampler, group: &str) -> Result<Explanation, ExplainError> {
     let image = handle.image();
     let lookups = sampler.lookups();
-    let Some(mut explanation) = to_explanation(handle, group, &query_group(handle, group).await?) else {
-        let message =
-            with_suggestion(format!("group {group} does not exist"), nearest_group(handle, group).await?.as_deref());
+    let explained = query_group(handle, group).await?;
+    let Some(mut explanation) = to_explanation(handle, group, &explained) else {
+        let similar_group = nearest_group(handle, group).await?;
+        let message = with_suggestion(format!("group {group} does not exist"), similar_group.as_deref());
         let hints = warnings::absent_consumer_hints(&lookups, &image).join(" ");
         return Err(ExplainError::UnknownGroup(if hints.is_empty() { message } else { format!("{message}. {hints}") }));
     };
-    if let Some(mut stats) = query_stats(handle, StatsQuery::Group(group.into())).await?.groups.pop() {
+    let mut page = query_stats(handle, StatsQuery::Group(group.into())).await?;
+    if let Some(mut stats) = page.groups.pop() {
         lookups::attribute_missing_topics(&mut stats.findings, &lookups, &image);
         let rise = sampler.history().lag_rise(group);
         explanation.warnings = warnings::for_group(&stats, rise, &image);
@@ -256,7 +258,10 @@ impl fmt::Display for AssignedTasks {
         let tasks: Vec<String> =
             self.partitions.iter().map(|partition| format!("{}_{partition}", self.subtopology)).collect();
         write!(out, "{}: {} on {}", tasks.join(" "), self.role, self.member)?;
-        self.since_epoch.map_or(Ok(()), |epoch| write!(out, " since epoch {epoch}"))
+        if let Some(epoch) = self.since_epoch {
+            write!(out, " since epoch {epoch}")?;
+        }
+        Ok(())
     }
 }
 
@@ -265,7 +270,10 @@ impl fmt::Display for AssignedPartitions {
         let partitions: Vec<String> =
             self.partitions.iter().map(|partition| format!("{}-{partition}", self.topic)).collect();
         write!(out, "{}: {}", partitions.join(" "), self.member)?;
-        self.since_epoch.map_or(Ok(()), |epoch| write!(out, " since epoch {epoch}"))
+        if let Some(epoch) = self.since_epoch {
+            write!(out, " since epoch {epoch}")?;
+        }
+        Ok(())
     }
 }
 

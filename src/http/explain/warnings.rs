@@ -89,7 +89,8 @@ pub(in crate::http) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &Me
 fn idle_members(stats: &GroupStats) -> Option<String> {
     let NameSample { first, count: idle_count } = &stats.findings.idle_members;
     let names = first.join(", ");
-    let subject = match (idle_count, idle_count - first.len()) {
+    let unnamed_count = idle_count - first.len();
+    let subject = match (idle_count, unnamed_count) {
         (0, _) => return None,
         (1, _) => format!("Member {names} is"),
         (_, 0) => format!("Members {names} are"),

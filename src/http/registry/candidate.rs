@@ -63,7 +63,8 @@ pub(super) struct Candidate<'a> {
     requested: Contract,
     /// Whether the request has no schema, and so changes the contract of the latest version.
     changes_only_contract: bool,
-    /// An import can store a schema that cannot be parsed, and its exact text still finds it.
+    /// A parse error is kept and not returned at once. An import can store a schema that cannot be parsed, and a lookup
+    /// by the exact text still finds that schema.
     schema: Result<Schema, RegistryError>,
     pub(super) is_normalized: bool,
     /// The id that an import asks for.
@@ -123,7 +124,8 @@ impl<'a> Candidate<'a> {
         })
     }
 
-    /// Reads a Protobuf file again, as Wire means it. Returns `None` if that makes no difference.
+    /// Parses a Protobuf file again, assuming that the Wire library printed it without escaping its literals. Returns
+    /// `None` if the schema is not Protobuf or its text stays the same.
     pub(super) fn with_wire_literals(self) -> Option<Self> {
         if self.sent.schema_type != SchemaType::Protobuf {
             return None;
@@ -153,13 +155,13 @@ impl<'a> Candidate<'a> {
         let references = if is_normalized { sorted(&self.sent.references) } else { self.sent.references.clone() };
         let mut text = if is_normalized { schema.normalized_text() } else { schema.text() };
         check_size(&text)?;
-        // Only the length counts toward the registry's limit.
+        // Release spare capacity, because the registry's size limit counts only the length.
         text.shrink_to_fit();
         Ok(SchemaValue { schema_type: schema.schema_type(), text, references, contract, ..SchemaValue::default() })
     }
 
-    /// The contract of a new version: the request's parts, or else the latest version's, between the defaults and the
-    /// overrides of the config.
+    /// The contract of a new version. Each part comes from the request, or else from the latest version. The result is
+    /// merged over the config's defaults, and the config's overrides are applied last.
     pub(super) fn inherited_contract(&self) -> Result<Contract, RegistryError> {
         let own = match latest(self.image(), self.subject) {
             Some((_, latest)) => self.requested.or(&latest.contract),
@@ -168,7 +170,8 @@ impl<'a> Candidate<'a> {
         contract::merge([&self.settings.defaults, &own, &self.settings.overrides])
     }
 
-    /// Whether the request is meant to set the state of the latest version, so that no older version satisfies it.
+    /// Whether the request is meant to set the state of the latest version. If so, a match with an older version does
+    /// not count.
     pub(super) fn targets_latest(&self) -> bool {
         self.version == Some(NEXT_VERSION) || self.changes_only_contract || self.clears_contract()
     }
@@ -239,7 +242,10 @@ fn parse_type(name: Option<&str>) -> Result<SchemaType, RegistryError> {
 /// `is_bare` is set if the body itself looks like a schema.
 fn schema_text(field: Option<Value>, is_bare: bool) -> Result<String, RegistryError> {
     match field {
-        Some(Value::String(text)) if !text.trim().is_empty() => check_size(&text).map(|()| text),
+        Some(Value::String(text)) if !text.trim().is_empty() => {
+            check_size(&text)?;
+            Ok(text)
+        }
         None | Some(Value::String(_)) if !is_bare => Err(RegistryError::new(INVALID_SCHEMA, "Empty schema")),
         _ => Err(RegistryError::invalid_schema(
             "the field 'schema' must be a string; build the body with: jq -Rs '{schema: .}' FILE",

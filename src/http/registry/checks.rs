@@ -54,7 +54,7 @@ impl Candidate<'_> {
         Ok(Vec::new())
     }
 
-    /// Like `incompatibilities`, for one version.
+    /// The reasons why this schema is incompatible with one given version, plus any conflicts with reserved fields.
     pub(super) fn incompatibilities_with(
         &self,
         contract: &Contract,
@@ -101,7 +101,8 @@ impl Candidate<'_> {
         let schema = self.schema()?;
         let level = self.level();
         let work = &self.context.work;
-        // The work is the same whether or not the version is in the cache, so that the verdict is too.
+        // The verdict must not depend on the cache. So ignore the work that `get` counts on a cache miss, and always
+        // count the parsing below.
         let earlier = self.context.schemas.get(self.image(), SchemaKey::Id(value.id), &Work::default());
         let earlier = earlier.map_err(|error| {
             RegistryError::invalid_schema(format!(

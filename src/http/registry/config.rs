@@ -75,8 +75,9 @@ async fn respond(registry: &Registry<'_>, level_name: &str, settings: &Settings)
         ("defaultRuleSet", raw(defaults.rule_set.as_ref()).map(Field::Json)),
         ("overrideRuleSet", raw(overrides.rule_set.as_ref()).map(Field::Json)),
     ];
-    let present = fields.into_iter().filter_map(|(name, field)| Some((name, field?)));
-    Ok(memory.respond(to_json(&present.collect::<BTreeMap<_, _>>())?))
+    let present: BTreeMap<_, _> = fields.into_iter().filter_map(|(name, field)| Some((name, field?))).collect();
+    let json = to_json(&present)?;
+    Ok(memory.respond(json))
 }
 
 /// `GET /config[/SUBJECT]`
@@ -117,7 +118,8 @@ async fn checked_config(registry: &Registry<'_>, call: Call, subject: Subject) -
     let check = registry.offload(move |context| {
         let settings = parse_config(call.body()?, &subject)?;
         if context.image.mode(&subject) != Mode::Import {
-            validate_rules(&settings.or(&context.image.settings(&subject)))?;
+            let effective = settings.or(&context.image.settings(&subject));
+            validate_rules(&effective)?;
         }
         Ok(settings)
     });

@@ -109,7 +109,7 @@ impl Metadata {
 }
 
 impl Part for RuleSet {
-    /// A rule that is replaced keeps its position, because rules run in order.
+    /// A rule that replaces another takes over its position, because rules run in order.
     fn merge(&mut self, other: Self) {
         let lists = [other.migration_rules, other.domain_rules, other.encoding_rules];
         for (rules, others) in self.lists().into_iter().zip(lists) {
@@ -214,10 +214,11 @@ pub(super) fn merge(contracts: [&Contract; 3]) -> Result<Contract, RegistryError
         }
         all.to_stored()
     }
-    Ok(Contract {
-        metadata: checked("metadata", merged::<Metadata>(contracts.map(|contract| contract.metadata.as_deref())))?,
-        rule_set: checked("ruleSet", merged::<RuleSet>(contracts.map(|contract| contract.rule_set.as_deref())))?,
-    })
+    let metadata = merged::<Metadata>(contracts.map(|contract| contract.metadata.as_deref()));
+    let metadata = checked("metadata", metadata)?;
+    let rule_set = merged::<RuleSet>(contracts.map(|contract| contract.rule_set.as_deref()));
+    let rule_set = checked("ruleSet", rule_set)?;
+    Ok(Contract { metadata, rule_set })
 }
 
 pub(super) fn with_version(contract: &Contract, version: i32) -> Contract {

@@ -38,7 +38,8 @@ struct SubjectIndex {
     versions: BTreeSet<(Fingerprint, i32)>,
 }
 
-/// Two schemas that any request would take for equal have a common fingerprint. `text` is one identity of the schema.
+/// Computes a fingerprint from `text`, which is one printed form of a schema. If some request treats two schemas as
+/// equal, they have at least one fingerprint in common.
 fn fingerprint(text: &str, references: &[Reference], value: &SchemaValue) -> Fingerprint {
     content_guid(text, &sorted(references), &contract::without_version(&value.contract))
 }
@@ -48,7 +49,7 @@ pub(super) fn sorted(references: &[Reference]) -> Vec<Reference> {
 }
 
 impl Fingerprints {
-    /// The numbers of the subject's versions that may be `value`, which was parsed as `schema`.
+    /// The numbers of the subject's versions that may be equivalent to `value`. `schema` is the parsed form of `value`.
     pub(super) fn similar_versions(
         &self,
         context: &Context,
@@ -82,7 +83,8 @@ impl Fingerprints {
 }
 
 impl Index {
-    /// Returns the versions that have one of the `wanted` fingerprints, or else the ids that must be parsed first.
+    /// Returns the versions that have one of the `wanted` fingerprints. If some versions are not indexed yet, returns
+    /// `Err` with the schema ids that must be parsed first.
     fn search(
         &mut self,
         image: &RegistryImage,
@@ -127,8 +129,8 @@ impl Index {
     }
 }
 
-/// An Avro schema also has the fingerprint of its text with the references written out. An imported schema that cannot
-/// be parsed has none.
+/// The fingerprints of a stored schema. An Avro schema with references has a second fingerprint, for its text with the
+/// references written out. An imported schema that cannot be parsed has no fingerprint.
 fn of_stored(context: &Context, id: i32, value: &SchemaValue) -> Vec<Fingerprint> {
     let Ok(parsed) = context.parsed(id) else { return Vec::new() };
     let mut fingerprints = vec![fingerprint(&parsed.schema.identity(Spelling::Reprinted), &value.references, value)];

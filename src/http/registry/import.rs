@@ -60,13 +60,15 @@ pub(super) fn check(candidate: &Candidate<'_>, id: i32) -> Result<Checked, Regis
 fn value_to_store(candidate: &Candidate<'_>, id: i32) -> Result<SchemaValue, RegistryError> {
     let image = candidate.image();
     let sent = &candidate.sent;
-    let imported_guid = match &sent.imported_guid {
-        Some(text) => Some(Uuid::parse_str(text).map_err(|error| invalid_field("guid", error))?.to_string()),
-        None => None,
-    };
+    let mut imported_guid = None;
+    if let Some(text) = &sent.imported_guid {
+        let guid = Uuid::parse_str(text).map_err(|error| invalid_field("guid", error))?;
+        imported_guid = Some(guid.to_string());
+    }
     let schema = match candidate.schema() {
         Ok(schema) => schema,
-        // The source may have had other rules. Clients parse the schema themselves, so it is still of use to them.
+        // Store the schema although it cannot be parsed. The source registry may have been more lenient, and clients
+        // parse the schema themselves.
         Err(error) if sent.schema_type.is_well_formed(&sent.text) => {
             if !image.has_value(id, sent) {
                 tracing::warn!(id, "an imported schema cannot be used for compatibility checks or decoding: {error}");
@@ -85,7 +87,7 @@ fn value_to_store(candidate: &Candidate<'_>, id: i32) -> Result<SchemaValue, Reg
         return Ok(SchemaValue { imported_guid, ..(**stored).clone() });
     }
 
-    // Clients expect text, unless they ask for a descriptor.
+    // A compiled schema is stored as text, because clients expect text unless they ask for a descriptor.
     let value = if candidate.is_normalized || schema.is_compiled() {
         candidate.printed(sent.contract.clone(), candidate.is_normalized)?
     } else {

@@ -28,7 +28,8 @@ fn share_of_memory(divisor: usize) -> usize {
 
 /// Maximum number of requests that parse schemas or build long lists at the same time.
 pub(super) fn workers() -> usize {
-    if share_of_memory(1) < 1 << 30 { 1 } else { 2 }
+    let is_below_one_gib = share_of_memory(1) < (1 << 30);
+    if is_below_one_gib { 1 } else { 2 }
 }
 
 /// Maximum memory for one parsed schema or request body.
@@ -51,7 +52,7 @@ pub(super) fn listed_bytes_max() -> usize {
     share_of_memory(16).min(64 << 20)
 }
 
-/// Fails if parsing something with this estimate of its memory could exhaust the memory limit.
+/// Fails if `bytes`, the estimated memory for parsing a schema or a body, is more than one request may use.
 pub(super) fn check_parsed_size(bytes: usize) -> Result<(), SchemaError> {
     if bytes <= parsed_bytes_max() {
         return Ok(());

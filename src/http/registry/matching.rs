@@ -26,7 +26,8 @@ impl Candidate<'_> {
         };
 
         let mut contracts = self.contracts()?;
-        // A version from before the config had a contract must not let a serializer bypass its rules.
+        // If the config has a contract, match only the inherited contract, which is the last one. Otherwise a
+        // serializer could match a version that predates the config's contract, and so bypass the config's rules.
         let Settings { defaults, overrides, .. } = &self.settings;
         let config_has_contract = defaults.bytes() + overrides.bytes() > 0;
         if config_has_contract && self.image().mode(self.subject) != Mode::Import {
@@ -41,8 +42,9 @@ impl Candidate<'_> {
         if matches!(found, Ok(Some(_))) {
             return found;
         }
-        match self.with_wire_literals().map(|candidate| candidate.look_up_text(deleted)) {
-            Some(Ok(Some(version))) => Ok(Some(version)),
+        let Some(repaired) = self.with_wire_literals() else { return found };
+        match repaired.look_up_text(deleted) {
+            Ok(Some(version)) => Ok(Some(version)),
             _ => found,
         }
     }
@@ -57,7 +59,8 @@ impl Candidate<'_> {
             if deleted == Deleted::Excluded { &[Deleted::Excluded] } else { &[Deleted::Excluded, deleted] };
         for selection in selections {
             let accepts = |(_, value): Version| selection.selects(value);
-            if let Some(version) = self.find(self.contracts()?, &spellings, &accepts)? {
+            let contracts = self.contracts()?;
+            if let Some(version) = self.find(contracts, &spellings, &accepts)? {
                 return Ok(Some(version));
             }
             // The schema may have been normalized only when it was registered.
@@ -84,9 +87,11 @@ impl Candidate<'_> {
         spellings
     }
 
-    /// The contract as it was sent, and the one that a new version would inherit. Serializers send none.
+    /// The contracts to search for: first the one that was sent, then the one that a new version would inherit. The
+    /// second is needed because serializers send no contract.
     fn contracts(&self) -> Result<Vec<Contract>, RegistryError> {
-        let mut contracts = vec![self.sent.contract.clone(), without_version(&self.inherited_contract()?)];
+        let inherited = self.inherited_contract()?;
+        let mut contracts = vec![self.sent.contract.clone(), without_version(&inherited)];
         contracts.dedup();
         Ok(contracts)
     }
@@ -106,7 +111,9 @@ impl Candidate<'_> {
                 return Ok(Some(version));
             }
         }
-        self.schema().map(|_| None)
+        // Nothing matched, so report the parse error if there is one.
+        self.schema()?;
+        Ok(None)
     }
 
     /// The newest accepted version that has the content of `value`.
@@ -129,7 +136,8 @@ impl Candidate<'_> {
         versions.filter(|version| accepts(*version)).collect()
     }
 
-    /// The first of `versions` that is `sent` in the strictest spelling in which any is.
+    /// Returns the first of `versions` that is equivalent to `sent`. All versions are tried in one spelling before the
+    /// next, more lenient spelling is used.
     fn first_equivalent(&self, sent: &SchemaValue, spellings: &[Spelling], versions: &[Version]) -> Found {
         if versions.is_empty() {
             return Ok(None);
@@ -155,7 +163,7 @@ impl Candidate<'_> {
         Ok(None)
     }
 
-    /// Whether the stored schema `id` is `sent`, whose identity in `spelling` is given.
+    /// Whether the stored schema `id` is equivalent to `sent`. `identity` is the identity of `sent` in `spelling`.
     pub(super) fn is_equivalent(&self, sent: &SchemaValue, spelling: Spelling, identity: &str, id: i32) -> bool {
         let Ok((_, stored)) = self.image().schema(SchemaKey::Id(id)) else { return false };
         let has_contract = stored.contract == sent.contract || without_version(&stored.contract) == sent.contract;

@@ -54,7 +54,8 @@ type Version = (i32, SubjectVersionValue);
 /// The state that the registry's handlers share.
 pub(crate) struct RegistryApi {
     state: watch::Receiver<ServerState>,
-    /// Held for reading during a request, so that a restart or reset waits for it and new requests wait for that.
+    /// Held for reading during a request. A restart or reset waits for the requests in flight, and blocks new requests
+    /// until it is complete.
     replacement: Arc<RwLock<()>>,
     auth: Arc<HttpAuth>,
     stop: CancellationToken,
@@ -86,8 +87,8 @@ impl RegistryApi {
                 "The schema registry does not accept changes from web pages",
             ));
         }
-        // The lock comes before any memory. Otherwise a request could wait behind a reset, which waits for a request
-        // that needs this memory.
+        // Take the lock before reserving memory, to avoid a deadlock: this request would hold memory and wait for a
+        // reset, while the reset waits for another request that needs the memory.
         let _no_replacement = self.replacement.read().await;
         let registry = self.running().await?;
         let call = Call::receive(request, registry.memory()).await?;
@@ -185,11 +186,11 @@ impl Registry<'_> {
             default_level: self.default_level(),
             work: Work::default(),
         };
-        let result = tokio::task::spawn_blocking(move || {
+        let task = tokio::task::spawn_blocking(move || {
             let _permit = permit;
             work(&context)
         });
-        result.await.map_err(|_| Unavailable::Panicked)?
+        task.await.map_err(|_| Unavailable::Panicked)?
     }
 
     /// Applies a change that needs no checks outside the sequencer, and waits until it is durable.

@@ -33,7 +33,7 @@ pub(crate) struct Parsed {
 }
 
 impl ParsedSchemas {
-    /// Returns a registered schema in parsed form. Blocks while it is parsed, and adds that to `work`.
+    /// Returns a registered schema in parsed form. A cache miss blocks, and adds the parsing to `work`.
     pub(crate) fn get(&self, image: &RegistryImage, key: SchemaKey, work: &Work) -> Result<Parsed, SchemaError> {
         let (id, value) = image.schema(key).map_err(|_| SchemaError(format!("schema {key} is not registered")))?;
         if let Some(entry) = self.0.lock().by_id.get(&id)

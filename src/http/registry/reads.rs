@@ -96,7 +96,7 @@ impl<'a> SchemaView<'a> {
         Ok(Self { version, ..Self::of_schema(image, SchemaKey::Id(value.id))? })
     }
 
-    /// Builds the response, with the schema in the form that the `format` parameter asks for, if it has that form.
+    /// Builds the response. The `format` parameter applies only if the schema's type supports that format.
     async fn respond(
         self,
         registry: &Registry<'_>,
@@ -143,7 +143,8 @@ pub(super) async fn schema(registry: &Registry<'_>, call: &Call, key: SchemaKey,
     call.subject_parameter("subject")?;
     let image = registry.image();
     let (_, value) = image.schema(key)?;
-    // Clients resolve references by subject and version, so they would decode records with the wrong schema.
+    // Hide a schema whose reference is outdated. Clients resolve references by subject and version, so they would
+    // decode records with the wrong schema.
     if let Some(Reference { subject, version, .. }) = image.outdated_reference(value) {
         let reason = format!("it refers to version {version} of '{subject}', which is another schema since a reset");
         return Err(RegistryError::new(SCHEMA_NOT_FOUND, format!("Schema {key} not found: {reason}")));
@@ -223,7 +224,11 @@ async fn long_list(
 ) -> Handled {
     let memory = BodyMemory::reserve(registry.memory(), estimated_bytes.min(listed_bytes_max())).await;
     let call = call.clone();
-    registry.offload(move |context| Ok(memory.respond(build(&context.image, &call)?))).await
+    let work = registry.offload(move |context| {
+        let json = build(&context.image, &call)?;
+        Ok(memory.respond(json))
+    });
+    work.await
 }
 
 /// `GET /schemas`
@@ -234,7 +239,8 @@ pub(super) async fn schemas(registry: &Registry<'_>, call: &Call) -> Handled {
 fn list_schemas(image: &RegistryImage, call: &Call) -> Result<Vec<u8>, RegistryError> {
     let deleted = call.deleted();
     let versions_per_subject = if call.flag("latestOnly") { 1 } else { usize::MAX };
-    let versions = image.subjects(call.subject_parameter("subjectPrefix")?, deleted).flat_map(|subject| {
+    let prefix = call.subject_parameter("subjectPrefix")?;
+    let versions = image.subjects(prefix, deleted).flat_map(|subject| {
         let newest: Vec<_> = image.versions(subject, deleted).rev().take(versions_per_subject).collect();
         newest.into_iter().rev().map(move |version| (subject, version))
     });
@@ -268,7 +274,7 @@ fn list_subjects(image: &RegistryImage, call: &Call) -> Result<Vec<u8>, Registry
 /// `GET /subjects/SUBJECT/versions`
 pub(super) fn versions(image: &RegistryImage, call: &Call, subject: &str) -> Handled {
     let deleted = call.deleted();
-    // This fails if the subject has no version. A subject that merely has no deleted version is found.
+    // Fail if the subject has no version. With `deletedOnly`, a subject with only live versions gives an empty list.
     let required = if deleted == Deleted::Only { Deleted::Included } else { deleted };
     image.version(subject, VersionSelector::Latest, required)?;
 
@@ -280,19 +286,21 @@ pub(super) fn versions(image: &RegistryImage, call: &Call, subject: &str) -> Han
 pub(super) fn referrers(image: &RegistryImage, call: &Call, subject: &Subject, selector: VersionSelector) -> Handled {
     let deleted = if selector == VersionSelector::Latest { call.deleted() } else { Deleted::Included };
     let (version, _) = image.version(subject, selector, deleted)?;
-    ok(&call.page(image.referrers(subject, version, call.deleted()))?.collect::<Vec<_>>())
+    let referrers = image.referrers(subject, version, call.deleted());
+    ok(&call.page(referrers)?.collect::<Vec<_>>())
 }
 
 /// `GET /schemas/ids/ID/versions`
 pub(super) fn versions_of_schema(image: &RegistryImage, call: &Call, key: SchemaKey) -> Handled {
-    let usages = call.page(image.usages(existing_id(image, key)?, call.deleted()))?;
+    let id = existing_id(image, key)?;
+    let usages = call.page(image.usages(id, call.deleted()))?;
     ok(&usages.map(|(subject, version)| json!({"subject": subject, "version": version})).collect::<Vec<_>>())
 }
 
 /// `GET /schemas/ids/ID/subjects`
 pub(super) fn subjects_of_schema(image: &RegistryImage, call: &Call, key: SchemaKey) -> Handled {
-    let mut subjects: Vec<_> =
-        image.usages(existing_id(image, key)?, call.deleted()).map(|(subject, _)| subject).collect();
+    let id = existing_id(image, key)?;
+    let mut subjects: Vec<_> = image.usages(id, call.deleted()).map(|(subject, _)| subject).collect();
     subjects.dedup();
     ok(&call.page(subjects.into_iter())?.collect::<Vec<_>>())
 }

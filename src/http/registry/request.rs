@@ -50,8 +50,9 @@ impl Call {
         let query = parameter_map(&raw_query).map_err(invalid_url)?;
 
         let length = body.size_hint().upper().and_then(|length| usize::try_from(length).ok());
-        // A body is received in pieces, which are then joined.
-        let memory = BodyMemory::reserve(pool, 2 * length.unwrap_or(usize::MAX).min(BODY_BYTES_MAX)).await;
+        let expected_bytes = length.unwrap_or(usize::MAX).min(BODY_BYTES_MAX);
+        // Reserve twice the size, because a body is received in pieces that are then copied into one buffer.
+        let memory = BodyMemory::reserve(pool, 2 * expected_bytes).await;
         let body = read_body(body, BODY_BYTES_MAX).await.map_err(|error| match error {
             BodyError::TooLarge(_) => RegistryError::too_large(format!("Schema is too large: {error}")),
             BodyError::Incomplete(_) => RegistryError::new(BAD_REQUEST, error.to_string()),
@@ -97,7 +98,8 @@ impl Call {
         }
     }
 
-    /// Whether this is a lookup of a schema that may be soft-deleted, together with the versions that it refers to.
+    /// Whether the schema in the body may refer to soft-deleted versions. This holds with `deleted=true`, except on the
+    /// paths that end in `versions`, such as that of a registration.
     pub(super) fn includes_deleted_references(&self) -> bool {
         self.flag("deleted") && self.segments.last().is_some_and(|segment| segment != "versions")
     }
@@ -107,7 +109,7 @@ impl Call {
         without_context(self.parameter(name).unwrap_or_default())
     }
 
-    /// Applies `offset` and `limit` to a list. A limit below 1 means none.
+    /// Applies `offset` and `limit` to a list. A limit below 1 means no limit.
     pub(super) fn page<T, I: Iterator<Item = T>>(
         &self,
         items: I,
@@ -198,7 +200,8 @@ pub(super) fn parse_version(text: &str) -> Result<VersionSelector, RegistryError
     }
 }
 
-/// Rejects the fields of a body that ask for a feature that this registry lacks. Clients also send them empty.
+/// Fails if any of `fields` has a value, because they request features that this registry lacks. Empty fields are
+/// accepted, because clients send those without using the feature.
 pub(super) fn reject_unsupported<'a>(
     mut fields: impl Iterator<Item = (&'a String, &'a Value)>,
 ) -> Result<(), RegistryError> {

@@ -21,15 +21,17 @@ type StoredVersion = (Arc<RegistryImage>, Version);
 
 /// `POST /subjects/SUBJECT/versions`
 pub(super) async fn register(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
-    let (image, version) = match find_existing(registry, &call, &subject).await? {
-        Some(existing) => existing,
+    let existing = find_existing(registry, &call, &subject).await?;
+    let (image, version) = match existing {
+        Some(stored) => stored,
         None => add_version(registry, &call, &subject).await?,
     };
     call.release_body();
     describe_version(registry, &call, &image, &subject, version, Form::Json).await
 }
 
-/// Serializers register their schemas at every startup. They need not wait for the checks of new schemas.
+/// Looks for the schema without taking the writer lock. Serializers register their schemas again at every startup, and
+/// should not have to wait while other, new schemas are checked.
 async fn find_existing(
     registry: &Registry<'_>,
     call: &Call,
@@ -58,7 +60,8 @@ async fn add_version(registry: &Registry<'_>, call: &Call, subject: &Subject) ->
             Outcome::Registered { id, version } => {
                 return Ok((registry.image(), (version, SubjectVersionValue { id, deleted })));
             }
-            // Only a change whose client has disconnected can intervene, because it no longer holds the lock.
+            // The registry changed after the checks, so repeat them. This happens only if the client of an earlier
+            // change disconnected, which released the writer lock while that change was still in flight.
             Outcome::Stale => {}
             _ => return Err(Unavailable::Panicked.into()),
         }
@@ -160,8 +163,12 @@ pub(super) async fn test_compatibility(
         if let Some(version) = version {
             return candidate.incompatibilities_with(&contract, version);
         }
-        // A subject without a latest version accepts any schema, and a subject accepts a schema that it already has.
-        if selector.is_some() || candidate.existing()?.is_some() {
+        // The request names `latest`, but the subject has no version, so any schema is compatible.
+        if selector.is_some() {
+            return Ok(Vec::new());
+        }
+        // A subject always accepts a schema that it already has.
+        if candidate.existing()?.is_some() {
             return Ok(Vec::new());
         }
         candidate.incompatibilities(&contract)
@@ -176,7 +183,9 @@ pub(super) async fn test_compatibility(
 
 /// `DELETE /subjects/SUBJECT`
 pub(super) async fn delete_subject(registry: &Registry<'_>, call: &Call, subject: Subject) -> Handled {
-    ok(&delete(registry, Change::DeleteSubject { subject, is_permanent: call.flag("permanent") }).await?)
+    let change = Change::DeleteSubject { subject, is_permanent: call.flag("permanent") };
+    let deleted_versions = delete(registry, change).await?;
+    ok(&deleted_versions)
 }
 
 /// `DELETE /subjects/SUBJECT/versions/VERSION`
@@ -187,7 +196,8 @@ pub(super) async fn delete_version(
     version: VersionSelector,
 ) -> Handled {
     let change = Change::DeleteVersion { subject, version, is_permanent: call.flag("permanent") };
-    ok(&delete(registry, change).await?.first())
+    let deleted_versions = delete(registry, change).await?;
+    ok(&deleted_versions.first())
 }
 
 async fn delete(registry: &Registry<'_>, change: Change) -> Result<Vec<i32>, RegistryError> {

@@ -75,7 +75,7 @@ pub(super) struct Route {
     pub(super) path: &'static str,
     pub(super) access: Access,
     pub(super) handler: Handler,
-    /// Those that `path` does not name are query parameters.
+    /// All parameters. A parameter that appears in `path` is a path parameter, and the others are query parameters.
     pub(super) parameters: &'static [&'static dyn AnyParameter],
     ignores_unknown_parameters: bool,
     pub(super) operation_id: &'static str,

@@ -141,12 +141,13 @@ fn update_all<K: Ord, T: Default, N>(
     updates: impl IntoIterator<Item = (K, N)>,
     apply: impl Fn(&mut T, N),
 ) {
-    let next = updates.into_iter().map(|(key, update)| {
+    let mut kept = Vec::new();
+    for (key, update) in updates {
         let mut series = all_series.remove(&key).unwrap_or_default();
         apply(&mut series, update);
-        (key, series)
-    });
-    *all_series = next.collect();
+        kept.push((key, series));
+    }
+    *all_series = kept.into_iter().collect();
 }
 
 impl LagRise {
@@ -177,6 +178,7 @@ impl TimeSeries {
         if self.0.back().is_none_or(|(_, last)| last.total_cmp(&value).is_ne()) {
             self.0.push_back((step, value));
         }
+        // Drop the oldest change once the next one already covers the start of the window.
         while self.0.get(1).is_some_and(|(next, _)| next + STEPS <= step) {
             self.0.pop_front();
         }
@@ -190,14 +192,16 @@ impl TimeSeries {
     /// Returns `None` if the series starts after `step`.
     fn value_at(&self, step: u64) -> Option<f64> {
         let change_count = self.0.partition_point(|(since, _)| *since <= step);
-        let (_, value) = self.0.get(change_count.checked_sub(1)?)?;
+        let last_change = change_count.checked_sub(1)?;
+        let (_, value) = self.0.get(last_change)?;
         Some(*value)
     }
 }
 
 impl Rate {
     fn record(&mut self, step: u64, total: f64, elapsed: Duration) {
-        if let Some(previous) = self.total.replace(total) {
+        let previous = self.total.replace(total);
+        if let Some(previous) = previous {
             // The total drops when a topic is re-created.
             let rate = (total - previous).max(0.0) / elapsed.as_secs_f64();
             self.series.record(step, (rate * 1000.0).round() / 1000.0);

@@ -80,7 +80,9 @@ impl Sampler {
 
     /// Returns the newest sample, waiting for the first one if necessary.
     pub(super) async fn sample(&self) -> Option<Arc<Sample>> {
-        self.latest.subscribe().wait_for(Option::is_some).await.ok()?.clone()
+        let mut receiver = self.latest.subscribe();
+        let latest = receiver.wait_for(Option::is_some).await.ok()?;
+        latest.clone()
     }
 
     /// Locks and returns the recent history.

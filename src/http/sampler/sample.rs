@@ -143,7 +143,8 @@ impl Sample {
     }
 
     fn group(&self, id: &GroupId) -> Option<&GroupSample> {
-        self.groups.get(self.groups.binary_search_by(|group| group.stats.id.cmp(id)).ok()?)
+        let index = self.groups.binary_search_by(|group| group.stats.id.cmp(id)).ok()?;
+        self.groups.get(index)
     }
 }
 
@@ -155,10 +156,13 @@ impl GroupSample {
         now: TimestampMs,
     ) -> Self {
         let positions = std::mem::take(&mut stats.positions);
-        let lags = positions
-            .iter()
-            .filter_map(|(topic, positions)| Some(TopicLag::of(&topic.name, positions, topics.get(&topic.name)?)));
-        Self { stats, topics: lags.collect(), not_ready_since: now, has_partition_series: false }
+        let mut lags = Vec::new();
+        for (topic, topic_positions) in &positions {
+            if let Some(topic_sample) = topics.get(&topic.name) {
+                lags.push(TopicLag::of(&topic.name, topic_positions, topic_sample));
+            }
+        }
+        Self { stats, topics: lags, not_ready_since: now, has_partition_series: false }
     }
 
     /// The total lag over all partitions, or `None` if the group has no offsets.
@@ -166,7 +170,7 @@ impl GroupSample {
         self.topics.iter().map(|topic| topic.lag).reduce(i64::saturating_add)
     }
 
-    /// The topic that contains the partition with the highest lag.
+    /// The topic that contains the partition with the highest lag. On a tie, the first such topic.
     pub(in crate::http) fn most_lagging_topic(&self) -> Option<&TopicLag> {
         self.topics.iter().rev().max_by_key(|topic| topic.most_lagging.lag)
     }
@@ -179,15 +183,12 @@ impl TopicLag {
             PartitionLag { partition, offset, lag: distance.saturating_sub(completed_count).max(0) }
         };
         let partitions: Vec<PartitionLag> = positions.iter().map(lag).collect();
+        // `max_by_key` returns the last maximum, so search in reverse to get the first.
+        let most_lagging = partitions.iter().rev().max_by_key(|partition_lag| partition_lag.lag).copied();
         Self {
             topic: topic.clone(),
             lag: partitions.iter().map(|partition_lag| partition_lag.lag).fold(0, i64::saturating_add),
-            most_lagging: partitions
-                .iter()
-                .rev()
-                .max_by_key(|partition_lag| partition_lag.lag)
-                .copied()
-                .unwrap_or_default(),
+            most_lagging: most_lagging.unwrap_or_default(),
             partition_count: partitions.len(),
             offset_sum: partitions.iter().map(|partition_lag| partition_lag.offset).fold(0, i64::saturating_add),
             partitions,
@@ -211,7 +212,8 @@ impl TopicSample {
 
     /// The high watermark of a partition, or `None` if the partition does not exist.
     pub(in crate::http) fn end(&self, partition: i32) -> Option<i64> {
-        Some(self.partitions.get(usize::try_from(partition).ok()?)?.end)
+        let index = usize::try_from(partition).ok()?;
+        self.partitions.get(index).map(|log| log.end)
     }
 
     /// The total size of the topic's logs.

@@ -52,7 +52,8 @@ impl ViewCache {
             views.pop_front();
         }
         let ttl_by_size = TTL_PER_BYTE * u32::try_from(json.len()).unwrap_or(u32::MAX);
-        let ttl = ttl_by_size.max(now.elapsed() * TTL_BUILD_TIME_FACTOR).clamp(TTL_MIN, TTL_MAX);
+        let ttl_by_build_time = now.elapsed() * TTL_BUILD_TIME_FACTOR;
+        let ttl = ttl_by_size.max(ttl_by_build_time).clamp(TTL_MIN, TTL_MAX);
         views.push_back(CachedView { uri, expires_at: Instant::now() + ttl, json: json.clone() });
         Ok(json)
     }

@@ -92,8 +92,8 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
 
     let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();
-    let topics = names.into_iter().filter_map(|name| image.topic(name));
-    let topics = topics.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect();
+    let existing = names.into_iter().filter_map(|name| image.topic(name));
+    let topics = existing.map(|topic| (topic.name.clone(), TopicSample::of(handle.logs(), topic))).collect();
     let group = GroupSample::of(stats, &topics, handle.now());
 
     let mut rows = partition_rows(&group, owners, &topics);

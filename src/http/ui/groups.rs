@@ -129,7 +129,7 @@ fn is_match(group: &GroupSample, group_type: Option<&str>, list_query: &ListQuer
     list_query.matches(&group.stats.id) || group.topics.iter().any(|topic| list_query.matches(&topic.topic))
 }
 
-/// Sorts groups that are in the order of their ids.
+/// Sorts groups, which must arrive in the order of their ids. Ties keep that order.
 fn sort(groups: &mut [&GroupSample], order: GroupOrder, history: &SampleHistory) {
     match order {
         // Ties are not broken by lag, or rows would keep moving under the mouse pointer.
@@ -245,6 +245,7 @@ fn highest_lag(group: &GroupSample) -> Option<HighestLag> {
 
 fn trend(lags: &[f64]) -> Option<f64> {
     let (latest_lag, earlier) = lags.split_last()?;
+    // Go back `TREND_STEPS` steps, or as far as the history reaches.
     let (oldest_lag, steps) = earlier.iter().rev().zip(1..=TREND_STEPS).last()?;
     Some((latest_lag - oldest_lag) / (STEP * steps).as_secs_f64())
 }

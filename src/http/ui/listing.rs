@@ -37,7 +37,9 @@ impl ListQuery {
         if !(1..=ROWS_MAX).contains(&limit) {
             return Err(HttpError::bad_request(format!("invalid limit {limit}: must be between 1 and {ROWS_MAX}")));
         }
-        Ok(Self { search: call.get(&SEARCH)?.trim().to_lowercase(), skip: call.get(&SKIP)?, limit })
+        let search = call.get(&SEARCH)?.trim().to_lowercase();
+        let skip = call.get(&SKIP)?;
+        Ok(Self { search, skip, limit })
     }
 
     /// The first page of another list, with the same page size and no search.

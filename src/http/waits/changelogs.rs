@@ -22,7 +22,8 @@ pub(super) fn is_own_changelog(group: &str, explained: &GroupExplanation, topic:
     is_quix_changelog || is_faust_changelog(group, explained, topic)
 }
 
-/// Like [`is_own_changelog`], but also true for a Quix Streams changelog that has no records yet.
+/// Whether `topic` may be one of the group's own changelogs. This reads no records, so it also recognizes an empty Quix
+/// Streams changelog, by its name alone.
 pub(super) fn may_be_own_changelog(group: &str, explained: &GroupExplanation, topic: &str) -> bool {
     is_quix_name(group, topic) || is_faust_changelog(group, explained, topic)
 }

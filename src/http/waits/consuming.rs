@@ -31,13 +31,14 @@ pub(super) struct ConsumingCheck {
     connections: Arc<ConnectionRegistry>,
     /// The group epoch and the assignment at the last check.
     seen: Option<(i32, Vec<GroupMember>)>,
-    /// The sequence number of the last fetch before that assignment was first seen to be complete.
+    /// The sequence number of the latest fetch at the time when `seen` last changed.
     seen_after: u64,
 }
 
-/// An assigned partition and the number of connections that may be its owner's and have fetched it.
+/// The fetches of an assigned partition.
 struct Fetched<'a> {
     owner: &'a GroupMember,
+    /// The number of connections with the owner's client id and host that have fetched the partition.
     connections: usize,
 }
 
@@ -46,7 +47,8 @@ impl ConsumingCheck {
         Self { connections, seen: None, seen_after: 0 }
     }
 
-    /// Describes what a group that has finished rebalancing has not fetched yet. Returns `None` if it is consuming.
+    /// Describes the partitions that the group has not fetched yet. Returns `None` if the group is consuming. Call this
+    /// only once the group has finished rebalancing.
     pub(super) async fn describe_unfetched(
         &mut self,
         handle: &Handle,
@@ -83,7 +85,7 @@ impl ConsumingCheck {
         let mut fetched = BTreeMap::new();
         for owner in &members {
             // In a classic group, partitions are revoked before they are assigned. In other groups, the previous owner
-            // keeps fetching for a while, which matters only if it looks like the new owner.
+            // keeps fetching for a while, which matters only if both owners have the same client id and host.
             let is_unambiguous = matches!(explained, GroupExplanation::Classic(_))
                 || member_counts.get(&(&owner.client_id, &owner.host)) == Some(&1);
             let counts_from = if is_unambiguous { Some(assigned_at) } else { None };
@@ -109,8 +111,8 @@ impl ConsumingCheck {
         )))
     }
 
-    /// Counts the connections with the owner's client id and host that have fetched a partition from a valid offset,
-    /// either after `assigned_at` or after this wait saw the assignment.
+    /// Counts the connections with the owner's client id and host that have fetched a partition from a valid offset.
+    /// A fetch counts only if it arrived after `assigned_at`, or after this wait first saw the assignment.
     fn count_connections(
         &self,
         handle: &Handle,
@@ -128,7 +130,7 @@ impl ConsumingCheck {
             }
             let Arrival { at, sequence } = fetch.arrival;
             if sequence > self.seen_after || assigned_at.is_some_and(|assigned_at| at > assigned_at) {
-                // After a fetch that is out of range, the consumer resets its position again.
+                // A fetch that is out of range does not count, because the consumer has yet to reset its position.
                 if (bounds.log_start..=bounds.high_watermark).contains(&fetch.offset) {
                     count += 1;
                 }
@@ -149,7 +151,8 @@ async fn describe_ambiguity(
 ) -> Result<Option<String>, Unavailable> {
     let image = handle.image();
     let groups = group_ids(handle, &ACTIVE_STATES).await?;
-    for other in groups.iter().map(|other| &**other).filter(|other| *other != group).take(OTHER_GROUPS_MAX) {
+    let other_groups = groups.iter().map(|other| &**other).filter(|other| *other != group);
+    for other in other_groups.take(OTHER_GROUPS_MAX) {
         let explained = query_group(handle, other).await?;
         if matches!(explained, GroupExplanation::Share(_)) {
             continue;

@@ -70,7 +70,8 @@ fn list_members(explanation: &Explanation) -> String {
     format_list("member", &ids)
 }
 
-/// Describes why the group has not finished rebalancing with the expected number of members. Returns `None` if it has.
+/// Returns `None` if the group has finished rebalancing with the expected number of members. Otherwise describes what
+/// is missing.
 fn describe_rebalance(
     explained: &GroupExplanation,
     explanation: &Explanation,
@@ -143,12 +144,12 @@ async fn describe_lag(
     if committed.is_empty() {
         return Ok(Some(format!("{group} has no committed offsets")));
     }
-    let lagging: Vec<String> =
-        lagging(handle, group, explained, &committed).await.iter().map(Lagging::describe).collect();
-    if lagging.is_empty() {
+    let partitions = lagging(handle, group, explained, &committed).await;
+    if partitions.is_empty() {
         return Ok(None);
     }
-    Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &lagging))))
+    let descriptions: Vec<String> = partitions.iter().map(Lagging::describe).collect();
+    Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &descriptions))))
 }
 
 /// Returns the committed or assigned partitions that have records after their committed offset.
@@ -174,7 +175,8 @@ pub(super) async fn lagging(
         }
         let offset = committed.get(&key).copied().flatten();
         // An unreadable log, such as that of a topic being deleted, counts as not caught up.
-        if has_records_from(&log, offset.unwrap_or(Offset(0))).await.unwrap_or(true) {
+        let has_records_left = has_records_from(&log, offset.unwrap_or(Offset(0))).await.unwrap_or(true);
+        if has_records_left {
             lagging.push(Lagging { key, log, committed: offset });
         }
     }

@@ -102,7 +102,8 @@ impl Waiter {
             return Err(WaitError::Invalid(conflict.to_owned()));
         }
         let stop = self.stop.clone();
-        stop.run_until_cancelled(self.poll(&condition)).await.unwrap_or(Err(WaitError::Stopping))
+        let polled = stop.run_until_cancelled(self.poll(&condition)).await;
+        polled.ok_or(WaitError::Stopping)?
     }
 
     /// Checks the condition until it is met or the timeout expires.
@@ -117,7 +118,10 @@ impl Waiter {
             let started = Instant::now();
             let mut changes = None;
             if let Some(running) = &running {
-                changes.insert(running.handle.changes()).mark_unchanged();
+                // Subscribe before the check, so that a change during the check is not missed.
+                let mut receiver = running.handle.changes();
+                receiver.mark_unchanged();
+                changes = Some(receiver);
                 match check(running, condition, &mut counter, &mut consuming).await {
                     Ok(CheckResult::Met(outcome)) => return Ok(outcome),
                     Ok(CheckResult::NotMet(unmet_reason)) => reason = unmet_reason,
@@ -136,6 +140,7 @@ impl Waiter {
 
             let min_pause = PAUSE_MIN.max((checked_at - started) * PAUSE_FACTOR);
             tokio::time::sleep_until(deadline.min(checked_at + min_pause)).await;
+            // A change resets the backoff. Without a change, the backoff doubles.
             pause = tokio::select! {
                 () = next_change(changes) => PAUSE_MIN,
                 _ = self.state.changed() => PAUSE_MIN,
@@ -147,10 +152,11 @@ impl Waiter {
 
 /// Completes at a runtime's next durable change. Never completes if there is no runtime, or once it has stopped.
 async fn next_change<T>(changes: Option<watch::Receiver<T>>) {
-    if let Some(mut changes) = changes
-        && changes.changed().await.is_ok()
-    {
-        return;
+    if let Some(mut changes) = changes {
+        let result = changes.changed().await;
+        if result.is_ok() {
+            return;
+        }
     }
     std::future::pending::<()>().await;
 }
@@ -165,7 +171,8 @@ async fn check(
         WaitCondition::Group { group, wait } => groups::check(&running.handle, group, *wait, consuming).await,
         WaitCondition::Records { topic, count } => {
             let image = running.handle.image();
-            Ok(match counter.count(running.handle.logs(), &image, topic, *count).await {
+            let total = counter.count(running.handle.logs(), &image, topic, *count).await;
+            Ok(match total {
                 Some(records) if records >= *count => {
                     CheckResult::Met(WaitOutcome::Records { topic: topic.clone(), records })
                 }

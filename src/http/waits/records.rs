@@ -55,13 +55,13 @@ impl RecordCounter {
         let limit = target.max(COUNT_LIMIT_MIN);
         let mut total = 0;
         for partition in 0..topic.partition_count {
-            let partition_count = self.partitions.entry(partition).or_default();
+            let progress = self.partitions.entry(partition).or_default();
             if total < limit
                 && let Some(log) = logs.get(TopicPartition { topic_id: topic.id, partition })
             {
-                partition_count.advance(&log, limit - total).await;
+                progress.advance(&log, limit - total).await;
             }
-            total = total.saturating_add(partition_count.records);
+            total = total.saturating_add(progress.records);
         }
         Some(total)
     }
@@ -74,8 +74,9 @@ impl PartitionCount {
             // Some of the counted records were deleted, so start over.
             *self = Self { log_start, next: log_start, records: 0 };
         }
+        let counted = count(log, self.next, last_stable_offset, target).await;
         // After a read error, the next check tries again.
-        if let Ok((records, next)) = count(log, self.next, last_stable_offset, target).await {
+        if let Ok((records, next)) = counted {
             self.records = self.records.saturating_add(records);
             self.next = next;
         }

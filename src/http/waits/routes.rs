@@ -111,7 +111,8 @@ async fn wait(call: &Call<'_>, condition: WaitCondition) -> HttpResult {
     let _permit = acquire_permit(context)?;
     let connections = Arc::clone(&context.ui.connections);
     let waiter = Waiter { state: context.state.clone(), stop: context.stop.clone(), timeout, connections };
-    Ok(match waiter.wait_for(condition).await {
+    let result = waiter.wait_for(condition).await;
+    Ok(match result {
         Ok(outcome) => ok(&ReachedResponse { reached: true, found: outcome }),
         Err(error) => not_reached(&error),
     })

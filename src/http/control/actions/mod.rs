@@ -1,5 +1,5 @@
 //! The routes under `/api/actions`, with which the web UI produces a record, creates a topic or resets a group's
-//! offsets. They are the only test control routes that accept requests from a web page, and only from the web UI.
+//! offsets. They accept requests from the web UI. All other test control routes reject requests from any web page.
 
 pub(in crate::http) mod produce;
 pub(in crate::http) mod reset;

@@ -68,7 +68,8 @@ impl ProduceBody {
         Ok(Record { key, value, headers, partition: self.partition, ..Record::default() })
     }
 
-    /// A schema id in a header, copied from another record, would override the one in the new framing.
+    /// Whether `header` holds the schema id of a field that is serialized with a schema. Such a header, copied from
+    /// another record, must be dropped, because it would override the schema id in the field's new framing.
     fn is_replaced_by_framing(&self, header: &str) -> bool {
         let field = match header {
             KEY_HEADER => &self.key,

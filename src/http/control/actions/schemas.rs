@@ -46,7 +46,9 @@ impl SchemaInput {
             }
             _ => return Err("expected either a schema id or a subject".to_owned()),
         };
-        if image.schema(SchemaKey::Id(id)).is_ok_and(|(_, stored)| has_rules(&stored.contract)) {
+        if let Ok((_, stored)) = image.schema(SchemaKey::Id(id))
+            && has_rules(&stored.contract)
+        {
             return Err(format!("schema {id} has data contract rules, which the broker cannot apply"));
         }
 

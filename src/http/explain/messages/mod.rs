@@ -258,7 +258,8 @@ fn format_partitions(partitions: &PartitionSet<Arc<str>>, noun: &str, separator:
     let names: Vec<String> =
         partitions.by_ref().take(LISTED_MAX).map(|(id, partition)| format!("{id}{separator}{partition}")).collect();
     let plural = if names.len() == 1 { "" } else { "s" };
-    match partitions.count() {
+    let unlisted_count = partitions.count();
+    match unlisted_count {
         0 => format!("{noun}{plural} {}", names.join(", ")),
         more => format!("{noun}{plural} {} and {more} more", names.join(", ")),
     }

@@ -98,7 +98,8 @@ fn waits(explained: &ExplainedShareGroup, now: TimestampMs) -> Vec<String> {
                 format_span(now, *until)
             ));
         }
-        if let Ok(record_count @ 1..) = usize::try_from(progress.dead_letters) {
+        let record_count = usize::try_from(progress.dead_letters).unwrap_or(0);
+        if record_count > 0 {
             waits.push(format!(
                 "{} of {partition} to be written to the dead-letter topic",
                 pluralize(record_count, "record")
@@ -108,6 +109,7 @@ fn waits(explained: &ExplainedShareGroup, now: TimestampMs) -> Vec<String> {
     waits
 }
 
+/// Returns `None` if the partition has no start offset yet.
 fn partition_progress(progress: &ShareProgress) -> Option<SharePartitionProgress> {
     Some(SharePartitionProgress {
         topic: progress.topic.to_string(),

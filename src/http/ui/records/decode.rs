@@ -110,7 +110,7 @@ impl<'a> Decoder<'a> {
                 return Some(Decoded { window: Some(window), ..self.decode(RawField::whole(inner), format, hints) });
             }
         };
-        // Keys are split first, because a schema may ignore the bytes after its payload.
+        // Try to split a key before decoding it whole, because a schema may silently ignore the trailing window bytes.
         if kind == FieldKind::Key {
             let windowed = self.detect_layout(raw, candidates, format, hints);
             return Some(windowed.unwrap_or_else(|| self.decode(raw, format, hints)));
@@ -132,7 +132,8 @@ impl<'a> Decoder<'a> {
             Some(topic) => topic.has_value_subject,
             None => false,
         };
-        SchemaHints { header: last_header.and_then(|(_, value)| value).map(|value| value.bytes), has_subject }
+        let header_value = last_header.and_then(|(_, value)| value);
+        SchemaHints { header: header_value.map(|value| value.bytes), has_subject }
     }
 
     /// Decodes the field in the first layout that gives a plausible window and a readable rest.
@@ -187,7 +188,8 @@ impl<'a> Decoder<'a> {
             return by_schema;
         }
 
-        // The bytes may only look like a framing. If they are unreadable without it too, show why the schema failed.
+        // The bytes may resemble a framing by chance, so try them as plain data. If that also fails, show the schema's
+        // error.
         let plain = Decoded::text_or_number(raw);
         if plain.text.is_some() { plain } else { by_schema }
     }

@@ -54,13 +54,14 @@ impl<'a> Decoded<'a> {
         }
     }
 
-    /// Like [`Self::text_or_binary`], but takes other fields of 4 or 8 bytes for numbers.
+    /// Returns the field as text if it is printable UTF-8, or else as a number if it has 4 or 8 bytes.
     pub(super) fn text_or_number(raw: RawField<'a>) -> Self {
         let text = Self::text_or_binary(raw);
         if text.text.is_some() {
             return text;
         }
-        // The bits of a double of ordinary size would be an integer beyond 10^18.
+        // Prefer a double if its magnitude is ordinary. Read as an integer, the same bits would exceed 10^18, which is
+        // an unlikely value.
         let is_double = |bytes| (1e-9..1e15).contains(&f64::from_be_bytes(bytes).abs());
         match raw.len {
             4 => Self::number(raw, "int32", i32::from_be_bytes),

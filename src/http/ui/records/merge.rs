@@ -198,6 +198,7 @@ impl PartitionScan {
     /// Reads batches that reach up to the position. The span adapts to the number of offsets that fit into one read.
     fn read_before(&mut self, log: &PartitionLog, reader: &mut Reader) -> Result<ReadBatches, HttpError> {
         let before = self.scanned.offset;
+        // The span doubles for the next call, unless this call has to shrink it.
         let mut growth = 2;
         loop {
             self.span = self.span.min(before - self.end);

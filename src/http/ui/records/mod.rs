@@ -134,7 +134,8 @@ impl ParameterValue for ValueLayout {
 pub(in crate::http) async fn browse(call: &Call<'_>) -> HttpResult {
     let handle = &call.running()?.handle;
     let topic = call.get(&TOPIC)?;
-    let logs = find_logs(handle, &topic, call.get(&ONLY_PARTITION)?).await?;
+    let only_partition = call.get(&ONLY_PARTITION)?;
+    let logs = find_logs(handle, &topic, only_partition).await?;
 
     let start = match (call.get(&START_OFFSET)?, call.get(&START_TIME)?, call.get(&CURSOR)?) {
         (None, None, None) => Start::Edge,
@@ -169,7 +170,8 @@ pub(in crate::http) async fn one(call: &Call<'_>) -> HttpResult {
     let topic = call.get(&TOPIC)?;
     let partition = call.get(&PARTITION)?;
     let offset = saturating_i64(call.get(&OFFSET)?);
-    let log = find_logs(handle, &topic, Some(partition)).await?.pop().flatten();
+    let mut logs = find_logs(handle, &topic, Some(partition)).await?;
+    let log = logs.pop().flatten();
     let formats = requested_formats(call, handle, &topic)?;
 
     on_reader_thread(call, handle, move |limits| {
@@ -228,7 +230,7 @@ pub(in crate::http) async fn newest(call: &Call<'_>) -> HttpResult {
     .await
 }
 
-/// Returns the log of one partition, or the logs of all partitions.
+/// Returns the log of one partition, or the logs of all partitions. A partition that was never written to has `None`.
 async fn find_logs(
     handle: &Handle,
     name: &str,
@@ -261,9 +263,13 @@ fn saturating_i64(number: u64) -> i64 {
 }
 
 fn requested_formats(call: &Call<'_>, handle: &Handle, topic: &str) -> Result<Formats, HttpError> {
+    let key_format = call.get(&KEY_FORMAT)?;
+    let KeyLayout(key_layout) = call.get(&KEY_LAYOUT)?;
+    let value_format = call.get(&VALUE_FORMAT)?;
+    let ValueLayout(value_layout) = call.get(&VALUE_LAYOUT)?;
     Ok(Formats {
-        key: FieldFormat::new(call.get(&KEY_FORMAT)?, call.get(&KEY_LAYOUT)?.0),
-        value: FieldFormat::new(call.get(&VALUE_FORMAT)?, call.get(&VALUE_LAYOUT)?.0),
+        key: FieldFormat::new(key_format, key_layout),
+        value: FieldFormat::new(value_format, value_layout),
         has_numeric_headers: true,
         registry: TopicSchemas::of(call.context, handle, topic),
     })

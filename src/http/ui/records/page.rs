@@ -39,7 +39,7 @@ pub(super) struct PageRequest {
 
 #[derive(Default, Serialize)]
 pub(super) struct Page {
-    /// In the direction of the request. A page that is not full is not the last one unless `remaining` is 0.
+    /// In the direction of the request. Even a short page has a successor if `remaining` is above 0.
     pub(super) records: Vec<RecordRow>,
     /// Where the page starts, for reading in the opposite direction.
     start: Cursor,
@@ -47,9 +47,11 @@ pub(super) struct Page {
     pub(super) next: Cursor,
     /// The last stable offsets. Passed as `since`, they select the records that are new or may have changed state.
     stable: Cursor,
-    /// The number of offsets in the opposite direction, those that the page covers, and those after it.
+    /// The number of offsets before the page, in the direction of the request.
     preceding: i64,
+    /// The number of offsets that the page covers.
     scanned: i64,
+    /// The number of offsets after the page.
     pub(super) remaining: i64,
     /// Whether a record was too large to be searched in full.
     has_skipped_bytes: bool,
@@ -73,16 +75,17 @@ impl PageRequest {
         page.scanned = total - page.remaining;
         page.has_skipped_bytes = merge.matcher.has_skipped_bytes;
 
-        let mut offsets = BTreeMap::<usize, Vec<i64>>::new();
+        let mut offsets_by_log = BTreeMap::<usize, Vec<i64>>::new();
         for &(index, offset) in &found {
-            offsets.entry(index).or_default().push(offset);
+            offsets_by_log.entry(index).or_default().push(offset);
         }
         let detail = Detail::list(limits, found.len());
         let mut rows = BTreeMap::new();
-        for (index, mut offsets) in offsets {
+        for (index, mut offsets) in offsets_by_log {
             let Some(Some(log)) = self.logs.get(index) else { continue };
             offsets.sort_unstable();
-            rows.insert(index, rows::read(log, &offsets, &mut merge.reader, &mut merge.matcher.decoder, detail)?);
+            let log_rows = rows::read(log, &offsets, &mut merge.reader, &mut merge.matcher.decoder, detail)?;
+            rows.insert(index, log_rows);
         }
         for (index, offset) in &found {
             // A record may have been deleted since the scan.
@@ -109,7 +112,7 @@ impl PageRequest {
         }
         let first = since.max(bounds.log_start.0).min(end);
 
-        // A position is before a record, so a scan to older records starts one further in order to include it.
+        // A position lies just before its record. To include that record, a backward scan starts one step later.
         let is_older = self.direction == Direction::Older;
         let step = i64::from(is_older);
         let mut start = match (&self.start, log) {

@@ -126,8 +126,8 @@ impl Reader {
         Self { limits, content: Content::default(), record_count: 0, work: 0 }
     }
 
-    /// Reads at least the batch that contains `offset`, which must be below the high watermark. There is always one,
-    /// because compaction covers removed ranges with empty batches.
+    /// Reads at least the batch that contains `offset`, which must be below the high watermark. Such a batch always
+    /// exists, because compaction covers removed ranges with empty batches.
     pub(super) fn read(&mut self, log: &PartitionLog, offset: i64, max_bytes: usize) -> Result<ReadBatches, HttpError> {
         self.work += READ_WORK;
         let limit = ReadLimit { max_bytes, at_least_one: true, allow_partial: false };

@@ -21,7 +21,7 @@ use crate::types::Offset;
 const LISTED_FIELD_BYTES_MAX: usize = 16 * 1024;
 const LISTED_HEADER_BYTES_MAX: usize = 256;
 const LISTED_HEADERS_MAX: usize = 32;
-/// Each field shows at least this much, even if the earlier ones have used up the limit of their record.
+/// Each field shows at least this much, even if earlier fields have used up the record's limit.
 const FIELD_BYTES_MIN: usize = 32;
 
 /// How much of a record is returned.
@@ -106,6 +106,7 @@ pub(super) fn read(
     detail: Detail,
 ) -> Result<BTreeMap<i64, RecordRow>, HttpError> {
     let mut rows = BTreeMap::new();
+    // The offsets below `next` were in a batch that has been visited already.
     let mut next = 0;
     let end = offsets.last().map_or(0, |last| last.saturating_add(1));
     for &offset in offsets {

@@ -17,9 +17,10 @@ use crate::state::registry::{Deleted, RegistryImage};
 
 /// Maximum number of schemas whose errors a request remembers.
 const FAILURES_MAX: usize = 64;
-/// Parsing a schema takes about as long as reading its estimated memory, divided by this.
+/// The work of parsing a schema is its estimated memory divided by this number. Reading that many bytes takes about as
+/// long.
 const PARSING_DIVISOR: u64 = 4;
-/// The size of the JSON with which decoding is tried first, in addition to a multiple of the record's size.
+/// The first attempt to decode limits the JSON to `FIRST_ATTEMPT_BYTES + FIRST_ATTEMPT_FACTOR * payload size`.
 const FIRST_ATTEMPT_BYTES: usize = 64 * 1024;
 const FIRST_ATTEMPT_FACTOR: usize = 16;
 /// The work of a failed attempt to decode by schema.
@@ -140,7 +141,8 @@ impl SchemaDecoder<'_> {
     }
 
     /// A few bytes can decode to many MiB and then turn out to be invalid, which leaves no JSON to measure the work by.
-    /// So a small limit is tried first, and a failure beyond that counts as the full limit.
+    /// So decode with a small limit first, and retry with the full limit only if the result is truncated. A retry that
+    /// fails or is truncated again counts the full limit as work.
     fn decode_payload<'c>(
         &mut self,
         raw: RawField<'c>,
