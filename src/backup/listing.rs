@@ -25,8 +25,8 @@ pub(crate) struct Listing {
     pub(super) state_bytes: u64,
     /// The paths and sizes of the files from 1 on.
     pub(super) segments: Vec<(String, u64)>,
-    /// When the broker's last complete backup began, or the one that it was restored from. It is 0 if there is none,
-    /// and `None` if the broker is of an older version.
+    /// When the broker's last complete backup began. For a restored broker, the restored backup counts too. The time is
+    /// 0 if there has been no backup, and `None` if the broker is too old to report it.
     #[serde(default)]
     pub(super) last_backup_ms: Option<TimestampMs>,
 }

@@ -1,7 +1,7 @@
 //! Backups of a running broker. `migrations/backups.md` specifies the format.
 //!
-//! [`access`] and [`listing`] are what the broker shares with the [`client`], which takes, verifies and restores
-//! backups. They do not depend on it. The rest of the broker's side is in `runtime/backup/` and `http/backup.rs`.
+//! The [`client`] takes, verifies and restores backups. The broker also uses [`access`] and [`listing`], so these two
+//! do not depend on the client. The rest of the broker's side is in `runtime/backup/` and `http/backup.rs`.
 
 mod access;
 #[cfg(feature = "cli")]

@@ -100,7 +100,8 @@ impl Pool {
     /// Taking only half keeps a few slow clients from starving the others.
     pub(crate) async fn reserve_up_to(&self, max: usize, min: usize) -> Reservation {
         let free = self.capacity().saturating_sub(self.lock().used);
-        self.reserve(max.min((free / 2).max(min))).await
+        let fair_share = (free / 2).max(min);
+        self.reserve(fair_share.min(max)).await
     }
 
     /// Accounts for memory that is already allocated, even if that overdraws the pool.

@@ -12,8 +12,8 @@ use super::{BackupError, Options, Progress, Summary, plan};
 use crate::backup::Listing;
 use crate::storage::disk::is_out_of_space;
 
-/// A backup leaves this much space free, or an eighth of a smaller volume. That is more than a broker's default
-/// minimum.
+/// The disk space that a backup leaves free, capped at an eighth of the volume. This reserve is larger than the free
+/// space that a broker requires by default.
 const FREE_BYTES_MIN: u64 = 512 << 20;
 
 impl BackupDir {
@@ -45,14 +45,14 @@ impl BackupDir {
         }
 
         let copied_bytes = plan::missing_bytes(&transfers);
-        // The KV store is written twice.
+        // Count the KV store again, because the directory keeps a second copy of it.
         self.make_room(copied_bytes.saturating_add(listing.state_bytes), &mut history, keep, progress)?;
         progress.begin("copying", Some(copied_bytes));
-        let written = self.copy(transfers, source, progress).and_then(|(files, changed)| {
+        let written = self.copy(transfers, source, progress).and_then(|(files, changed_paths)| {
             let mut manifest = manifest_of(number, listing, files, progress);
             manifest.keep = keep;
             if options.verifies {
-                self.read_back(&manifest, &changed, progress)?;
+                self.read_back(&manifest, &changed_paths, progress)?;
             }
             self.commit(&manifest)?;
             Ok(manifest)
@@ -73,8 +73,8 @@ impl BackupDir {
         History::load(self)?.rotate(progress)
     }
 
-    /// Checks that `bytes` would not nearly fill the disk, which the broker may share. If they would, deletes the backups
-    /// now that would otherwise be deleted after the new one.
+    /// Ensures that the disk has space for `bytes` plus a reserve, because the broker may share the disk. If space is
+    /// short, the old backups are rotated out before the new backup instead of after it.
     fn make_room(
         &self,
         bytes: u64,
@@ -84,7 +84,8 @@ impl BackupDir {
     ) -> Result<(), BackupError> {
         let Some(mut shortage) = self.shortage(bytes) else { return Ok(()) };
         if let Some(keep) = keep {
-            // The backup that the new one replaces is deleted only if that lets it succeed, and never if it is the last.
+            // The new backup will replace the oldest kept backup. Delete that one early only if this frees enough
+            // space, and never if it is the only backup left.
             let fewer = keep.saturating_sub(1).max(1);
             let keep = if history.bytes_beyond(fewer) >= shortage { fewer } else { keep };
             history.remove_beyond(keep, "to make room for the new backup", progress)?;

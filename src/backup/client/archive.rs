@@ -76,6 +76,7 @@ impl ArchiveWriter<'_> {
     }
 
     fn write_padding(&mut self, entry_bytes: u64) -> Result<(), BackupError> {
+        // The distance to the next block boundary.
         let padding = entry_bytes.wrapping_neg() % BLOCK_BYTES as u64;
         let mut zeros = io::repeat(0).take(padding);
         io::copy(&mut zeros, self.out).map_err(write_error)?;
@@ -105,8 +106,8 @@ fn decompressor(start: &[u8]) -> Option<&'static str> {
     signatures.into_iter().find(|(signature, _)| start.starts_with(signature)).map(|(_, command)| command)
 }
 
-/// Passes each file of an archive to `receiver`. Returns the manifest, and the paths of the segments that do not match
-/// it. `name` identifies the archive in messages.
+/// Passes each file of an archive to `receiver`. Returns the manifest and the paths of the segments that differ from
+/// the manifest. `name` identifies the archive in messages.
 pub(super) fn read_archive(
     mut input: impl Read,
     name: &str,
@@ -153,7 +154,8 @@ pub(super) fn read_archive(
             }
             Some(kind) => {
                 let mut file = StoredFile::empty(path.clone());
-                read_file(&mut entry, &mut file, receiver.begin_file(kind)?, progress, &unreadable)?;
+                let sink = receiver.begin_file(kind)?;
+                read_file(&mut entry, &mut file, sink, progress, &unreadable)?;
                 found.insert(path, file);
             }
         }

@@ -45,7 +45,9 @@ impl BatchChecker {
                     self.has_failed = self.body.is_none();
                 }
             }
-            if let Some(Body { header, crc, .. }) = self.body.take_if(|body| body.remaining == 0) {
+
+            let complete_body = self.body.take_if(|body| body.remaining == 0);
+            if let Some(Body { header, crc, .. }) = complete_body {
                 self.has_failed = crc != header.crc;
                 self.expected_offset = Some(header.next_offset().0);
                 self.header_bytes.clear();

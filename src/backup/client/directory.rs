@@ -33,7 +33,11 @@ impl BackupDir {
 
     /// Fails unless `path` is a backup directory, is empty or does not exist.
     fn check_destination(path: &Path) -> Result<(), BackupError> {
-        if Self::exists(path) || entry_names(path)?.is_none_or(|names| names.is_empty()) {
+        if Self::exists(path) {
+            return Ok(());
+        }
+        let names = entry_names(path)?.unwrap_or_default();
+        if names.is_empty() {
             return Ok(());
         }
         let path = path.display();
@@ -105,7 +109,7 @@ impl BackupDir {
         Ok(discarded)
     }
 
-    /// Warns about the discarded backups, because a manifest may also have been lost.
+    /// Warns about each backup without a manifest, in case the manifest was lost rather than deleted on purpose.
     pub(crate) fn warn_of_discarded(&self, progress: &mut dyn Progress) -> Result<(), BackupError> {
         for number in self.discarded_numbers()? {
             let path = self.path.display();
@@ -117,7 +121,7 @@ impl BackupDir {
         Ok(())
     }
 
-    /// Reads a manifest, or its copy if it is corrupt.
+    /// Reads a backup's manifest. Falls back to the copy if the original is unreadable.
     pub(crate) fn manifest(&self, number: u64) -> Result<Manifest, BackupError> {
         let name = manifest_path(number);
         let mut manifest = match self.read_manifest(&name) {
@@ -141,7 +145,8 @@ impl BackupDir {
         Manifest::decode(input).map_err(|reason| BackupError::Rejected(format!("{} {reason}", path.display())))
     }
 
-    /// The manifest of the backup with this number, by default the newest, if this version can restore it.
+    /// Returns the manifest of backup `number`, or of the newest backup if `number` is `None`. Fails if this version
+    /// cannot restore the backup.
     pub(crate) fn select(&self, number: Option<u64>, progress: &mut dyn Progress) -> Result<Manifest, BackupError> {
         self.warn_of_discarded(progress)?;
         let numbers = self.numbers()?;
@@ -237,7 +242,8 @@ impl BackupDir {
         self.disk.rename(&from, &to).map_err(BackupError::io("write", &to))?;
         self.sync_parents([name.as_str()])?;
 
-        // The directory's own entry may be new. The user need not have permission to read its parent.
+        // Sync the parent too, because the backup directory itself may be new. Ignore errors, because the user may
+        // lack permission to read the parent.
         if let Ok(path) = std::path::absolute(&self.path)
             && let Some(parent) = path.parent()
         {

@@ -49,10 +49,11 @@ impl<'a> History<'a> {
         self.backups.values().filter_map(|manifest| manifest.as_ref().err())
     }
 
-    /// The newest backup, if it is readable. An older one must not be continued, because that would truncate the
-    /// files of the newest.
+    /// The newest backup's manifest, or `None` if it is unreadable. There is no fallback to an older backup, because
+    /// continuing an older backup would truncate the files of the newest.
     pub(super) fn newest(&self) -> Option<&Manifest> {
-        self.backups.values().next_back()?.as_ref().ok()
+        let (_, manifest) = self.backups.last_key_value()?;
+        manifest.as_ref().ok()
     }
 
     pub(super) fn next_number(&self) -> u64 {
@@ -78,8 +79,8 @@ impl<'a> History<'a> {
         Ok(())
     }
 
-    /// Returns the reason why the broker is not the one that the backups are from, if there is one. An empty broker must
-    /// not displace the backups of the one that it replaces, even if both are configured with the same cluster id.
+    /// If the backups are from a different broker, returns the evidence. Comparing cluster ids is not enough: an empty
+    /// replacement broker may be configured with the same id, and must not displace its predecessor's backups.
     fn conflict(&self, listing: &Listing) -> Option<String> {
         let ours = &listing.origin;
         let theirs = &self.manifests().next_back()?.origin;
@@ -104,8 +105,9 @@ impl<'a> History<'a> {
         }
     }
 
-    /// The number of backups that the directory keeps. It is unknown if an older version has kept more than the default,
-    /// or if it may be in an unreadable manifest.
+    /// The number of backups that the directory keeps. If no manifest records the number, the default applies, with two
+    /// exceptions that return `None`: an older version has kept more backups than the default, or an unreadable
+    /// manifest may hold the number.
     pub(super) fn remembered_keep(&self) -> Option<usize> {
         if let Some(keep) = self.manifests().rev().find_map(|manifest| manifest.keep) {
             return Some(keep);
@@ -118,7 +120,7 @@ impl<'a> History<'a> {
         self.errors().next().is_some()
     }
 
-    /// Deletes the rest of the backups whose manifests have been removed, and what an interrupted backup has left.
+    /// Deletes the files of backups that have no manifest, including the files that an interrupted backup has left.
     pub(super) fn remove_discarded(&self, progress: &mut dyn Progress) -> Result<(), BackupError> {
         for number in self.dir.discarded_numbers()? {
             let manifest = self.dir.read_manifest_copy(number);
@@ -172,7 +174,8 @@ impl<'a> History<'a> {
             self.manifests().partition(|manifest| surplus.contains(&manifest.number));
         for file in removed.iter().flat_map(|manifest| &manifest.files) {
             let has_copy = twin_path(&file.path).is_some_and(|copy| self.dir.has(&copy));
-            freed.insert(&file.path, file.bytes.saturating_mul(1 + u64::from(has_copy)));
+            let file_count = if has_copy { 2 } else { 1 };
+            freed.insert(&file.path, file.bytes.saturating_mul(file_count));
         }
 
         for file in kept.iter().flat_map(|manifest| &manifest.files) {
@@ -209,9 +212,11 @@ impl<'a> History<'a> {
             }
             let creator = creator_of(path);
             match twin_path(path) {
+                // A KV store, or the copy of a KV store or a manifest.
                 Some(twin) => {
                     listed.contains(&*twin) || creator.is_some_and(|number| self.backups.contains_key(&number))
                 }
+                // A segment that no readable manifest lists.
                 None => has_unreadable && creator.is_none_or(|number| number < next_number),
             }
         }

@@ -19,7 +19,7 @@ pub(super) const MARKER_TEXT: &str =
 pub(super) const MANIFESTS_DIR: &str = "manifests";
 pub(super) const STATES_DIR: &str = "states";
 pub(super) const LOGS_DIR: &str = "logs";
-/// Has a second copy of each manifest and KV store, because no part of a backup is usable without them.
+/// Holds a second copy of each manifest and KV store, because losing either would make the whole backup unusable.
 pub(super) const COPIES_DIR: &str = "copies";
 
 /// The version of the backup format.
@@ -92,7 +92,7 @@ pub(super) fn manifest_path(number: u64) -> String {
     format!("{MANIFESTS_DIR}/{number}.json")
 }
 
-/// For a manifest or a KV store, the path of its copy, and the reverse.
+/// Maps the path of a manifest or a KV store to the path of its copy, and the path of a copy to that of the original.
 pub(super) fn twin_path(path: &str) -> Option<String> {
     let (dir, name) = path.split_once('/')?;
     let (_, extension) = name.rsplit_once('.')?;

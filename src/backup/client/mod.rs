@@ -60,7 +60,7 @@ impl BackupError {
         move |source| Self::Io { action, path: path.to_owned(), source }
     }
 
-    /// Whether this is a mistake of the user and no sign of corruption.
+    /// Whether access was denied, which points to a mistake by the user rather than to corruption.
     fn is_permission_denied(&self) -> bool {
         matches!(self, Self::Io { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
     }

@@ -54,12 +54,13 @@ pub(super) fn reuse(
     }
 
     let has_restarted = listing.origin.run != previous.origin.run;
-    // A batch may also have been corrupted on its way from the broker.
+    // Compare a corrupt file too. If it was corrupted in transit, it differs from the broker's and is copied again.
     let is_in_doubt = |continued: &Transfer| has_restarted || continued.is_corrupt;
     let compared = candidates.iter().map(|(continued, _)| continued).filter(|continued| is_in_doubt(continued));
     progress.begin("comparing", Some(compared.map(|continued| continued.stored.bytes).sum()));
     for (continued, transfer) in candidates {
-        if !is_in_doubt(&continued) || continued.has_same_prefix(source, progress)? {
+        let is_reusable = if is_in_doubt(&continued) { continued.has_same_prefix(source, progress)? } else { true };
+        if is_reusable {
             *transfer = continued;
         }
     }

@@ -16,7 +16,7 @@ use crate::storage::store::exported_entries;
 use crate::types::{Offset, TopicPartition};
 
 impl BackupDir {
-    /// Verifies a backup's KV store and opens it, or its copy if it is corrupt.
+    /// Verifies and opens a backup's KV store. Falls back to the copy if the original is corrupt.
     pub(super) fn read_state(
         &self,
         manifest: &Manifest,
@@ -52,7 +52,8 @@ impl BackupDir {
     ) -> Result<BackupContents, BackupError> {
         let mut contents = BackupContents::default();
         let path = self.path().join(&manifest.state().path);
-        for entry in exported_entries(BufReader::new(self.read_state(manifest, progress)?)) {
+        let state = self.read_state(manifest, progress)?;
+        for entry in exported_entries(BufReader::new(state)) {
             let (key, value) = entry.map_err(BackupError::io("read", &path))?;
             contents.load(&key, &value, filter)?;
         }
@@ -94,7 +95,8 @@ impl<'a> CommittedRecords<'a> {
         }
     }
 
-    /// Returns the records of the next batch with their offsets. There may be none.
+    /// Returns the committed records of the next batch with their offsets, which may be an empty list. Returns `None`
+    /// at the end of the partition.
     pub(crate) fn next_batch(&mut self) -> Result<Option<Vec<(Offset, Record)>>, BackupError> {
         let Some((offsets, batch)) = self.read_batch()? else {
             self.skip_to(self.remaining.end);
@@ -148,7 +150,8 @@ impl<'a> CommittedRecords<'a> {
             self.codec = codec;
         }
 
-        for record in RecordIter::new(&header, &records(&header, batch, BATCH_BYTES_MAX)?) {
+        let record_bytes = records(&header, batch, BATCH_BYTES_MAX)?;
+        for record in RecordIter::new(&header, &record_bytes) {
             let record = record?;
             let offset = Offset(header.base_offset.0 + i64::from(record.offset_delta));
             if offset >= self.remaining.start {

@@ -110,7 +110,7 @@ fn fill(
 
     let aborted_transactions = finish_restore(dir, store)?;
     retention_hold::create(&RealDisk::new(), dir.path()).map_err(BackupError::io("write to", dir.path()))?;
-    // The alert then fires if the restored broker is not backed up again.
+    // Record the time of the backup, so that the backup alert fires if the restored broker is never backed up.
     let _ = last_backup::write(&RealDisk::new(), dir.path(), manifest.origin.time_ms);
     dir.finish()?;
     Ok(Restored { manifest, aborted_transactions, losses })
@@ -149,7 +149,8 @@ fn read_directory(
             None => open_leniently(backups, file).map_err(read_error)?,
         };
         let mut actual = StoredFile::empty(file.path.clone());
-        read_file(&mut input.take(file.bytes), &mut actual, receiver.begin_file(kind)?, progress, &read_error)?;
+        let sink = receiver.begin_file(kind)?;
+        read_file(&mut input.take(file.bytes), &mut actual, sink, progress, &read_error)?;
         if actual != *file {
             if !gives_up || kind == FileKind::State {
                 return Err(unusable(&file.path, "is corrupt"));
@@ -223,8 +224,8 @@ impl RestoredFiles {
             store.put(key, value)?;
         }
 
-        for dir in &self.dirs {
-            RealDisk::new().sync_dir(dir).map_err(BackupError::io("sync", dir))?;
+        for log_dir in &self.dirs {
+            RealDisk::new().sync_dir(log_dir).map_err(BackupError::io("sync", log_dir))?;
         }
         Ok(store.finish(manifest.origin.lsn)?)
     }

@@ -38,7 +38,7 @@ pub(super) fn salvage(
     let mut losses = Vec::new();
     for partition in partitions.collect::<BTreeSet<_>>() {
         let Some((topic, summary)) = contents.salvage(&disk, logs_dir, partition)? else { continue };
-        // The backup still has the corrupt files.
+        // The quarantined copies are not needed, because the backup still has the corrupt files.
         if let Some(quarantine) = summary.quarantine_dir.as_deref().and_then(Path::parent) {
             platform::fs::remove_dir_all(quarantine).map_err(BackupError::io("remove", quarantine))?;
         }

@@ -1,4 +1,4 @@
-//! The regular verification. Each backup reads a part of the files of the earlier ones, and repairs those that are corrupt.
+//! Periodic verification. Each backup reads some of the files that earlier backups wrote, and repairs any corruption.
 //!
 //! Every file is due once a week, at a time that depends on its path. The reads are thereby spread evenly over the
 //! backups, however often they run. They happen before the broker is contacted, so they do not pause its compaction.
@@ -98,7 +98,7 @@ impl Scrub {
     ) -> BTreeSet<String> {
         let files = longest_prefixes(&history.manifests().collect::<Vec<_>>());
         let corrupt: BTreeSet<&str> = self.problems.iter().map(|problem| &*problem.path).collect();
-        let on_broker: BTreeMap<_, _> =
+        let transfers_by_segment: BTreeMap<_, _> =
             transfers.iter().filter_map(|transfer| Some((transfer.segment?, transfer))).collect();
 
         let mut unrepaired = BTreeSet::new();
@@ -106,25 +106,28 @@ impl Scrub {
             let path = &problem.path;
             let intact_twin = twin_path(path).filter(|twin| dir.has(twin) && !corrupt.contains(&**twin));
             let on_broker = match FileKind::of(path) {
-                Some(FileKind::Segment(segment)) => on_broker.get(&segment).zip(files.get(&**path)),
+                Some(FileKind::Segment(segment)) => transfers_by_segment.get(&segment).zip(files.get(&**path)),
                 _ => None,
             };
 
-            let repaired = match (intact_twin, on_broker) {
+            let mut repaired = match (intact_twin, on_broker) {
                 (Some(twin), _) => dir.copy_file(&twin, path).map(|()| true),
                 (None, Some((transfer, file))) => copy_again(dir, file, transfer, source, progress),
                 (None, None) => Ok(false),
             };
 
+            if matches!(repaired, Ok(true))
+                && let Err(error) = dir.sync_parents([&**path])
+            {
+                repaired = Err(error);
+            }
+            if matches!(repaired, Ok(true)) {
+                progress.warn(&format!("{problem}; it has been repaired, but check the disk"));
+                continue;
+            }
+
             let cause = match repaired {
-                Ok(true) => match dir.sync_parents([&**path]) {
-                    Ok(()) => {
-                        progress.warn(&format!("{problem}; it has been repaired, but check the disk"));
-                        continue;
-                    }
-                    Err(error) => format!(" ({error})"),
-                },
-                Ok(false) => String::new(),
+                Ok(_) => String::new(),
                 Err(error) => format!(" ({error})"),
             };
             progress.warn(&format!("{problem}, and cannot be repaired{cause}; {}", problem.consequence()));
@@ -135,7 +138,8 @@ impl Scrub {
 }
 
 fn read_time(dir: &BackupDir) -> Option<TimestampMs> {
-    let text = io::read_to_string(dir.read(TIME_FILE).ok()?.take(32)).ok()?;
+    let file = dir.read(TIME_FILE).ok()?;
+    let text = io::read_to_string(file.take(32)).ok()?;
     text.trim().parse().ok().map(TimestampMs)
 }
 
@@ -146,7 +150,8 @@ pub(super) fn is_due(path: &str, previous: TimestampMs, now: TimestampMs) -> boo
     week(previous) != week(now)
 }
 
-/// Overwrites a segment with the broker's file, if that still starts with the bytes that the backups had.
+/// Overwrites a corrupt segment with the broker's file, and returns whether it is now intact. Writes nothing unless the
+/// broker's file still starts with the bytes that were backed up.
 fn copy_again(
     dir: &BackupDir,
     file: &StoredFile,
@@ -155,10 +160,15 @@ fn copy_again(
     progress: &mut dyn Progress,
 ) -> Result<bool, BackupError> {
     progress.begin("repairing", Some(file.bytes.saturating_mul(2)));
-    let expected = Transfer { stored: file.clone(), bytes: file.bytes, ..*on_broker };
-    if on_broker.bytes < file.bytes || !expected.has_same_prefix(source, progress)? {
+    if on_broker.bytes < file.bytes {
         return Ok(false);
     }
+    let expected = Transfer { stored: file.clone(), bytes: file.bytes, ..*on_broker };
+    let has_same_prefix = expected.has_same_prefix(source, progress)?;
+    if !has_same_prefix {
+        return Ok(false);
+    }
+
     let output = dir.write(&file.path)?;
     let transfer = Transfer { stored: StoredFile::empty(file.path.clone()), ..expected };
     let written = transfer.run(source, progress, |bytes, position| output.write_at(bytes, position))?;

@@ -29,7 +29,7 @@ pub(super) struct Transfer {
     pub(super) stored: StoredFile,
     /// The size after the transfer.
     pub(super) bytes: u64,
-    /// Whether the part that the destination has contains a corrupt batch.
+    /// Whether the bytes already in the destination include a corrupt batch.
     pub(super) is_corrupt: bool,
 }
 
@@ -102,7 +102,8 @@ impl Transfer {
         for range in pieces(0..self.stored.bytes, CHECKSUM_BYTES_MAX) {
             let bytes = range.end - range.start;
             let len = usize::try_from(bytes).expect("a piece has at most `CHECKSUM_BYTES_MAX`");
-            crc = crc32c::crc32c_combine(crc, source.checksum(self.number, range)?, len);
+            let piece_crc = source.checksum(self.number, range)?;
+            crc = crc32c::crc32c_combine(crc, piece_crc, len);
             progress.advance(bytes);
         }
         Ok(crc == self.stored.crc32c)

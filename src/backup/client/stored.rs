@@ -15,7 +15,8 @@ pub(crate) enum StoredBackup {
 }
 
 impl StoredBackup {
-    /// Opens `path`, where `-` is stdin. Returns `None` if it is something else, such as a dump or a data directory.
+    /// Opens `path`, where `-` is stdin. Returns `None` for anything other than a backup, such as a dump or a data
+    /// directory.
     pub(crate) fn open(path: &Path) -> Result<Option<Self>, BackupError> {
         if path == Path::new("-") {
             if io::stdin().is_terminal() {

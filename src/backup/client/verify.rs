@@ -93,7 +93,7 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Checks both copies of manifests of which at least one copy is readable.
+/// Checks both files of each manifest. The caller has read one of the two, so a problem here affects no backup.
 pub(super) fn check_manifests(dir: &BackupDir, manifests: &[&Manifest]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for manifest in manifests {
@@ -165,7 +165,8 @@ pub(super) fn check_files(
     problems
 }
 
-/// `prefixes` are the parts of the file that backups use, shortest first, with the backups' numbers.
+/// Compares one file with its manifests. `prefixes` has one entry for each backup that uses the file: the part that the
+/// backup uses, and the backup's number. The shortest part comes first.
 pub(super) fn check_file(
     dir: &BackupDir,
     path: &str,
@@ -187,13 +188,15 @@ pub(super) fn check_file(
     let mut actual = StoredFile::empty(path.to_owned());
     for (index, (expected, _)) in prefixes.iter().enumerate() {
         let mut rest = input.by_ref().take(expected.bytes - actual.bytes);
-        let reason = match read_file(&mut rest, &mut actual, Box::new(|_| Ok(())), progress, &read_error) {
-            Err(error) => error.to_string(),
-            Ok(()) if actual.bytes < expected.bytes => "is truncated".to_owned(),
-            Ok(()) if actual.crc32c != expected.crc32c => "is corrupt".to_owned(),
-            Ok(()) => continue,
-        };
-        return Some(problem(reason, index));
+        if let Err(error) = read_file(&mut rest, &mut actual, Box::new(|_| Ok(())), progress, &read_error) {
+            return Some(problem(error.to_string(), index));
+        }
+        if actual.bytes < expected.bytes {
+            return Some(problem("is truncated".to_owned(), index));
+        }
+        if actual.crc32c != expected.crc32c {
+            return Some(problem("is corrupt".to_owned(), index));
+        }
     }
     None
 }

@@ -29,7 +29,7 @@ impl DescriptorBudget {
         Self::for_limit(open_file_limit())
     }
 
-    /// The Kafka connections that remain beside those of the schema registry. The registry gets at most half.
+    /// The number of Kafka connections. The schema registry, if there is one, takes up to half of all connections.
     pub(crate) fn kafka_connections(self, has_registry: bool) -> usize {
         if has_registry { self.connections - self.registry_connections() } else { self.connections }
     }

@@ -33,7 +33,7 @@ pub(crate) use volume::{Volume, bytes_under, check_free, reserve, volume};
 use crate::platform::fs::{DEVICE_FAILED, is_out_of_descriptors};
 use crate::types::TimestampMs;
 
-/// The number of written bytes after which [`DiskFile::begin_writeback`] is worth calling.
+/// [`DiskFile::begin_writeback`] is worth calling once this many bytes have been written.
 pub(crate) const WRITEBACK_BYTES: u64 = 256 * 1024;
 
 /// Whether a call failed because the disk is full or the user's disk quota is exceeded.

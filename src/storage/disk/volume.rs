@@ -28,7 +28,7 @@ pub(crate) fn reserve(file: &fs::File, dir: &Path, bytes: u64) -> io::Result<()>
     }
 }
 
-/// Fails like a write to a full disk if less than `bytes` are known to be free in `dir`.
+/// Fails like a write to a full disk if `dir` has less than `bytes` free. Succeeds if the free space is unknown.
 pub(crate) fn check_free(dir: &Path, bytes: u64) -> io::Result<()> {
     match volume(dir) {
         Ok(volume) if volume.usable_bytes < bytes => Err(io::Error::from_raw_os_error(platform::fs::DISK_FULL)),

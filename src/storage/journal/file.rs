@@ -179,7 +179,8 @@ impl JournalDir {
     pub(super) fn roll(&mut self) -> Result<JournalFile, JournalError> {
         let sequence = self.next_sequence;
         self.next_sequence = sequence.saturating_add(1);
-        let mode = if self.reuse_spare(sequence)? { OpenMode::ReadWrite } else { OpenMode::CreateNew };
+        let is_reused = self.reuse_spare(sequence)?;
+        let mode = if is_reused { OpenMode::ReadWrite } else { OpenMode::CreateNew };
         let file = self.open_file(sequence, mode)?;
         self.sync_dir(&self.path)?;
         Ok(file)
@@ -241,11 +242,12 @@ impl JournalDir {
     }
 
     /// Returns the files to delete: all unusable files, and all but `kept` of the spare files. Under load few spares
-    /// are deleted, because most are reused before this call. The caller must have removed the
-    /// files that the previous call returned.
+    /// are deleted, because most are reused before this call. The caller must have removed the files that the previous
+    /// call returned.
     pub(super) fn take_excess(&mut self, kept: usize) -> ExcessSpares {
         self.excess = std::mem::take(&mut self.unusable);
-        self.excess.extend(self.spares.drain(self.spares.len().min(kept)..));
+        let kept_count = self.spares.len().min(kept);
+        self.excess.extend(self.spares.drain(kept_count..));
         let paths = self.excess.iter().map(|spare| self.spare_path(*spare)).collect();
         ExcessSpares { disk: Arc::clone(&self.disk), paths }
     }

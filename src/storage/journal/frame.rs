@@ -284,9 +284,10 @@ pub(super) fn payload(header: &Header, mut frame: Vec<u8>) -> Option<Vec<u8>> {
         end += data_bytes;
     }
 
-    let payload_end = HEADER_BYTES.checked_add(usize::try_from(header.payload_bytes).ok()?)?;
-    let crc = frame.get(payload_end..payload_end + CRC_BYTES)?.first_chunk::<CRC_BYTES>()?;
-    let crc = u32::from_be_bytes(*crc);
+    let payload_bytes = usize::try_from(header.payload_bytes).ok()?;
+    let payload_end = HEADER_BYTES.checked_add(payload_bytes)?;
+    let after_payload = frame.get(payload_end..)?;
+    let crc = u32::from_be_bytes(*after_payload.first_chunk::<CRC_BYTES>()?);
     frame.truncate(payload_end);
     frame.drain(..HEADER_BYTES);
     let seed = payload_seed(header.generation, header.first);

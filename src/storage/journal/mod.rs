@@ -138,7 +138,8 @@ impl Journal {
         let last_lsn = recovered.last;
         sync_marker.advance(last_lsn)?;
         if recovery.has_unsynced_references {
-            // Log recovery may delete the segments that they refer to.
+            // Log recovery may delete the segments behind these references. A durable marker keeps the next recovery
+            // from checking the references again.
             sync_marker.sync()?;
         }
 
@@ -162,10 +163,11 @@ impl Journal {
     pub(crate) fn create(options: &Options) -> Result<(), JournalError> {
         let (mut dir, _) = JournalDir::open(options, OpenMode::Read)?;
         dir.create_and_sync()?;
-        dir.roll().map(|_| ())
+        dir.roll()?;
+        Ok(())
     }
 
-    /// Like [`Journal::open`], but changes nothing on disk, so a torn tail is not truncated.
+    /// Calls `visit` for each entry after `checkpoint`. Changes nothing on disk, so a torn tail is not truncated.
     pub(crate) fn replay_read_only(
         options: &Options,
         checkpoint: Lsn,
@@ -253,8 +255,8 @@ impl Journal {
             while let [first, later @ ..] = journal.files.make_contiguous()
                 && first.last_lsn <= through
                 && later.iter().any(|file| file.last_lsn > Lsn(0))
-                && let Some(file) = journal.files.pop_front()
             {
+                let file = journal.files.pop_front().expect("the loop condition has matched a first file");
                 journal.dir.retire(&file)?;
             }
             Ok(())
@@ -266,7 +268,7 @@ impl Journal {
         self.dir.take_excess(file::SPARES_KEPT)
     }
 
-    /// Like [`Journal::take_excess_spares`], but returns all unused files. For use when no writes are expected soon.
+    /// Returns all unused files for removal. For use when no writes are expected soon.
     pub(crate) fn take_all_spares(&mut self) -> ExcessSpares {
         self.dir.take_excess(0)
     }
@@ -392,7 +394,7 @@ impl Journal {
             self.files.push_back(self.dir.roll()?);
         }
 
-        let file = self.files.back().expect("the journal has rolled if it had no file");
+        let file = self.files.back().expect("there is a file, because a journal without one has just rolled");
         let preallocated_bytes = self.dir.bytes_to_preallocate(file, frame_bytes);
         let end = file.used.saturating_add(frame_bytes).saturating_add(preallocated_bytes as u64);
         if end > file.allocated {

@@ -6,7 +6,7 @@
 //! the journal is truncated at that point. Valid frames after that point are discarded too. With the default
 //! durability, that is safe because nothing that depends on them was acknowledged.
 //!
-//! A frame that is not known to have been synced is also torn if it has an unsynced reference to a missing batch.
+//! A frame with an unsynced reference to a missing batch also counts as torn, unless the frame is known to be synced.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -266,7 +266,7 @@ impl Recovery {
         Ok(())
     }
 
-    /// Handles a missing entry at `lsn`. Returns an error if the entry is known to have been synced. If it is not, the
+    /// Handles a missing entry at `lsn`. Returns an error if the entry is known to have been synced. Otherwise the
     /// frames from the gap on are the torn tail.
     fn torn_tail(&self, gap: Gap, lsn: Lsn, problem: &'static str) -> Result<TornTail, JournalError> {
         let (file, offset) = self.location(gap);
@@ -338,7 +338,8 @@ impl Recovery {
             let file = self.file_of(frame);
             if index >= self.kept_frames {
                 // Do not write past the end of the file, because the frame may have been torn by a full disk.
-                let remaining = usize::try_from(file.len()?.saturating_sub(frame.position)).unwrap_or(BLOCK_BYTES);
+                let file_len = file.len()?;
+                let remaining = usize::try_from(file_len.saturating_sub(frame.position)).unwrap_or(BLOCK_BYTES);
                 file.write(&vec![0; remaining.min(BLOCK_BYTES)], frame.position)?;
             } else if frame.header.last > self.synced
                 && let Some(bytes) = self.read_frame(frame)?

@@ -32,7 +32,7 @@ pub(crate) type ReferenceError = Box<dyn Error + Send + Sync>;
 pub(crate) trait ReferencedBatches: Send + Sync {
     /// Whether the batch is complete and has the reference's header.
     fn is_intact(&self, reference: &Reference) -> Result<bool, ReferenceError>;
-    /// Makes all batches durable that were found to be intact.
+    /// Syncs every batch that `is_intact` has accepted.
     fn make_durable(&self) -> Result<(), ReferenceError>;
 }
 

@@ -73,16 +73,17 @@ impl SyncMarker {
 
     /// Makes the marker durable. It is written again, in case an earlier process failed to sync it.
     pub(super) fn sync(&mut self) -> Result<(), JournalError> {
-        self.write(self.synced)?.sync_data().map_err(JournalError::io("sync", &self.path))?;
+        let file = self.write(self.synced)?;
+        file.sync_data().map_err(JournalError::io("sync", &self.path))?;
         let dir = self.path.parent().unwrap_or(Path::new("."));
         self.disk.sync_dir(dir).map_err(JournalError::io("sync", dir))
     }
 
     fn write(&mut self, synced: Lsn) -> Result<Arc<dyn DiskFile>, JournalError> {
-        let file = match &self.file {
-            Some(file) => Arc::clone(file),
-            None => Arc::clone(self.file.insert(self.open_to_write()?)),
-        };
+        if self.file.is_none() {
+            self.file = Some(self.open_to_write()?);
+        }
+        let file = self.file.clone().expect("the file is open by now");
         file.write_all_at(&encode(synced), 0).map_err(JournalError::io("write", &self.path))?;
         self.synced = synced;
         Ok(file)

@@ -16,7 +16,7 @@ pub(crate) struct AbortedTxn {
     pub(crate) first_offset: Offset,
     /// The offset of the abort marker.
     pub(crate) last_offset: Offset,
-    /// The last stable offset right after the abort. No transaction that ends later starts below this offset.
+    /// The last stable offset right after the abort. Every transaction that ends later starts at or above it.
     pub(crate) last_stable_offset: Offset,
 }
 

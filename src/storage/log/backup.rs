@@ -55,8 +55,8 @@ pub(crate) fn partition_dir(logs_dir: &Path, partition: TopicPartition) -> PathB
 }
 
 impl LogWriter {
-    /// Every segment that has batches, with their total size. The last batches may not be in their files until the next
-    /// checkpoint has run.
+    /// Every non-empty segment and its size. The newest batches may not be in their files until the next checkpoint has
+    /// run.
     pub(crate) fn segment_files(&self) -> Vec<(SegmentFile, u64)> {
         let mut files = Vec::new();
         for (&partition, entry) in &self.partitions {
@@ -80,7 +80,8 @@ struct Deferred {
 }
 
 impl DeferredDeletes {
-    /// Performs a deletion, unless it has to wait and a startup would repeat it.
+    /// Performs a deletion, or defers it if there is a hold or a file is in use. A deletion can be deferred only if
+    /// recovery would repeat it after a crash.
     pub(super) fn run_or_defer(&self, delete: &PendingDelete, disk: &dyn Disk) -> Result<(), LogError> {
         let can_wait = delete.is_repeated_by_recovery();
         let mut deferred = self.0.lock();

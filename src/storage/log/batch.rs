@@ -83,7 +83,7 @@ pub(super) fn crc_in_file_is_valid(file: &dyn DiskFile, position: u64, len: usiz
         return Ok(false);
     }
 
-    let mut crc = crc32c::crc32c(chunk.get(BatchHeader::CRC_FROM..).expect("the chunk has a header"));
+    let mut crc = crc32c::crc32c(chunk.get(BatchHeader::CRC_FROM..).expect("the range is in the parsed header"));
     for start in (0..len).step_by(CRC_CHUNK_BYTES).skip(1) {
         chunk.truncate(len - start);
         file.read_exact_at(&mut chunk, position + start as u64)?;
@@ -167,7 +167,8 @@ impl HeaderWalk {
             return Err(corrupt("the file ends within a batch header"));
         }
 
-        let span = BatchSpan::parse(self.header_at(position, remaining)?).map_err(corrupt)?;
+        let header = self.header_at(position, remaining)?;
+        let span = BatchSpan::parse(header).map_err(corrupt)?;
         // Offsets are assigned consecutively, without gaps. So this check detects a corrupt base offset, which the
         // batch's checksum does not cover.
         if span.base_offset != offset {

@@ -90,7 +90,8 @@ impl BatchReader {
         self.fill(header.total_len(), before_read)?;
         let position = self.position();
         let start = self.cursor;
-        if !self.chunk.get(start..start + header.total_len()).is_some_and(crc_is_valid) {
+        let is_valid = self.chunk.get(start..start + header.total_len()).is_some_and(crc_is_valid);
+        if !is_valid {
             return Err(self.corruption_error().into());
         }
 

@@ -54,7 +54,8 @@ pub(super) enum PendingDelete {
 }
 
 impl PendingDelete {
-    /// Renames the directory of a deleted partition, or marks it if it contains an open file and the system is Windows.
+    /// Renames the directory of a deleted partition. Windows cannot rename a directory that contains an open file, so
+    /// such a directory is marked as deleted instead.
     pub(super) fn retire_dir(disk: &dyn Disk, dir: &Path) -> io::Result<Self> {
         let renamed = with_delete_suffix(dir);
         match disk.rename(dir, &renamed) {
@@ -80,8 +81,8 @@ impl PendingDelete {
         }
     }
 
-    /// Whether a startup after the checkpoint would delete the file or directory too. It would quarantine a directory
-    /// that could not be renamed.
+    /// Whether a startup after the checkpoint would delete the file or directory too. The exception is a directory that
+    /// was neither renamed nor marked, which the startup would quarantine.
     pub(super) fn is_repeated_by_recovery(&self) -> bool {
         match self {
             Self::File(_) | Self::MarkedDir(_) => true,

@@ -33,19 +33,21 @@ impl PartitionLog {
         }
     }
 
-    /// Like [`PartitionLog::fetch`], but never blocks. Returns `None` if the batches would have to be read from a file.
-    /// The tail cache holds batches as they were appended, so it has no empty ones.
+    /// Fetches from the tail cache without blocking. Returns `None` if the batches would have to be read from a file.
+    /// There are no empty batches to omit, because the cache holds batches as they were appended.
     pub(crate) fn fetch_from_memory(
         &self,
         offset: Offset,
         limit: ReadLimit,
         upper: Offset,
     ) -> Result<Option<ReadBatches>, ReadError> {
-        Ok(self.read_from_memory(offset, limit, upper)?.map(|batches| self.with_leader_epochs(batches)))
+        let cached = self.read_from_memory(offset, limit, upper)?;
+        Ok(cached.map(|batches| self.with_leader_epochs(batches)))
     }
 }
 
-/// Returns the non-empty batches and any trailing partial batch, or no bytes if there is no complete non-empty batch.
+/// Returns the batches that have records, and any trailing partial batch. Returns no bytes unless at least one complete
+/// batch has records.
 fn without_empty_batches(batches: &Bytes) -> Bytes {
     let mut kept_ranges = Vec::new();
     let mut range_start = 0;

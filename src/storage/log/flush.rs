@@ -18,7 +18,7 @@ impl LogWriter {
 
     /// Writes all buffered batches to their files.
     pub(crate) fn write_buffers(&mut self) -> Result<(), LogError> {
-        // The background thread tends to start with the first partition.
+        // Start with the last partition, because the background thread tends to start with the first.
         while let Some(&partition) = self.buffered.last() {
             self.flush(partition, Flush::Now)?;
             self.buffered.pop_last();
@@ -44,8 +44,8 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Starts writing all buffers, and completes the writes that are still queued. No batch is therefore buffered for
-    /// more than two calls. Until then it is also in the tail cache, so the buffers need no memory of their own.
+    /// Starts writing all buffers, and completes the writes that are still queued. A batch is therefore written by the
+    /// second call after its append. The tail cache holds it at least that long, so the buffers take no extra memory.
     fn start_all_writes(&mut self) -> Result<(), LogError> {
         for partition in self.buffered.clone() {
             let buffer = self.active_segment(partition).map(|segment| &segment.buffer);

@@ -74,7 +74,8 @@ pub(super) fn floor_of_timestamp(entries: &[IndexEntry], timestamp: TimestampMs)
     entries.get(after.checked_sub(1)?).copied()
 }
 
-/// Reads the batches after those that `info` describes, up to `end`. Returns the updated info and their index entries.
+/// Reads the batches after those that `info` describes, up to `end`. Returns the updated info, and the index entries of
+/// the batches that were read.
 ///
 /// A batch with an invalid checksum is given the highest possible timestamp. A timestamp lookup therefore reaches it
 /// and reports the corruption instead of skipping it. Reads of other batches are unaffected.
@@ -153,7 +154,8 @@ pub(super) fn load(disk: &dyn Disk, path: &Path) -> Option<(SegmentInfo, Vec<Ind
 /// Decodes a complete index file. Returns `None` if it is invalid.
 pub(super) fn decode(bytes: &[u8]) -> Option<(SegmentInfo, Vec<IndexEntry>)> {
     let (info, count) = decode_header(bytes)?;
-    let mut cursor = Cursor(verify_crc(bytes)?.get(INDEX_HEADER_BYTES..)?);
+    let content = verify_crc(bytes)?;
+    let mut cursor = Cursor(content.get(INDEX_HEADER_BYTES..)?);
     if count.checked_mul(ENTRY_BYTES)? != cursor.0.len() {
         return None;
     }

@@ -67,6 +67,7 @@ pub(crate) fn check_logs(
     let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
     let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
     let mut checker = LogChecker { disk, report };
+    // Each partition is removed from `recovered` when its directory is found.
     let mut unchecked = expected;
     for entry in entries {
         let path = dir.join(&entry.name);
@@ -87,7 +88,9 @@ pub(crate) fn check_logs(
             continue;
         };
 
-        match ((expected.dir_status)(partition), expected.recovered.remove(&partition)) {
+        let status = (expected.dir_status)(partition);
+        let recovered_offsets = expected.recovered.remove(&partition);
+        match (status, recovered_offsets) {
             (DirStatus::Live, Some(offsets)) => checker.check_partition(&path, Some(offsets))?,
             (DirStatus::Unknown, _) => {
                 let is_marked_as_deleted = disk.exists(&dir.join(entry.name + DELETE_SUFFIX)).unwrap_or(false);

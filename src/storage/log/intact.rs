@@ -19,7 +19,8 @@ use crate::protocol::batch::BatchHeader;
 use crate::storage::disk::{Disk, DiskFile, OpenMode};
 use crate::types::Offset;
 
-/// Twice the default limit on the size of a batch. A run of batches of this size is not taken for a record's contents.
+/// Twice the default limit on the size of a batch. A run of batches this long is assumed to be real, because it is too
+/// long to be the contents of a record.
 const LARGE_BYTES: u64 = 2 << 20;
 
 /// A batch with the offsets that it covers.
@@ -55,7 +56,7 @@ impl IntactBatches {
         self
     }
 
-    /// Returns the next readable batch. The offsets between two batches are lost.
+    /// Returns the next readable batch. Any offsets between the previous batch and this one are lost.
     pub(crate) fn next(&mut self) -> Result<Option<IntactBatch>, LogError> {
         let mut start = self.next;
         while start.offset < self.offsets.end {
@@ -69,7 +70,7 @@ impl IntactBatches {
         Ok(None)
     }
 
-    /// Returns the first readable batch that the headers and the index lead to from `start`, with its position.
+    /// Follows the headers and the index from `start` to the first readable batch. Returns its position and the batch.
     fn follow(&self, start: BatchPosition) -> Result<Option<(u64, IntactBatch)>, LogError> {
         let mut candidate = Some(start);
         while let Some(current) = candidate {
@@ -118,13 +119,15 @@ impl IntactBatches {
         Ok(Some((offsets, batch)))
     }
 
-    /// Finds the first batch after `corrupt` whose headers continue to the end of the segment, or for [`LARGE_BYTES`].
+    /// Finds the first run of valid headers after `corrupt` that reaches the end of the segment or spans
+    /// [`LARGE_BYTES`]. Returns the start of that run.
     fn search(&self, corrupt: BatchPosition) -> io::Result<Option<BatchPosition>> {
         let mut position = corrupt.position + 1;
         while let Some(candidate) = self.find_header(position, corrupt.offset)? {
             let file = Arc::clone(&self.file);
             let mut walk = HeaderWalk::new(file, candidate.position, candidate.offset, self.bytes, HEADER_BYTES);
-            // The position of the last batch of the run. The batch after it is not valid, so its length is in doubt.
+            // The position of the run's last batch. If the run breaks off, that batch's length may be wrong, so the
+            // search resumes inside it.
             let mut last = candidate.position;
             loop {
                 match walk.next() {

@@ -123,7 +123,7 @@ impl Manifest {
 }
 
 fn encode_count(len: usize) -> [u8; 4] {
-    u32::try_from(len).expect("each partition is a directory and each segment is a file").to_be_bytes()
+    u32::try_from(len).expect("the count fits in 32 bits, because it counts directories or files").to_be_bytes()
 }
 
 fn read_whole(disk: &dyn Disk, path: &Path) -> io::Result<Vec<u8>> {

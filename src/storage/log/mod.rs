@@ -225,8 +225,8 @@ impl Logs {
         }
     }
 
-    /// Records the log end offset in the KV store, for a log that was recovered beyond it. Later offsets must not be
-    /// compacted yet, or the log could not be truncated if an operator discards the journal.
+    /// Notes that the KV store holds the log end offset `end`, although recovery has found later batches. Those must
+    /// not be compacted yet, because the log is truncated to `end` if an operator discards the journal.
     pub(crate) fn note_checkpointed_end(&self, partition: TopicPartition, end: Offset) {
         if let Some(log) = self.get(partition) {
             log.note_checkpointed_end(end);

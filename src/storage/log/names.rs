@@ -78,7 +78,10 @@ impl SegmentName {
         let compacted = match parts.next() {
             None => None,
             Some(next) => {
-                let compactions = parts.next()?.parse().ok().filter(|count| *count > 0)?;
+                let compactions: u32 = parts.next()?.parse().ok()?;
+                if compactions == 0 {
+                    return None;
+                }
                 Some(CompactedName { next_offset: offset_from(next)?, compactions })
             }
         };
@@ -115,8 +118,9 @@ pub(super) fn dir_name(partition: TopicPartition) -> String {
 
 /// Parses a directory name. Returns `None` if it is not the name of a partition directory.
 pub(super) fn parse_dir_name(name: &str) -> Option<TopicPartition> {
-    let topic_id = TopicId::parse(name.get(..TOPIC_ID_CHARS)?)?;
-    let index = name.get(TOPIC_ID_CHARS..)?.strip_prefix('-')?;
+    let (id_text, rest) = name.split_at_checked(TOPIC_ID_CHARS)?;
+    let topic_id = TopicId::parse(id_text)?;
+    let index = rest.strip_prefix('-')?;
     let partition = TopicPartition { topic_id, partition: index.parse().ok()? };
     // Accept only the canonical spelling, so "+1" and "01" are rejected.
     let is_canonical = partition.partition >= 0 && dir_name(partition) == name;

@@ -57,9 +57,11 @@ pub(super) struct Replacement<'a> {
 }
 
 impl Replacement<'_> {
-    /// Replaces the segments that cover the same offsets as `new`, whose segments must be adjacent, and returns the
-    /// replaced ones. Returns `None` and changes nothing if any of the old segments is gone, because the log start
-    /// offset advanced or the topic was deleted.
+    /// Replaces the segments that cover the same offsets as `new`, and returns the old segments. The new segments must
+    /// be adjacent.
+    ///
+    /// Returns `None` and changes nothing if any of the old segments is gone. That happens when the log start offset
+    /// advances or the topic is deleted.
     pub(super) fn commit(self, new: Vec<Arc<Segment>>) -> Option<Vec<Arc<Segment>>> {
         let are_adjacent = new.is_sorted_by(|segment, next| segment.info().next_offset == next.base_offset());
         assert!(are_adjacent, "the new segments leave no gap");
@@ -67,7 +69,8 @@ impl Replacement<'_> {
         let end = new.last()?.info().next_offset;
         let mut segments = self.log.segments.write();
         let first = segments.binary_search_by_key(&start, |segment| segment.base_offset()).ok()?;
-        let last = first + segments.iter().skip(first).position(|segment| segment.info().next_offset == end)?;
+        let distance = segments.iter().skip(first).position(|segment| segment.info().next_offset == end)?;
+        let last = first + distance;
         let replaced: Vec<_> = segments.splice(first..=last, new).collect();
         for segment in &replaced {
             segment.retire(&self.log.shared);
@@ -287,7 +290,7 @@ impl PartitionLog {
         }
         let result = sync();
         if let Err(error) = &result {
-            // A directory is not found if its topic has been deleted.
+            // `NotFound` is not a disk failure. It means that the topic was deleted and its directory is gone.
             *has_failed = error.kind() != io::ErrorKind::NotFound;
         }
         result

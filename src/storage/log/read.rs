@@ -28,8 +28,8 @@ impl PartitionLog {
         self.read_with(offset, limit, upper, &|_| ())
     }
 
-    /// Like [`PartitionLog::read`], and lets `edit` change batches that come from a file. Later they could only be
-    /// changed in a copy.
+    /// Like [`PartitionLog::read`], but passes batches that come from a file to `edit` while their buffer is still
+    /// mutable. Editing the result instead would require a copy.
     pub(super) fn read_with(
         &self,
         offset: Offset,
@@ -51,19 +51,19 @@ impl PartitionLog {
             };
             match self.read_segment(&segment, offset, limit, end, edit) {
                 Ok(batches) => return Ok(batches),
-                // The segment's files may have been removed during the read. If a segment was replaced in the meantime,
-                // the next arm retries. Otherwise the read fails. Check the bounds first, so that deleted records or a
-                // deleted topic are not reported as a storage error.
-                Err(error) if self.replacements() == replacements => {
+                // A segment was replaced during the read, which may have removed its files. Retry.
+                Err(_) if self.replacements() != replacements => {}
+                Err(error) => {
+                    // Check the bounds first, so that deleted records or a deleted topic are not reported as a storage
+                    // error.
                     self.bounds_for(offset)?;
                     return Err(ReadError::Log(error));
                 }
-                Err(_) => {}
             }
         }
     }
 
-    /// Like [`PartitionLog::read`], but never blocks. Returns `None` if the batches would have to be read from a file.
+    /// Reads from the tail cache without blocking. Returns `None` if the batches would have to be read from a file.
     pub(crate) fn read_from_memory(
         &self,
         offset: Offset,

@@ -17,7 +17,7 @@ const POOLED_BYTES_MIN: usize = 128 * 1024;
 /// Keeps the buffers of sent responses for later reads.
 pub(super) struct ReadBuffers {
     idle: Mutex<IdleBuffers>,
-    /// The pool that responses are charged to. Idle buffers are not charged, but they shrink as it fills.
+    /// The pool that responses are charged to. Idle buffers are not charged, but are freed as the pool fills.
     fetch_pool: Pool,
 }
 
@@ -84,7 +84,8 @@ impl ReadBuffers {
         }
     }
 
-    /// Keeps a buffer for later reads, unless it exceeds the limit on its own and would evict all others.
+    /// Keeps a buffer for later reads. A buffer larger than the whole limit is freed instead, because keeping it would
+    /// evict all others.
     fn release(&self, buffer: Vec<u8>) {
         let limit = self.idle_bytes_max();
         let mut idle = self.idle.lock();

@@ -34,8 +34,8 @@ use crate::types::{Lsn, Offset, TopicPartition};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecoveredOffsets {
     pub(crate) partition: TopicPartition,
-    /// The log end offset at the checkpoint or, if higher, after the last batch that the journal refers to. Earlier
-    /// records are in the segments, and later ones are in the journal.
+    /// Records below this offset are in the segments, and later ones are in the journal. It is the log end offset at
+    /// the checkpoint, or the end of the last batch that the journal refers to if that is higher.
     pub(crate) durable_end: Offset,
     /// The log start offset at the end of the journal. It may exceed `durable_end`.
     pub(crate) log_start: Offset,
@@ -159,6 +159,7 @@ impl RecoveryPlan {
         let dirs = entries.iter().filter(|entry| entry.is_dir);
         let lowercase_names: BTreeSet<_> = dirs.clone().map(|entry| entry.name.to_ascii_lowercase()).collect();
         let deleted_partition = |name: &str| name.strip_suffix(DELETE_SUFFIX).and_then(names::parse_dir_name);
+        // The partitions that have a directory with the `-delete` suffix.
         let mut deleted: BTreeSet<_> = dirs.filter_map(|entry| deleted_partition(&entry.name)).collect();
         for DirEntry { name, is_dir, .. } in entries {
             if is_dir && deleted_partition(&name).is_some() {
@@ -173,6 +174,7 @@ impl RecoveryPlan {
             };
 
             match dir_status(partition) {
+                // The directory exists under both names, so the `-delete` one is only its marker.
                 DirStatus::Unknown | DirStatus::Deleted if deleted.contains(&partition) => {
                     deleted.remove(&partition);
                     plan.pending_deletes.push(PendingDelete::MarkedDir(dir.join(name)));
@@ -218,11 +220,12 @@ impl RecoveryPlan {
 
         for partition in self.delete {
             let from = dir.join(dir_name(partition));
-            pending_deletes.push(match PendingDelete::retire_dir(&**disk, &from) {
+            let delete = match PendingDelete::retire_dir(&**disk, &from) {
                 // overlayfs cannot rename a directory that is part of a container image layer.
                 Err(error) if error.kind() == ErrorKind::CrossesDevices => PendingDelete::Dir(from),
                 retired => retired.map_err(LogError::io("rename", &from))?,
-            });
+            };
+            pending_deletes.push(delete);
         }
 
         // Give the writer most of the file handles. Few consumers read old batches, and closing a dirty file is best
@@ -270,7 +273,8 @@ impl RecoveryPlan {
 fn quarantine(disk: &dyn Disk, dir: &Path, name: &str) -> Result<(), LogError> {
     let to = quarantine_path(disk, dir, name)?;
     let from = dir.join(name);
-    if rename_directory(disk, &from, &to)? {
+    let is_moved = rename_directory(disk, &from, &to)?;
+    if is_moved {
         warn!(from = %from.display(), to = %to.display(), "moved the directory of an unknown topic to quarantine");
     } else {
         warn!(directory = %from.display(), "directory of an unknown topic cannot be moved and is ignored");
@@ -278,8 +282,8 @@ fn quarantine(disk: &dyn Disk, dir: &Path, name: &str) -> Result<(), LogError> {
     Ok(())
 }
 
-/// Renames a directory. Returns `false` if it has to keep its name, because overlayfs cannot rename a directory that is
-/// part of a container image layer, and Windows one that contains an open file.
+/// Renames a directory. Returns `false` if it has to keep its name: overlayfs cannot rename a directory that is part of
+/// a container image layer, and Windows cannot rename a directory that contains an open file.
 fn rename_directory(disk: &dyn Disk, from: &Path, to: &Path) -> Result<bool, LogError> {
     match disk.rename(from, to) {
         Ok(()) => Ok(true),
@@ -388,8 +392,10 @@ impl PartitionPlan {
         Ok(SegmentInfo { compactions, ..info })
     }
 
-    /// Plans the removal of segments that are past the log end offset, below the log start offset or superseded, of
-    /// indexes that belong to no closed segment, and of temporary files.
+    /// Plans the removal of:
+    /// - segments that are past the log end offset, below the log start offset or superseded;
+    /// - indexes that belong to no closed segment;
+    /// - temporary files.
     fn remove_unused(&mut self, dir: &Path, files: SegmentFiles) {
         let kept: BTreeSet<_> = self.segments.iter().map(SegmentInfo::name).collect();
         let active = kept.last().copied().filter(|last| last.compacted.is_none());
@@ -490,7 +496,8 @@ impl SegmentFiles {
     pub(super) fn skip_compacted(&self, offsets: RecoveredOffsets) -> RecoveredOffsets {
         let mut durable_end = offsets.durable_end;
         for segment in self.logs.keys().take_while(|name| name.base_offset <= offsets.journal_end) {
-            let end = segment.compacted.map_or(durable_end, |name| name.next_offset);
+            let Some(compacted) = segment.compacted else { continue };
+            let end = compacted.next_offset;
             if segment.base_offset <= durable_end && end <= offsets.journal_end {
                 durable_end = durable_end.max(end);
             }

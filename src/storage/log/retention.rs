@@ -46,7 +46,8 @@ impl PartitionLog {
             expired_count += within_size_limit.take_while(|segment| age_ms(segment) > retention_ms).count();
         }
 
-        let last_expired = segments.get(expired_count.checked_sub(1)?)?;
+        segments.truncate(expired_count);
+        let last_expired = segments.last()?;
         (last_expired.next_offset > bounds.log_start).then_some(last_expired.next_offset)
     }
 

@@ -234,6 +234,7 @@ impl Segment {
         }
 
         let _guard = self.loading.lock();
+        // Look again, because another thread may have loaded the index while this one waited for the lock.
         if let Some(entry) = self.find_in_active(&floor) {
             return Ok(entry);
         }
@@ -245,8 +246,8 @@ impl Segment {
         Ok(floor(&entries).unwrap_or(IndexEntry::START))
     }
 
-    /// Searches the active segment's in-memory index. Returns `None` if that does not reach back far enough or the
-    /// segment is closed.
+    /// Searches the active segment's in-memory index. Returns `None` if the segment is closed, or if the entry lies in
+    /// the older part of the segment that has not been indexed yet.
     fn find_in_active(&self, floor: impl Fn(&[IndexEntry]) -> Option<IndexEntry>) -> Option<IndexEntry> {
         let state = self.state.read();
         if state.is_closed {

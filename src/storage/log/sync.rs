@@ -33,8 +33,9 @@ enum Target {
 }
 
 impl LogWriter {
-    /// Returns the syncs that make these partitions durable up to their log end offsets. They may run in any order, but
-    /// rely on the syncs that earlier calls have returned. If any fails, the process must exit.
+    /// Returns the syncs that make these partitions durable up to their log end offsets. The syncs may run in any
+    /// order. They omit what the syncs of earlier calls cover, so those must run too. If any sync fails, the process
+    /// must exit.
     ///
     /// This does not rely on the dirty flags that checkpoints use, because a running checkpoint has cleared them but may
     /// not have synced the files yet.

@@ -41,7 +41,7 @@ impl TailBudget {
         Self { bytes_max: options.tail_bytes_max, memory, queue: VecDeque::new() }
     }
 
-    /// The total weight of the newest batches, up to which all of them are certain to be cached.
+    /// The newest batches are certain to be cached, up to this total weight.
     pub(super) fn guaranteed_bytes(&self) -> usize {
         self.bytes_max / 2
     }

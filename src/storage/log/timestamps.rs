@@ -65,10 +65,11 @@ impl PartitionLog {
                     break;
                 }
                 let Some(largest) = info.largest else { continue };
-                if is_later(largest.timestamp)
-                    && let Some(record) = self.largest_in(&segment, largest, range)?
-                    && is_later(record.timestamp)
-                {
+                if !is_later(largest.timestamp) {
+                    continue;
+                }
+                let Some(record) = self.largest_in(&segment, largest, range)? else { continue };
+                if is_later(record.timestamp) {
                     best = Some(record);
                 }
             }
@@ -243,7 +244,7 @@ impl RangeScan<'_> {
         while let Some((position, batch)) = self.next()? {
             let timestamp_of = |best: Option<TimestampOffset>| best.map_or(TimestampMs(-1), |best| best.timestamp);
             if batch.max_timestamp > timestamp_of(best) {
-                // No record matches, so all of them are visited.
+                // The predicate always returns `false`, so that `find_record` visits every record.
                 self.find_record(position, &batch, |record| {
                     if record.timestamp > timestamp_of(best) {
                         best = Some(record);

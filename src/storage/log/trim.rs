@@ -106,7 +106,9 @@ impl PartitionLog {
             return Ok(());
         }
 
-        let (_, first_kept) = self.find_batch(&original, &original.open(self.location())?, start)?;
+        let original_file = original.open(self.location())?;
+        let (_, first_kept) = self.find_batch(&original, &original_file, start)?;
+        drop(original_file);
         let base_offset = first_kept.base_offset;
         if base_offset == original.base_offset() {
             return Ok(());
@@ -217,7 +219,8 @@ impl PartitionLog {
             pending.extend_from_slice(batch.bytes);
             if pending.len() >= WRITE_BYTES || info.next_offset == end {
                 file.write_all_at(&pending, info.bytes - pending.len() as u64).map_err(LogError::io("write", path))?;
-                if !proceed(pending.len()) {
+                let may_proceed = proceed(pending.len());
+                if !may_proceed {
                     return Err(TrimError::Interrupted);
                 }
                 pending.clear();

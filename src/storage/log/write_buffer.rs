@@ -39,8 +39,8 @@ impl Buffered {
     }
 }
 
-/// The batches that a buffer held at some moment. Writing them never includes later batches, because whoever took this
-/// value has only arranged for these to be synced.
+/// A snapshot of the batches in a buffer. Writing the snapshot leaves later batches in the buffer, because its owner
+/// has only arranged a sync for the snapshot's batches.
 #[derive(Clone)]
 pub(super) struct Unwritten {
     buffer: Arc<WriteBuffer>,
@@ -79,16 +79,17 @@ impl Unwritten {
         Ok(())
     }
 
-    /// Like [`Unwritten::write`], for a caller that syncs the file next. Starting write-back for synced pages would evict
-    /// them from the page cache.
+    /// Writes the batches for a caller that syncs the file next. No write-back is started for the bytes written so far,
+    /// now or later, because starting write-back for synced pages would evict them from the page cache.
     pub(super) fn write_before_sync(&self, file: &dyn DiskFile) -> io::Result<()> {
         let mut unflushed_bytes = self.buffer.writing.lock();
         *unflushed_bytes = 0;
-        self.write_rest(file).map(drop)
+        self.write_rest(file)?;
+        Ok(())
     }
 
-    /// Syncs the file after [`Unwritten::write_before_sync`], unless a sync for other batches has covered these too. The
-    /// batches that were written during one sync thus share the next.
+    /// Syncs the file after [`Unwritten::write_before_sync`]. Does nothing if another sync has already covered these
+    /// batches. As a result, all batches that are written while one sync runs share the next sync.
     pub(super) fn sync(&self, file: &dyn DiskFile) -> io::Result<()> {
         let buffered = self.buffer.buffered.lock();
         if buffered.synced_end >= self.end {
@@ -171,8 +172,8 @@ impl WriteBuffer {
         self.buffered.lock().is_queued()
     }
 
-    /// Fills the part of `out` that is buffered, where `out` starts at file position `start`. Returns the length of the
-    /// part before it, which must be read from the file.
+    /// Copies buffered bytes into `out`, which starts at file position `start`. Returns the number of leading bytes of
+    /// `out` that are not buffered, and that the caller must read from the file.
     fn read(&self, out: &mut [u8], start: u64) -> io::Result<usize> {
         let buffered = self.buffered.lock();
         let end = start.saturating_add(out.len() as u64);

@@ -117,7 +117,8 @@ impl LogWriter {
     }
 
     pub(super) fn active_segment(&self, partition: TopicPartition) -> Option<&Segment> {
-        let active = self.partitions.get(&partition)?.active.as_ref()?;
+        let entry = self.partitions.get(&partition)?;
+        let active = entry.active.as_ref()?;
         Some(&active.segment)
     }
 
@@ -147,7 +148,8 @@ impl LogWriter {
         Ok(location)
     }
 
-    /// Like [`LogWriter::append`], but starts background writes only to free memory. The caller must write the
+    /// Appends a batch to the segment's write buffer. Background writes start only if all buffers together exceed their
+    /// memory limit, whereas [`LogWriter::append`] also starts one for a single large buffer. The caller must write the
     /// buffers or sync the partition next.
     pub(crate) fn append_to_buffer(
         &mut self,
@@ -227,17 +229,7 @@ impl LogWriter {
     /// Removes a topic whose deletion is durable. Its directories are renamed now and deleted by the next checkpoint.
     /// Readers that have a file open can keep reading it.
     pub(crate) fn delete_topic(&mut self, topic_id: TopicId) {
-        {
-            let mut partitions = self.logs.partitions.write();
-            let deleted: Vec<_> = partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
-            // Go through the readers' map rather than `self.partitions`, which lacks the empty logs that readers have
-            // created.
-            for partition in deleted {
-                if let Some(log) = partitions.remove(&partition) {
-                    log.mark_deleted();
-                }
-            }
-        }
+        self.remove_from_readers(topic_id);
 
         let deleted: Vec<_> = self.partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
         for partition in deleted {
@@ -257,6 +249,18 @@ impl LogWriter {
                     PendingDelete::Dir(from.to_owned())
                 });
                 self.pending_deletes.push(delete);
+            }
+        }
+    }
+
+    /// Removes a topic's logs from the readers' map and marks them as deleted. Unlike `self.partitions`, that map
+    /// includes the empty logs that readers have created.
+    fn remove_from_readers(&self, topic_id: TopicId) {
+        let mut partitions = self.logs.partitions.write();
+        let deleted: Vec<_> = partitions.range(partitions_of(topic_id)).map(|(partition, _)| *partition).collect();
+        for partition in deleted {
+            if let Some(log) = partitions.remove(&partition) {
+                log.mark_deleted();
             }
         }
     }
@@ -387,7 +391,7 @@ impl LogWriter {
             let path = segment.index_path(entry.log.dir());
             match write_index_file(&self.shared, &path, &bytes) {
                 Ok(file) => self.files.add_index(self.shared.new_id(), &entry.log, path, file),
-                // Rolling is the first step in freeing space, so it must not wait for space for the index, which is
+                // Rolling is the first step in freeing space, so it must succeed on a full disk. The missing index is
                 // rebuilt on demand.
                 Err(error) if is_out_of_space(&error) => {}
                 Err(error) => return Err(LogError::io("write", &path)(error)),

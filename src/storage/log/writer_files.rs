@@ -53,11 +53,12 @@ impl DirtyFile {
         Self { log: Arc::clone(log), path, handle, segment: Some(Arc::clone(segment)), unwritten: None }
     }
 
-    /// Whether the file's name may be gone although nothing was lost.
+    /// Whether it is harmless if the file no longer exists under its name.
     ///
     /// A segment can be marked dirty while a checkpoint syncs it. Once that checkpoint completes, compaction or trimming
     /// may replace the segment and its index. Deleting a topic renames its directories.
     fn may_be_removed(&self) -> bool {
+        // An index can always be rebuilt.
         let Some(segment) = &self.segment else { return true };
         self.log.is_deleted() || segment.info().next_offset <= self.log.checkpointed_end()
     }

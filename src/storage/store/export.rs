@@ -32,7 +32,8 @@ impl ExportedStore {
         let mut out = EntryWriter::new(file);
         let lsn = store.load(&mut |key, value| out.write(key, value).map_err(failed))?;
         let mut file = out.finish().map_err(failed)?;
-        Ok(Self { lsn, bytes: file.stream_position().map_err(failed)?, file: Mutex::new(file) })
+        let bytes = file.stream_position().map_err(failed)?;
+        Ok(Self { lsn, bytes, file: Mutex::new(file) })
     }
 
     pub(crate) fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {

@@ -24,7 +24,8 @@ pub(super) fn replace_file(disk: &dyn Disk, path: &Path, contents: &[u8]) -> io:
 /// Reads a file that holds a time in decimal Unix milliseconds. Returns `None` if it is missing, empty or unreadable.
 pub(super) fn read_time(path: &Path) -> Option<TimestampMs> {
     let mut text = String::new();
-    File::open(path).ok()?.take(32).read_to_string(&mut text).ok()?;
+    let file = File::open(path).ok()?;
+    file.take(32).read_to_string(&mut text).ok()?;
     text.trim().parse().ok().map(TimestampMs)
 }
 

@@ -22,7 +22,8 @@ pub(crate) fn is_incomplete(data_dir: &Path) -> bool {
 }
 
 pub(crate) fn write_incomplete(data_dir: &Path) -> io::Result<()> {
-    private::options().append(true).create(true).open(data_dir.join(INCOMPLETE_FILE)).map(drop)
+    private::options().append(true).create(true).open(data_dir.join(INCOMPLETE_FILE))?;
+    Ok(())
 }
 
 /// Records a complete backup. Only one thread may call this at a time.

@@ -1,8 +1,9 @@
 //! The loss marker: a file that lets a startup find out whether acknowledged writes may have been lost.
 //!
 //! The file exists while a broker runs with relaxed durability. It holds the LSN of the last acknowledged change and
-//! the [id of the cache](Disk::cache_id) that holds the unsynced writes. Updates of the LSN are not synced. While the
-//! cache is the same, the LSN is exact nevertheless, and shows whether the journal is complete.
+//! the [id of the cache](Disk::cache_id) that holds the unsynced writes. Updates of the LSN are not synced, but they
+//! survive as long as the cache does. If the cache id is unchanged, the LSN is therefore exact and shows whether the
+//! journal is complete.
 //!
 //! An operator who has discarded changes creates an empty marker.
 
@@ -93,7 +94,8 @@ fn read_lsn(file: &dyn DiskFile, cache_id: &str) -> Option<Lsn> {
         return None;
     }
     file.read_exact_at(&mut contents, 0).ok()?;
-    let lsn = contents.strip_suffix(cache_id.as_bytes())?.first_chunk()?;
+    let before_cache_id = contents.strip_suffix(cache_id.as_bytes())?;
+    let lsn = before_cache_id.first_chunk()?;
     Some(Lsn(u64::from_be_bytes(*lsn)))
 }
 

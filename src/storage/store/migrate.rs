@@ -13,7 +13,8 @@ pub(crate) const OLDEST_FORMAT: u32 = 1;
 pub(crate) const OLDEST_READER: u32 = 5;
 /// The lowest `FORMAT` that a build must have to read this build's keys and values, such as those in a backup.
 pub(crate) const OLDEST_RECORD_READER: u32 = 4;
-/// The same for the keys and values that a gateway stores, which exclude those of the schema registry.
+/// The lowest `FORMAT` that a build must have to read the keys and values that a gateway stores. A gateway stores no
+/// records of the schema registry.
 pub(crate) const OLDEST_GATEWAY_READER: u32 = 2;
 
 /// A migration from one format version to the next. Its functions get the path of the locked data directory.

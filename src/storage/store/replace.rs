@@ -36,7 +36,7 @@ impl DataDir {
         if with_data { copy_data(from, to, &DATA_SUBDIRS) } else { Ok(()) }
     }
 
-    /// Like [`DataDir::copy`] with data, for a directory whose KV store is open.
+    /// Copies the data directory `from`, including its data, while its KV store is open. See [`DataDir::copy`].
     pub(crate) fn copy_open(from: &Path, store: &mut dyn KvStore, to: &Path) -> Result<(), StoreError> {
         if platform::fs::HAS_MANDATORY_LOCKS && SledStore::exists_in(from) {
             Self::copy_by_entry(from, store, to)
@@ -52,7 +52,8 @@ impl DataDir {
         let dir = Self::open_existing(to)?;
         let mut copy = StoreBuilder::begin(&dir, false)?;
         let lsn = store.load(&mut |key, value| copy.put(Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)))?;
-        copy.finish(lsn).map(drop)
+        copy.finish(lsn)?;
+        Ok(())
     }
 
     /// Replaces the data in `path` with a copy of `data`, or removes the data if `data` is `None`. The directory must
@@ -117,7 +118,8 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
 
     // A segment may have been replaced under a new name. Report it as a missing file, so that the copy is retried.
     let is_new_segment = |path: &PathBuf| path.extension() == Some(OsStr::new("log")) && !paths.contains(path);
-    match paths_in(from)?.into_iter().find(is_new_segment) {
+    let current_paths = paths_in(from)?;
+    match current_paths.into_iter().find(is_new_segment) {
         Some(path) => Err(StoreError::io("copy", &path)(io::ErrorKind::NotFound.into())),
         None => Ok(()),
     }

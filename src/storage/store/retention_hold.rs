@@ -1,7 +1,7 @@
 //! The file that makes a restored broker keep its expired records and offsets for a while.
 //!
-//! A restore creates the file empty. The first startup writes the time at which the hold ends, so the hold does not run
-//! out while the directory waits to be used, and a restart does not extend it.
+//! A restore creates the file empty, and the first startup writes the time at which the hold ends. The hold therefore
+//! cannot expire before the directory is first used, and a restart does not extend it.
 
 use std::io;
 use std::path::Path;

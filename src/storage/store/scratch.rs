@@ -90,7 +90,8 @@ impl ScratchStore {
                 out.write(later_key, new_value)?;
             }
         }
-        out.finish().map(drop)
+        out.finish()?;
+        Ok(())
     }
 }
 

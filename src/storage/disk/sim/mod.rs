@@ -401,7 +401,7 @@ impl Disk for SimDisk {
                 state.check_namespace_change(path)?;
                 state.check_name(path)?;
                 let node = state.namespace.create_file(path)?;
-                state.file(node);
+                state.files.entry(node).or_default();
                 node
             }
         };

@@ -67,6 +67,7 @@ impl Pages {
                 UnsyncedChange::Len(len) => resize(&mut self.durable, len),
                 UnsyncedChange::Page { is_marked_clean: true, .. } => remaining.push(change),
                 UnsyncedChange::Page { page, bytes, .. } => {
+                    // This write supersedes earlier writes of the page that a failed sync has skipped.
                     remaining.retain(|old| !matches!(old, UnsyncedChange::Page { page: other, .. } if *other == page));
                     put_page(&mut self.durable, page, &bytes);
                 }

@@ -10,6 +10,8 @@ use crate::platform::Os;
 const DEVICE_NAMES: [&str; 6] = ["AUX", "COM1", "CON", "LPT1", "NUL", "PRN"];
 
 impl State {
+    /// Whether an open file matches `is_wanted`, which gets the file and its directory. Always `false` on other
+    /// systems, where open files block nothing.
     fn is_open(&self, is_wanted: impl Fn(NodeId, NodeId) -> bool) -> bool {
         self.os == Os::Windows
             && self.open_files.iter().any(|open| open.file.strong_count() > 0 && is_wanted(open.node, open.dir))

@@ -31,8 +31,8 @@ pub(super) struct Filter<'a> {
 }
 
 impl Filter<'_> {
-    /// Calls `visit` for each remaining batch of `batches`, with the batch, its ordinal and its retained bytes (`None`
-    /// if the whole batch is removed). `ordinal` is the ordinal of the first batch.
+    /// Reads `batches` to the end and calls `visit` with each batch, its ordinal and its retained bytes. The bytes are
+    /// `None` if the whole batch is removed. `ordinal` is the ordinal of the first batch.
     pub(super) fn apply(
         &self,
         info: &SegmentInfo,

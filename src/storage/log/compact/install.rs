@@ -15,8 +15,8 @@ use crate::storage::log::segment::{Segment, write_index_file};
 use crate::storage::log::segment_info::SegmentInfo;
 
 impl CompactionRun<'_> {
-    /// Adds `output` to the log and returns its size. It replaces entire segments or, if `prefix` is given, the part of
-    /// a segment that follows `prefix`. A reader that has a removed file open can keep reading it.
+    /// Adds `output` to the log and returns the output's size. Without a `prefix`, the output replaces entire segments.
+    /// With a `prefix`, it replaces the rest of that segment. A reader that has a removed file open can keep reading.
     pub(super) fn install(
         &self,
         mut output: OutputSegment,
@@ -94,7 +94,8 @@ impl CompactionRun<'_> {
             sync_result = self.sync_directory();
         }
 
-        if replacement.commit(self.segments_of(new)).is_none() {
+        let is_committed = replacement.commit(self.segments_of(new)).is_some();
+        if !is_committed {
             if from != to {
                 // Retention dropped the segment in the meantime. It only knows the file's old name, so remove the
                 // renamed file here.

@@ -95,7 +95,7 @@ impl SourceSegment {
 /// The marks for a run of consecutive segments.
 #[derive(Default)]
 pub(super) struct Marks {
-    /// Records that can be removed, in any order.
+    /// The records to remove. Each can be removed independently of the others.
     pub(super) obsolete: BitSet,
     /// Batches that contain tombstones or an unused transaction marker but have no delete horizon yet.
     pub(super) needs_horizon: BitSet,

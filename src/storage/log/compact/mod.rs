@@ -318,8 +318,8 @@ impl CompactionRun<'_> {
         OutputSegment::begin(self.disk(), self.log.dir(), base_offset, self.index_interval(bytes))
     }
 
-    /// The index interval for a segment of size `bytes`: `index.interval.bytes`, or more if the index and its encoded
-    /// copy would otherwise not fit in memory.
+    /// The index interval for a segment of size `bytes`. This is `index.interval.bytes`, raised if necessary so that
+    /// the index and its encoded copy fit in memory.
     fn index_interval(&self, bytes: u64) -> u32 {
         let entries_max = (self.settings.memory_bytes / 4 / size_of::<IndexEntry>()).max(1024);
         let interval_min = u32::try_from(bytes / entries_max as u64).unwrap_or(u32::MAX);
@@ -351,7 +351,8 @@ impl CompactionRun<'_> {
         let offset = batch.header.base_offset;
         self.note_skipped(offset);
         // Warn once per partition rather than per file, because a segment's name changes with every compaction.
-        if self.log.location().shared.is_first_failure(&self.out_of_memory()) {
+        let is_first_failure = self.log.location().shared.is_first_failure(&self.out_of_memory());
+        if is_first_failure {
             let path = self.path_of(info, FileKind::Log);
             tracing::warn!(path = %path.display(), %offset, "cannot compact a batch, so later tombstones are retained: {error}");
         }
@@ -374,7 +375,8 @@ impl CompactionRun<'_> {
     }
 
     fn before_read(&self, bytes: usize) -> Result<(), CompactionError> {
-        if (self.proceed)(Progress::Read(bytes)) { Ok(()) } else { Err(CompactionError::Aborted) }
+        let may_proceed = (self.proceed)(Progress::Read(bytes));
+        if may_proceed { Ok(()) } else { Err(CompactionError::Aborted) }
     }
 
     /// Counts bytes written to an output file and checks that the file may keep growing.

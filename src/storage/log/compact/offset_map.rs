@@ -82,8 +82,10 @@ impl HashSlice {
     /// and retried, and later slices keep the smaller size.
     pub(super) fn for_all<E>(mut process: impl FnMut(Self) -> Result<bool, E>) -> Result<(), E> {
         let mut slice = Self { prefix: 0, bits: 0 };
+        // The last slice is done when the prefix no longer fits in `bits` bits.
         while slice.prefix.checked_shr(slice.bits) == Some(0) {
-            slice = if process(slice)? {
+            let is_processed = process(slice)?;
+            slice = if is_processed {
                 Self { prefix: slice.prefix + 1, ..slice }
             } else {
                 Self { prefix: slice.prefix * 2, bits: slice.bits + 1 }
@@ -162,7 +164,7 @@ impl OffsetMap {
     /// Returns the slot that holds the key, or else the free slot where it belongs.
     fn index_of(&self, hash: [u64; 2]) -> usize {
         let count = self.slots.len();
-        let mut index = usize::try_from(hash[0] % count as u64).expect("the remainder is below a length");
+        let mut index = usize::try_from(hash[0] % count as u64).expect("a remainder below a length fits in `usize`");
         while self.slots.get(index).is_some_and(|slot| slot.record != FREE.record && slot.hash != hash) {
             index = if index + 1 == count { 0 } else { index + 1 };
         }

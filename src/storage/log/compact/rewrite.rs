@@ -47,7 +47,7 @@ impl SegmentRewriter<'_> {
             let guard = self.run.space_guard();
             let (group, after_group) = rest.split_at(self.group_len(rest, guard.limit()));
             let needs_rewrite = group.len() > 1 || self.has_changes(first);
-            let is_rewritten = needs_rewrite && self.rewrite(group, guard)?;
+            let is_rewritten = if needs_rewrite { self.rewrite(group, guard)? } else { false };
             if is_rewritten {
                 rest = after_group;
             } else {
@@ -64,7 +64,8 @@ impl SegmentRewriter<'_> {
             return self.keep_unchanged(&source);
         }
         let mut unfinished = source;
-        if let Some(needed) = self.rewrite_in_pieces(&mut unfinished, Horizons::Set)? {
+        let space_needed = self.rewrite_in_pieces(&mut unfinished, Horizons::Set)?;
+        if let Some(needed) = space_needed {
             self.run.note_skipped(source.info.base_offset);
             let needed_earlier = self.summary.space_needed.unwrap_or(needed);
             self.summary.space_needed = Some(needed.min(needed_earlier));
@@ -203,9 +204,10 @@ impl SegmentRewriter<'_> {
             let guard = self.run.space_guard();
             let space_max = guard.limit().min(SEGMENT_BYTES_MAX);
             let index = starts.partition_point(|start| self.space_between(start, end) > space_max);
-            let start = match starts.get(index) {
-                Some(start) if needed_bytes <= guard.free_bytes => *start,
-                _ => return Ok(Some(self.space_needed(&points).max(guard.free_bytes.saturating_add(1)))),
+            let longest_piece = if needed_bytes <= guard.free_bytes { starts.get(index) } else { None };
+            let Some(&start) = longest_piece else {
+                let more_than_free = guard.free_bytes.saturating_add(1);
+                return Ok(Some(self.space_needed(&points).max(more_than_free)));
             };
             let has_prefix = index > 0;
 
@@ -229,6 +231,7 @@ impl SegmentRewriter<'_> {
 
             source.info = start.prefix;
             source.end = start.ordinal;
+            // The space for the whole segment is only checked before the first piece.
             needed_bytes = 0;
         }
         Ok(None)

@@ -65,7 +65,8 @@ pub(crate) fn salvage(
     let exists = disk.exists(&partition_dir).map_err(LogError::io("check for", &partition_dir))?;
     let files = if exists { SegmentFiles::list(&**disk, &partition_dir)? } else { SegmentFiles::default() };
     let mut corrupt = Vec::new();
-    for segment in expected_segments(&files, &partition_dir, files.skip_compacted(offsets))? {
+    let expected = expected_segments(&files, &partition_dir, files.skip_compacted(offsets))?;
+    for segment in expected {
         if !segment.is_intact(&**disk, &partition_dir)? {
             corrupt.push(segment);
         }
@@ -118,6 +119,8 @@ fn expected_segments(
     segments.retain(|(name, _)| name.base_offset < offsets.durable_end);
     let after = segments.partition_point(|(name, _)| name.base_offset <= offsets.log_start);
     segments.drain(..after.saturating_sub(1));
+
+    // The offset up to which `expected` covers the log.
     let mut end = segments.first().map_or(offsets.log_start, |(name, _)| name.base_offset.min(offsets.log_start));
     for (index, (name, bytes)) in segments.iter().enumerate() {
         add_missing(&mut expected, end, name.base_offset);
@@ -170,8 +173,9 @@ fn copy_to_quarantine(
         copy.sync_data().map_err(LogError::io("sync", &to))?;
     }
 
-    for dir in quarantine_dir.ancestors().take(2) {
-        disk.sync_dir(dir).map_err(LogError::io("sync", dir))?;
+    // Sync the directory of the copies, and then its parent.
+    for new_dir in quarantine_dir.ancestors().take(2) {
+        disk.sync_dir(new_dir).map_err(LogError::io("sync", new_dir))?;
     }
     Ok(())
 }

@@ -15,8 +15,8 @@ use crate::storage::log::batch_reader::Batch;
 use crate::storage::log::error::LogError;
 use crate::storage::log::segment_info::SegmentInfo;
 
-/// If the records are well compressed, the spill file can be much larger than the log itself. The log is then read in
-/// several passes instead, unless that would take more than this many passes.
+/// The maximum number of passes over the log that are made to avoid a large spill file. If the records are well
+/// compressed, the spill file can be much larger than the log itself.
 const PASSES_MAX: u64 = 16;
 /// A batch's keys are inserted in chunks of this many entries.
 const CHUNK_ENTRIES: usize = 4096;
@@ -45,12 +45,12 @@ impl CompactionRun<'_> {
             while let Some(Batch { header, .. }) = batches.next(&|bytes| self.before_read(bytes))? {
                 let ordinal = end;
                 end = ordinal.after(&header);
-                let has_grown = end.record <= bits_max
-                    && marks.obsolete.grow_to(end.record).is_ok()
-                    && marks.needs_horizon.grow_to(end.batch).is_ok();
-                if !has_grown {
+                if end.record > bits_max {
                     return Err(self.out_of_memory().into());
                 }
+                marks.obsolete.grow_to(end.record).map_err(|_| self.out_of_memory())?;
+                marks.needs_horizon.grow_to(end.batch).map_err(|_| self.out_of_memory())?;
+
                 let status = txns.classify(&header);
                 let is_unused_marker = status == BatchStatus::UnusedMarker;
                 let is_expired_marker = is_unused_marker && self.is_past_horizon(&header);
@@ -126,7 +126,8 @@ impl CompactionRun<'_> {
         for (info, mut ordinal) in window.segments() {
             let mut batches = self.open(&info)?;
             while let Some(batch) = batches.next(&|bytes| self.before_read(bytes))? {
-                if txns.classify(&batch.header) == BatchStatus::Live {
+                let status = txns.classify(&batch.header);
+                if status == BatchStatus::Live {
                     let keys_fit = pass.read(&info, &batch, ordinal, keys, marks)?;
                     if !keys_fit {
                         return Ok(false);
@@ -192,10 +193,12 @@ impl KeySink<'_> {
 
             let full_map = self.map.take().expect("the map has just been used");
             let Some(plan) = self.spill_plan else { return Ok(false) };
-            let spill = self.spill.insert(Spill::create(self.run, plan.entries, plan.memory_bytes)?);
-            for entry in full_map.into_entries().chain([entry]) {
-                spill.push(entry)?;
+            let new_spill = Spill::create(self.run, plan.entries, plan.memory_bytes)?;
+            let spill = self.spill.insert(new_spill);
+            for earlier_entry in full_map.into_entries() {
+                spill.push(earlier_entry)?;
             }
+            spill.push(entry)?;
         }
         Ok(true)
     }

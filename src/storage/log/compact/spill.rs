@@ -70,8 +70,8 @@ impl<'a> Spill<'a> {
         &mut self,
         Entry { hash: [first, second], record, is_expired }: Entry,
     ) -> Result<(), CompactionError> {
-        let index = usize::try_from(second % self.buckets.len() as u64).expect("the remainder is below a length");
-        let Bucket { blocks, buffer } = self.buckets.get_mut(index).expect("the remainder is below the length");
+        let index = usize::try_from(second % self.buckets.len() as u64).expect("an index fits in `usize`");
+        let Bucket { blocks, buffer } = self.buckets.get_mut(index).expect("the index is in range");
         if buffer.len() == self.block_bytes {
             let position = u64::from(self.blocks_written) * self.block_bytes as u64;
             self.file.write_all_at(buffer, position).map_err(LogError::io("write", self.temp_file.path()))?;

@@ -1,5 +1,5 @@
 //! Tracks transactions during compaction (Kafka's `CleanedTransactionMetadata`). Records of aborted transactions are
-//! removed immediately. A marker is only removed after all batches of its transaction.
+//! removed immediately. A marker is removed only once all batches of its transaction are gone.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -120,7 +120,8 @@ pub(crate) fn decode<'a>(key: &'a [u8], bytes: &'a [u8]) -> Result<Envelope<'a>,
     decode_as(expected_type, key, bytes)
 }
 
-/// Like [`decode`], for callers that have already decoded the key and know the expected record type.
+/// Parses and verifies the value stored under `key`, without decoding the key. If `expected` is given, the value must
+/// have that record type.
 pub(crate) fn decode_as<'a>(
     expected: Option<u8>,
     key: &'a [u8],

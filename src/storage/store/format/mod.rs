@@ -80,7 +80,7 @@ impl DataDir {
     }
 
     /// Opens and locks a data directory. If the directory is empty or does not exist, it is initialized with a new
-    /// cluster id. Initializing an existing directory syncs only if `disk` does.
+    /// cluster id. The new `FORMAT` file is written through `disk`, which decides whether it is synced.
     pub(crate) fn open_with(
         disk: &dyn Disk,
         path: &Path,
@@ -169,7 +169,8 @@ impl DataDir {
 
     /// Creates and locks a directory, which does not become a valid data directory until [`DataDir::finish`] is called.
     pub(crate) fn begin(path: &Path, cluster_id: ClusterId) -> Result<Self, StoreError> {
-        if entry_names(path)?.is_some_and(|names| !names.is_empty()) {
+        let names = entry_names(path)?.unwrap_or_default();
+        if !names.is_empty() {
             return Err(StoreError::NotEmpty { path: path.to_owned() });
         }
         create_dirs(path)?;
@@ -194,7 +195,8 @@ impl DataDir {
 
     /// Writes `FORMAT`, which makes the directory valid. All other contents must already be durable.
     pub(crate) fn finish(&self) -> Result<(), StoreError> {
-        Format::new(self.cluster_id.clone()).write(&RealDisk::new(), &self.path).map(|_| ())
+        Format::new(self.cluster_id.clone()).write(&RealDisk::new(), &self.path)?;
+        Ok(())
     }
 
     /// Whether `path` is a data directory.
@@ -251,7 +253,7 @@ impl DataDir {
 pub(crate) fn entry_names(path: &Path) -> Result<Option<Vec<String>>, StoreError> {
     match listed_names(path) {
         Ok(names) => Ok(Some(names)),
-        // The error for a file, or for a path below one, differs between systems.
+        // Systems return different errors if `path` or one of its ancestors is a file, so check for that directly.
         Err(error) if error.kind() == io::ErrorKind::NotADirectory || path.ancestors().any(Path::is_file) => {
             Err(StoreError::NotADirectory { path: path.to_owned() })
         }
@@ -310,7 +312,7 @@ fn lock(path: &Path) -> Result<FileLock, StoreError> {
     match lock.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {
-            // On Windows, the lock keeps the process id from being read.
+            // The holder's process id is optional in the message, because on Windows a locked file cannot be read.
             let mut text = String::new();
             let _ = lock.take(20).read_to_string(&mut text);
             let holder = match text.trim().parse::<u32>() {

@@ -339,9 +339,11 @@ impl Key {
                 reader.group_key(group, kind)?
             }
             SHARE_PARTITIONS => {
-                let key = Self::SharePartition(GroupId::from(&*reader.escaped()?), reader.partition()?);
+                let group = GroupId::from(&*reader.escaped()?);
+                let partition = reader.partition()?;
+                // This space has only one kind, so the rank is only validated.
                 reader.kind(space)?;
-                key
+                Self::SharePartition(group, partition)
             }
             PARTITIONS => {
                 let partition = reader.partition()?;
@@ -356,8 +358,8 @@ impl Key {
         if reader.0.is_empty() { Ok(key) } else { Err(KeyError::Malformed) }
     }
 
-    /// Decodes `other` without allocating, if this key is an offset commit and `other` differs only in the partition.
-    /// `bytes` is this key's encoding.
+    /// Decodes the key `other` without allocating, by sharing this key's strings. `bytes` is this key's encoding.
+    /// Returns `None` unless both keys are offset commits that differ only in the partition.
     pub(crate) fn sibling(&self, bytes: &[u8], other: &[u8]) -> Option<Self> {
         let Self::OffsetCommit(group, topic, _) = self else { return None };
         let (prefix, _) = bytes.split_last_chunk::<4>()?;

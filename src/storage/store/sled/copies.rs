@@ -140,10 +140,11 @@ impl WorkingCopy {
     pub(super) fn set_unsynced(&self, is_unsynced: bool) -> Result<(), StoreError> {
         let path = self.parent.join(UNSYNCED);
         if is_unsynced {
-            private::create_file(&path).map(drop).map_err(StoreError::io("create", &path))
+            private::create_file(&path).map_err(StoreError::io("create", &path))?;
         } else {
-            platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))
+            platform::fs::remove_file(&path).map_err(StoreError::io("remove", &path))?;
         }
+        Ok(())
     }
 
     /// Fsyncs this copy, makes it the active one and removes the others.
@@ -225,8 +226,8 @@ impl Listing {
             let path = parent.join(number.to_string());
             let new_path = parent.join(format!("{number}{REPLACED_SUFFIX}"));
             match platform::fs::rename(&path, &new_path) {
-                // overlayfs cannot rename a directory of an image layer, and Windows one that a virus scanner is
-                // reading. The caller removes the original.
+                // overlayfs cannot rename a directory of an image layer, and Windows cannot rename a directory that a
+                // virus scanner is reading. Copy it instead. The caller removes the original.
                 Err(error) if matches!(error.kind(), ErrorKind::CrossesDevices | ErrorKind::ResourceBusy) => {
                     copy_dir(&path, &new_path)?;
                 }

@@ -195,15 +195,18 @@ impl SledStore {
         let mut stored = self.db.range(..&[STORE][..]).values();
         while let Some(page) = call_sled(&self.dir, || stored.next().transpose())? {
             for (key, value) in Page::open(&self.dir, &page)?.entries()? {
-                while let Some(key) = overflow_keys.next_if(|overflow_key| overflow_key[..] < *key) {
-                    visit(key, &self.overflow.value(&self.dir, &self.db, key)?)?;
+                // Merge in the overflow entries, to keep the key order.
+                while let Some(earlier_key) = overflow_keys.next_if(|overflow_key| overflow_key[..] < *key) {
+                    let overflow_value = self.overflow.value(&self.dir, &self.db, earlier_key)?;
+                    visit(earlier_key, &overflow_value)?;
                 }
                 visit(key, value)?;
             }
         }
 
         for key in overflow_keys {
-            visit(key, &self.overflow.value(&self.dir, &self.db, key)?)?;
+            let value = self.overflow.value(&self.dir, &self.db, key)?;
+            visit(key, &value)?;
         }
         Ok(self.lsn)
     }
@@ -249,8 +252,8 @@ impl KvStore for SledStore {
 fn last_checkpoint(dir: &Path, db: &sled::Db) -> Result<(Lsn, Digest), StoreError> {
     let Some(value) = call_sled(dir, || db.get(CHECKPOINT_KEY))? else { return Ok((Lsn(0), Digest::default())) };
     let key = Key::Checkpoint.encode();
-    let value = envelope::decode(&key, &value)?;
-    Ok((value.lsn, value.value()?))
+    let checkpoint = envelope::decode(&key, &value)?;
+    Ok((checkpoint.lsn, checkpoint.value()?))
 }
 
 /// Our own handle to sled's `db` file.
@@ -265,7 +268,8 @@ struct DbFile {
 impl Drop for DbFile {
     fn drop(&mut self) {
         if self.waits_for_unlock {
-            // Windows may keep a lock for a while after its handle is closed.
+            // Taking the lock waits for sled to release it. Unlock explicitly, because Windows may keep a lock for a
+            // while after its handle is closed.
             let _ = self.file.lock().and_then(|()| self.file.unlock());
         }
     }

@@ -15,7 +15,8 @@ use super::{STORE, StoreError, Writes, call_sled, corrupt};
 
 // sled rewrites a tree node as a whole, and the node must stay below a quarter of a 512 KiB segment. A leaf can briefly
 // hold 20 entries (16, plus those of a neighbour that merges into it), each a page or a part. An inner node holds up to
-// 320 keys, minus their common prefix. With these limits both are at most 80 KiB: 20 x 4 KiB and 320 x 256 bytes.
+// 320 keys, minus their common prefix. With these limits, a leaf takes at most 20 x 4 KiB and an inner node at most
+// 320 x 256 bytes, which is 80 KiB in each case.
 const MAX_INLINE_BYTES: usize = 4096;
 const MAX_INLINE_KEY_BYTES: usize = 256;
 const PART_BYTES: usize = 4000;
@@ -74,8 +75,8 @@ impl Overflow {
     /// Builds the index by scanning the database.
     pub(super) fn load(dir: &Path, db: &sled::Db) -> Result<Self, StoreError> {
         let mut overflow = Self::default();
-        while let Some(key) = first_part_key_from(dir, db, overflow.next_id)? {
-            let id = id_of(&key).ok_or_else(|| corrupt(dir, "an overflow part has a malformed key"))?;
+        while let Some(first_part_key) = first_part_key_from(dir, db, overflow.next_id)? {
+            let id = id_of(&first_part_key).ok_or_else(|| corrupt(dir, "an overflow part has a malformed key"))?;
             let OverflowEntry { key, part_count, digest, .. } = read(dir, db, id)?;
             overflow.locations.insert(key, Location { id, part_count, digest });
             overflow.next_id = id.saturating_add(1);

@@ -50,8 +50,8 @@ impl Pages {
             if bound > prefix && !bound.starts_with(prefix) {
                 break;
             }
-            let page = read(dir, db, bound)?;
-            let page = Page::open(dir, &page)?;
+            let stored = read(dir, db, bound)?;
+            let page = Page::open(dir, &stored)?;
             let matching = page.entries()?.into_iter().filter(|(key, _)| key.starts_with(prefix));
             keys.extend(matching.map(|(key, _)| Bytes::copy_from_slice(key)));
         }
@@ -140,6 +140,7 @@ fn merge<'a, 'edits: 'a>(
 }
 
 fn read(dir: &Path, db: &sled::Db, bound: &[u8]) -> Result<Bytes, StoreError> {
-    let page = call_sled(dir, || db.get(bound))?.ok_or_else(|| corrupt(dir, "a page is missing"))?;
+    let stored = call_sled(dir, || db.get(bound))?;
+    let page = stored.ok_or_else(|| corrupt(dir, "a page is missing"))?;
     Ok(Bytes::copy_from_slice(&page))
 }
