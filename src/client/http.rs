@@ -11,7 +11,7 @@ use hyper::{Request, StatusCode};
 use hyper_util::rt::TokioIo;
 use rustls::ClientConfig;
 
-use super::security;
+use super::transport;
 use crate::security::{Stream, tls};
 
 pub(crate) type AnyError = Box<dyn std::error::Error + Send + Sync>;
@@ -72,7 +72,7 @@ impl Connection {
         let (mut sender, driver) = if let Some(sender) = self.sender.take() {
             (sender, None)
         } else {
-            let stream = security::open(&self.address, self.tls.as_ref()).await?;
+            let stream = transport::open(&self.address, self.tls.as_ref()).await?;
             let (sender, connection) = handshake(TokioIo::new(stream)).await?;
             (sender, Some(tokio::spawn(connection)))
         };

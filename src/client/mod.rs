@@ -13,6 +13,7 @@ pub(crate) mod records;
 #[cfg(feature = "cli")]
 pub(crate) mod registry;
 pub(crate) mod security;
+mod transport;
 
 pub use self::admin::{Admin, AdminError, AdminOptions};
 pub use self::security::Security;

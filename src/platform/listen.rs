@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use tokio::net::{TcpListener, TcpStream};
 
-use super::{Os, net};
+use super::{Os, sockets};
 
 const ANY_V4: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
 const ANY_V6: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
@@ -28,7 +28,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// Fails with [`ErrorKind::AddrInUse`] if another program serves any address of the host, since clients may use any.
 pub(crate) async fn listen(host: &str, port: u16) -> io::Result<TcpListener> {
-    listen_on_first(&net::resolve((host, port)).await?).await
+    listen_on_first(&sockets::resolve((host, port)).await?).await
 }
 
 async fn listen_on_first(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
@@ -37,7 +37,7 @@ async fn listen_on_first(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
             let message = format!("address in use: another program listens on an address that overlaps with {address}");
             return Err(io::Error::new(ErrorKind::AddrInUse, message));
         }
-        if let Err(error) = net::bind(address)
+        if let Err(error) = sockets::bind(address)
             && error.kind() == ErrorKind::AddrInUse
         {
             return Err(error);
@@ -46,7 +46,7 @@ async fn listen_on_first(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
 
     let mut last_error = io::Error::new(ErrorKind::InvalidInput, "the host has no address");
     for &address in addresses {
-        match net::listen_unchecked(address).await {
+        match sockets::listen_unchecked(address).await {
             Ok(listener) => return Ok(listener),
             Err(error) => last_error = error,
         }
@@ -69,7 +69,7 @@ impl Port for SystemPort {
     fn is_taken(&self, ip: IpAddr) -> bool {
         // Windows denies access if the owner is another user or has asked for exclusive use.
         let is_conflict = |error: io::Error| matches!(error.kind(), ErrorKind::AddrInUse | ErrorKind::PermissionDenied);
-        net::bind(SocketAddr::new(ip, self.0)).is_err_and(is_conflict)
+        sockets::bind(SocketAddr::new(ip, self.0)).is_err_and(is_conflict)
     }
 
     async fn is_served(&self, loopback: IpAddr) -> bool {

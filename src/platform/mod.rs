@@ -4,6 +4,7 @@
 //! those in `windows` only what is different there.
 
 mod listen;
+pub(crate) mod net;
 #[cfg(not(target_os = "linux"))]
 mod not_linux;
 #[cfg(test)]
@@ -16,9 +17,13 @@ mod windows;
 use std::time::Duration;
 
 #[cfg(unix)]
-pub(crate) use unix::{fs, net, permissions, process, signals, system, terminal};
+use unix::sockets;
+#[cfg(unix)]
+pub(crate) use unix::{fs, permissions, process, signals, system, terminal};
 #[cfg(windows)]
-pub(crate) use windows::{fs, net, permissions, process, signals, system, terminal};
+use windows::sockets;
+#[cfg(windows)]
+pub(crate) use windows::{fs, permissions, process, signals, system, terminal};
 
 /// An operating system. Logic that takes one as a parameter can be tested on any other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

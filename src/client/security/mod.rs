@@ -7,10 +7,9 @@ use std::sync::Arc;
 use std::{fmt, io};
 
 use rustls::ClientConfig;
-use rustls::pki_types::ServerName;
-use tokio_rustls::TlsConnector;
 
-use crate::config::{ConfigError, SecurityProtocol, parse_address};
+use super::transport;
+use crate::config::{ConfigError, SecurityProtocol};
 use crate::security::{Settings, Stream, tls};
 pub(super) use authentication::Credentials;
 
@@ -71,7 +70,7 @@ impl Security {
         if let Some(dial) = &self.dial {
             return dial(address);
         }
-        open(address, self.tls.as_ref()).await
+        transport::open(address, self.tls.as_ref()).await
     }
 }
 
@@ -87,20 +86,4 @@ impl fmt::Debug for Security {
 fn protocol(settings: &Settings) -> Result<SecurityProtocol, ConfigError> {
     let key = "security.protocol";
     SecurityProtocol::from_name(settings.text(key).unwrap_or("PLAINTEXT")).map_err(|reason| settings.error(key, reason))
-}
-
-/// Connects to `host:port`, and performs the TLS handshake if `tls` is set.
-pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Stream>> {
-    let stream = crate::platform::net::connect(address).await?;
-    stream.set_nodelay(true)?;
-    let Some(tls) = tls else { return Ok(Box::new(stream)) };
-    let host = parse_address(address).map(|address| address.host).unwrap_or_default();
-    let name = ServerName::try_from(host).map_err(io::Error::other)?;
-    match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
-        Ok(stream) => Ok(Box::new(stream)),
-        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
-        Err(error) => {
-            Err(io::Error::new(error.kind(), "closed during the TLS handshake; the listener may not use TLS"))
-        }
-    }
 }

@@ -16,7 +16,7 @@ use rustls::pki_types::UnixTime;
 use serde_json::Value;
 use tokio::sync::Mutex;
 
-use crate::client::{ClientError, http};
+use crate::client::{ClientError, http, transport};
 use crate::config::ConfigError;
 use crate::security::sasl::write_bearer;
 use crate::security::{Settings, expiry, file_of_url, jaas, read_text, tls};
@@ -182,7 +182,7 @@ impl Endpoint {
         let mut backoff = self.backoff;
         loop {
             let exchange = async {
-                let stream = super::open(&self.address, self.tls.as_ref()).await?;
+                let stream = transport::open(&self.address, self.tls.as_ref()).await?;
                 http::exchange(stream, self.request.clone().map(Into::into), RESPONSE_BYTES_MAX).await
             };
             let (head, body) = exchange.await.map_err(|error| io::Error::other(describe(&error)))?;

@@ -13,8 +13,6 @@ use rustls::pki_types::CertificateDer;
 pub(crate) use super::linux_memory::memory_limit;
 use crate::platform::Usage;
 
-/// The limit on open files that applies whatever `ulimit -n` is.
-pub(super) const OPEN_FILES_MAX: u64 = u64::MAX;
 /// `/proc` reports times in hundredths of a second, regardless of the kernel's internal tick rate.
 const TICK_MS: u64 = 10;
 /// The indexes of times among the fields of `/proc/self/stat` that follow the process name.

@@ -9,11 +9,10 @@ use rustix::time::{ClockId, clock_gettime};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
+use super::process::{OPEN_FILES_MAX, open_file_limit};
 use crate::platform::Usage;
 pub(crate) use crate::platform::not_linux::*;
 
-/// `OPEN_MAX`. The hard limit reads as unlimited, but the kernel has its own, which is at least this.
-pub(super) const OPEN_FILES_MAX: u64 = 10_240;
 /// The public CAs that come with macOS.
 const CERTIFICATES_FILE: &str = "/etc/ssl/cert.pem";
 
@@ -59,7 +58,7 @@ pub(crate) fn usage() -> Usage {
         virtual_bytes: memory.map(|memory| memory.virtual_mem as u64),
         // Exclude the descriptor of the directory listing itself.
         open_files: std::fs::read_dir("/dev/fd").ok().map(|entries| (entries.count() as u64).saturating_sub(1)),
-        open_files_max: Some(super::process::open_file_limit()),
+        open_files_max: Some(open_file_limit()),
         ..Usage::default()
     }
 }

@@ -13,6 +13,10 @@ use tokio::io::AsyncRead;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, ChildStdout, Command};
 
+/// The limit on open files that applies whatever `ulimit -n` is. On macOS it is `OPEN_MAX`: the hard limit reads as
+/// unlimited, but the kernel has its own, which is at least this.
+pub(super) const OPEN_FILES_MAX: u64 = if cfg!(target_os = "macos") { 10_240 } else { u64::MAX };
+
 /// Runs a program's main function with 8 MiB of stack.
 pub(crate) fn run_main(main: fn() -> ExitCode) -> ExitCode {
     main()
@@ -25,7 +29,7 @@ pub(crate) fn host_name() -> String {
 /// The number of files and sockets that this process may have open.
 #[cfg_attr(target_os = "linux", allow(clippy::unnecessary_min_or_max, reason = "only macOS has a maximum"))]
 pub(crate) fn open_file_limit() -> u64 {
-    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX).min(super::system::OPEN_FILES_MAX)
+    getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX).min(OPEN_FILES_MAX)
 }
 
 /// Standard input, which must be a pipe. Shut the runtime down without waiting, because a read may be in progress.

@@ -1,10 +1,10 @@
 //! Windows.
 
 pub(crate) mod fs;
-pub(crate) mod net;
 pub(crate) mod permissions;
 pub(crate) mod process;
 pub(crate) mod signals;
+pub(super) mod sockets;
 pub(crate) mod system;
 pub(crate) mod terminal;
 

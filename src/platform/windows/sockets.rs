@@ -9,8 +9,6 @@ use std::net::{Ipv6Addr, SocketAddr};
 use socket2::SockRef;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, ToSocketAddrs, lookup_host};
 
-pub(crate) use crate::platform::listen::listen;
-
 const BACKLOG: u32 = 1024;
 
 pub(crate) async fn connect(address: impl ToSocketAddrs) -> io::Result<TcpStream> {

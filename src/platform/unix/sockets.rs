@@ -6,7 +6,6 @@ use std::net::SocketAddr;
 use tokio::net::{TcpListener, TcpSocket, TcpStream, ToSocketAddrs, lookup_host};
 
 use crate::platform::Os;
-pub(crate) use crate::platform::listen::listen;
 
 const BACKLOG: u32 = 1024;
 

@@ -1,0 +1,27 @@
+//! Opens a TCP or TLS connection, for both the Kafka client and the HTTP client.
+
+use std::io;
+use std::sync::Arc;
+
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
+use tokio_rustls::TlsConnector;
+
+use crate::config::parse_address;
+use crate::security::Stream;
+
+/// Connects to `host:port`, and performs the TLS handshake if `tls` is set.
+pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::Result<Box<dyn Stream>> {
+    let stream = crate::platform::net::connect(address).await?;
+    stream.set_nodelay(true)?;
+    let Some(tls) = tls else { return Ok(Box::new(stream)) };
+    let host = parse_address(address).map(|address| address.host).unwrap_or_default();
+    let name = ServerName::try_from(host).map_err(io::Error::other)?;
+    match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
+        Ok(stream) => Ok(Box::new(stream)),
+        Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
+        Err(error) => {
+            Err(io::Error::new(error.kind(), "closed during the TLS handshake; the listener may not use TLS"))
+        }
+    }
+}
