@@ -3,38 +3,23 @@
 //! Kafka's counterparts are `ConfigAdminManager` and `ConfigurationControlManager`. This module handles topic and group
 //! configs, and [`super::alter_broker`] handles broker configs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use super::create::{check_lengths, record_bytes};
+use super::configs::{
+    APPEND, Configs, DELETE, SET, SUBTRACT, appended, check_lengths, record_bytes, resource, subtracted,
+    unknown_resource_type,
+};
 use super::{
     ClusterMetadata, ConfigValue, DECISION_BYTES_MAX, ITEMS_PER_REQUEST_MAX, MetadataError, Record, STRING_BYTES_MAX,
     TopicValue, names,
 };
-use crate::config::{Config, GroupConfig, Kind, TopicConfig, list_elements};
+use crate::config::{Config, GroupConfig, Kind, TopicConfig};
 use crate::protocol::message;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::protocol::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use crate::protocol::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId};
-
-/// The configs of one resource.
-pub(super) type Configs = BTreeMap<String, String>;
-
-/// Resource type ids from Kafka's `ConfigResource.Type`.
-pub(super) mod resource {
-    pub(in crate::state::metadata) const TOPIC: i8 = 2;
-    pub(in crate::state::metadata) const BROKER: i8 = 4;
-    pub(in crate::state::metadata) const BROKER_LOGGER: i8 = 8;
-    pub(in crate::state::metadata) const CLIENT_METRICS: i8 = 16;
-    pub(in crate::state::metadata) const GROUP: i8 = 32;
-}
-
-/// Operation ids from Kafka's `AlterConfigOp.OpType`.
-pub(super) const SET: i8 = 0;
-pub(super) const DELETE: i8 = 1;
-pub(super) const APPEND: i8 = 2;
-pub(super) const SUBTRACT: i8 = 3;
 
 impl ClusterMetadata {
     pub(super) fn incremental_alter_configs(
@@ -44,6 +29,7 @@ impl ClusterMetadata {
     ) -> Decision<Self> {
         let request = &context.request;
         let (outcomes, records) = self.alter_resources(&request.resources, &env.config);
+
         let responses = request.resources.iter().zip(outcomes).map(|(resource, outcome)| {
             let error = outcome.err();
             message!(AlterConfigsResourceResponse {
@@ -54,7 +40,8 @@ impl ClusterMetadata {
             })
         });
         let response = message!(IncrementalAlterConfigsResponse { responses: responses.collect() });
-        self.respond(context.reply(response), if request.validate_only { Vec::new() } else { records })
+        let records = if request.validate_only { Vec::new() } else { records };
+        self.respond(context.reply(response), records)
     }
 
     /// Returns a result for each resource, and records for the resources that change.
@@ -63,35 +50,32 @@ impl ClusterMetadata {
         resources: &[AlterConfigsResource],
         config: &Config,
     ) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
-        let reject_all = || {
-            let indexes = 0..resources.len();
-            (indexes.map(|index| Err(MetadataError::too_many_items(index))).collect(), Vec::new())
-        };
         if resources.len() > ITEMS_PER_REQUEST_MAX {
-            return reject_all();
+            return reject_all(resources.len());
         }
-        let mut occurrences = BTreeMap::<(i8, &str), u32>::new();
-        for resource in resources {
-            *occurrences.entry((resource.resource_type, &resource.resource_name)).or_default() += 1;
-        }
+
+        let keys = resources.iter().map(|resource| (resource.resource_type, &*resource.resource_name));
+        let duplicates = names::duplicates(keys);
         let mut records = Vec::new();
         let mut bytes = 0usize;
-        let mut outcomes: Vec<Result<(), MetadataError>> = Vec::with_capacity(resources.len());
+        let mut outcomes = Vec::with_capacity(resources.len());
         for resource in resources {
-            let is_duplicate = occurrences
-                .get(&(resource.resource_type, &resource.resource_name))
-                .is_some_and(|occurrences| *occurrences > 1);
-            let outcome = if is_duplicate {
-                Err(MetadataError::new(ErrorCode::InvalidRequest, "Each resource must appear at most once."))
+            let outcome = if duplicates.contains(&(resource.resource_type, &*resource.resource_name)) {
+                Err(MetadataError::invalid_request("Each resource must appear at most once."))
             } else {
                 self.alter_resource(resource, config)
             };
-            outcomes.push(outcome.map(|record| {
-                bytes = bytes.saturating_add(record.as_ref().map_or(0, bytes_of));
-                records.extend(record);
-            }));
+            match outcome {
+                Ok(Some(record)) => {
+                    bytes = bytes.saturating_add(bytes_of(&record));
+                    records.push(record);
+                    outcomes.push(Ok(()));
+                }
+                Ok(None) => outcomes.push(Ok(())),
+                Err(error) => outcomes.push(Err(error)),
+            }
             if bytes > DECISION_BYTES_MAX {
-                return reject_all();
+                return reject_all(resources.len());
             }
         }
         (outcomes, records)
@@ -117,8 +101,9 @@ impl ClusterMetadata {
     fn alter_topic(&self, resource: &AlterConfigsResource, config: &Config) -> Result<Option<Record>, MetadataError> {
         let name = &*resource.resource_name;
         if name.is_empty() {
-            return Err(MetadataError::new(ErrorCode::InvalidRequest, "Default topic resources are not allowed."));
+            return Err(MetadataError::invalid_request("Default topic resources are not allowed."));
         }
+
         let topic = self.image.topic(name);
         let empty = Configs::new();
         let current = topic.map_or(&empty, |topic| topic.configs.as_ref());
@@ -130,11 +115,13 @@ impl ClusterMetadata {
             TopicConfig::effective(config, &self.image.broker_configs, pairs).text(key)?
         };
         let altered = apply_changes(current, &resource.configs, effective_list)?;
+
         names::check(name)?;
         let invalid = |message: String| MetadataError::new(ErrorCode::InvalidConfig, message);
         TopicConfig::check_names(keys_being_set(&resource.configs)).map_err(|error| invalid(error.message))?;
         check_lengths(&altered)?;
         TopicConfig::validate(config, &self.image.broker_configs, &altered).map_err(|error| invalid(error.message))?;
+
         let Some(topic) = topic else {
             let message = format!("The topic '{name}' does not exist.");
             return Err(MetadataError::new(ErrorCode::UnknownTopicOrPartition, message));
@@ -142,6 +129,7 @@ impl ClusterMetadata {
         if altered == *current {
             return Ok(None);
         }
+
         let value = TopicValue { name: topic.name.clone(), partition_count: topic.partition_count, configs: altered };
         Ok(Some(Record::Topic { topic_id: topic.id, value: Some(value) }))
     }
@@ -149,16 +137,18 @@ impl ClusterMetadata {
     fn alter_group(&self, resource: &AlterConfigsResource, config: &Config) -> Result<Option<Record>, MetadataError> {
         let name = &*resource.resource_name;
         if name.is_empty() {
-            return Err(MetadataError::new(ErrorCode::InvalidRequest, "Default group resources are not allowed."));
+            return Err(MetadataError::invalid_request("Default group resources are not allowed."));
         }
         if name.len() > STRING_BYTES_MAX {
             let message = format!("The name of the group is longer than {STRING_BYTES_MAX} bytes.");
-            return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
+            return Err(MetadataError::invalid_request(message));
         }
+
         let empty = Configs::new();
         let current = self.image.group_configs.get(name).map_or(&empty, |configs| configs.as_ref());
         // Like Kafka, do not allow `APPEND` or `SUBTRACT` on any group config, even the one of type `LIST`.
         let altered = apply_changes(current, &resource.configs, |_| None)?;
+
         let invalid = |message: String| MetadataError::new(ErrorCode::InvalidConfig, message);
         GroupConfig::check_names(keys_being_set(&resource.configs)).map_err(|error| invalid(error.message))?;
         check_lengths(&altered)?;
@@ -166,26 +156,32 @@ impl ClusterMetadata {
         if altered == *current {
             return Ok(None);
         }
+
         let value = (!altered.is_empty()).then_some(ConfigValue { configs: altered });
         Ok(Some(Record::GroupConfig { group: GroupId::from(name), value }))
     }
 }
 
-pub(super) fn unknown_resource_type(resource_type: i8) -> MetadataError {
-    MetadataError::new(ErrorCode::InvalidRequest, format!("Unknown resource type {resource_type}"))
+/// The results of a request with too many resources, or with too large records. Nothing changes.
+fn reject_all(resource_count: usize) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
+    let outcomes = (0..resource_count).map(|index| Err(MetadataError::too_many_items(index))).collect();
+    (outcomes, Vec::new())
 }
 
 /// Rejects duplicate keys and null values. Applies to all resource types.
 fn check_keys(configs: &[AlterableConfig]) -> Result<(), MetadataError> {
     let mut seen = BTreeSet::new();
-    if !configs.iter().all(|config| seen.insert(&*config.name)) {
-        return Err(MetadataError::new(ErrorCode::InvalidRequest, "Error due to duplicate config keys"));
+    for config in configs {
+        if !seen.insert(&*config.name) {
+            return Err(MetadataError::invalid_request("Error due to duplicate config keys"));
+        }
     }
+
     let null_valued = configs.iter().filter(|config| config.config_operation != DELETE && config.value.is_none());
     let null_keys: Vec<&str> = null_valued.map(|config| &*config.name).collect();
     if !null_keys.is_empty() {
         let message = format!("Null value not supported for : {}", null_keys.join(", "));
-        return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
+        return Err(MetadataError::invalid_request(message));
     }
     Ok(())
 }
@@ -204,7 +200,9 @@ fn apply_changes(
 ) -> Result<Configs, MetadataError> {
     let mut altered = current.clone();
     for change in changes {
-        let (name, value) = (&*change.name, change.value.as_deref().unwrap_or_default());
+        let name = &*change.name;
+        // Only a deletion has no value.
+        let value = change.value.as_deref().unwrap_or_default();
         let not_a_list = |operation: &str| {
             let message = format!("Can't {operation} to key {name} because its type is not LIST.");
             MetadataError::new(ErrorCode::InvalidConfig, message)
@@ -229,20 +227,6 @@ fn apply_changes(
     Ok(altered)
 }
 
-/// Appends the elements of `additions` that `list` does not contain yet.
-pub(super) fn appended(list: &str, additions: &str) -> String {
-    let mut elements: Vec<&str> = list_elements(list).collect();
-    let mut seen: BTreeSet<&str> = elements.iter().copied().collect();
-    elements.extend(list_elements(additions).filter(|element| seen.insert(*element)));
-    elements.join(",")
-}
-
-/// Removes the elements of `removals` from `list`.
-pub(super) fn subtracted(list: &str, removals: &str) -> String {
-    let removed: BTreeSet<&str> = list_elements(removals).collect();
-    list_elements(list).filter(|element| !removed.contains(element)).collect::<Vec<_>>().join(",")
-}
-
 fn bytes_of(record: &Record) -> usize {
     match record {
         Record::Topic { value: Some(value), .. } => record_bytes(&value.name, &value.configs),
@@ -256,11 +240,11 @@ fn bytes_of(record: &Record) -> usize {
 /// The broker collects no client telemetry, so creating a subscription is an error.
 fn alter_client_metrics(resource: &AlterConfigsResource) -> Result<(), MetadataError> {
     if resource.resource_name.is_empty() {
-        return Err(MetadataError::new(ErrorCode::InvalidRequest, "Subscription name can't be empty"));
+        return Err(MetadataError::invalid_request("Subscription name can't be empty"));
     }
     if keys_being_set(&resource.configs).next().is_none() {
         return Ok(());
     }
     let message = "Client metrics subscriptions are not supported: this server collects no client telemetry.";
-    Err(MetadataError::new(ErrorCode::InvalidRequest, message))
+    Err(MetadataError::invalid_request(message))
 }

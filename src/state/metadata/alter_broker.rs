@@ -4,10 +4,9 @@
 //! returns `INVALID_REQUEST`, whereas for topics it returns `INVALID_CONFIG`. Unknown keys are stored, as Kafka does
 //! for plugins, but their values are never returned.
 
-use super::alter::{APPEND, Configs, DELETE, SET, SUBTRACT, appended, subtracted};
-use super::create::check_lengths;
+use super::configs::{APPEND, Configs, DELETE, SET, SUBTRACT, appended, check_lengths, subtracted};
 use super::{ClusterMetadata, ConfigValue, MetadataError, Record, describe};
-use crate::config::{Config, Kind};
+use crate::config::{Config, Key, Kind};
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::types::ErrorCode;
 
@@ -25,15 +24,17 @@ impl ClusterMetadata {
             let id = parse_node_id(&resource.resource_name)?;
             if id != self.image.node_id {
                 let message = format!("Unexpected broker id, expected {}, but received {id}", self.image.node_id);
-                return Err(invalid_request(message));
+                return Err(MetadataError::invalid_request(message));
             }
         }
+
         let current = if is_default { &self.image.cluster_configs } else { &self.image.node_configs };
         let altered = self.apply_broker_changes(current, &resource.configs, config)?;
         check_updates(&resource.configs, is_default)?;
         check_lengths(&altered)?;
         self.check_values(&resource.configs, &altered, is_default, config)?;
         check_min_isr(&resource.configs, is_default)?;
+
         if altered == **current {
             return Ok(None);
         }
@@ -49,27 +50,46 @@ impl ClusterMetadata {
     ) -> Result<Configs, MetadataError> {
         let mut altered = current.clone();
         for change in changes {
-            let (name, value) = (&*change.name, change.value.as_deref().unwrap_or_default());
-            let current_list = |operation: &str| match describe::broker_key(name) {
-                None => Err(MetadataError::new(ErrorCode::InvalidConfig, format!("Unknown config name: {name}"))),
-                Some(key) if key.kind != Kind::List => {
-                    let message = format!("Config value {operation} is not allowed for config key: {name}");
-                    Err(MetadataError::new(ErrorCode::InvalidConfig, message))
-                }
-                Some(_) => {
-                    let stored_value = current.get(name).cloned();
-                    Ok(stored_value.or_else(|| describe::broker_value(&self.image, config, name)).unwrap_or_default())
-                }
-            };
+            let name = &*change.name;
+            // Only a deletion has no value.
+            let value = change.value.as_deref().unwrap_or_default();
             match change.config_operation {
                 SET => drop(altered.insert(name.to_owned(), value.to_owned())),
                 DELETE => drop(altered.remove(name)),
-                APPEND => drop(altered.insert(name.to_owned(), appended(&current_list("append")?, value))),
-                SUBTRACT => drop(altered.insert(name.to_owned(), subtracted(&current_list("subtract")?, value))),
-                other => return Err(invalid_request(format!("Unknown operations type {other}"))),
+                APPEND => {
+                    let list = self.current_broker_list(current, name, "append", config)?;
+                    altered.insert(name.to_owned(), appended(&list, value));
+                }
+                SUBTRACT => {
+                    let list = self.current_broker_list(current, name, "subtract", config)?;
+                    altered.insert(name.to_owned(), subtracted(&list, value));
+                }
+                other => return Err(MetadataError::invalid_request(format!("Unknown operations type {other}"))),
             }
         }
         Ok(altered)
+    }
+
+    /// The list that `operation` starts from: the stored value, or else the effective one.
+    fn current_broker_list(
+        &self,
+        current: &Configs,
+        name: &str,
+        operation: &str,
+        config: &Config,
+    ) -> Result<String, MetadataError> {
+        let Some(key) = describe::broker_key(name) else {
+            return Err(MetadataError::new(ErrorCode::InvalidConfig, format!("Unknown config name: {name}")));
+        };
+        if key.kind != Kind::List {
+            let message = format!("Config value {operation} is not allowed for config key: {name}");
+            return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+        }
+
+        match current.get(name) {
+            Some(stored) => Ok(stored.clone()),
+            None => Ok(describe::broker_value(&self.image, config, name).unwrap_or_default()),
+        }
     }
 
     /// Validates each new value, then the resulting config as a whole.
@@ -82,13 +102,14 @@ impl ClusterMetadata {
     ) -> Result<(), MetadataError> {
         for name in changes.iter().map(|change| &*change.name) {
             if let (Some(key), Some(value)) = (describe::key_definition(name), altered.get(name)) {
-                key.check(value).map_err(|error| invalid_request(error.message))?;
+                key.check(value).map_err(|error| MetadataError::invalid_request(error.message))?;
             }
         }
+
         let mut merged_configs = if is_default { altered.clone() } else { Configs::clone(&self.image.cluster_configs) };
         let node_configs = if is_default { &self.image.node_configs } else { altered };
         merged_configs.extend(node_configs.iter().map(|(name, value)| (name.clone(), value.clone())));
-        config.unclamped(&merged_configs).check().map_err(|error| invalid_request(error.message))
+        config.unclamped(&merged_configs).check().map_err(|error| MetadataError::invalid_request(error.message))
     }
 
     /// Rejects all log level changes, because Kafka's Java loggers do not exist here.
@@ -96,8 +117,9 @@ impl ClusterMetadata {
         let id = parse_node_id(&resource.resource_name)?;
         if id != self.image.node_id {
             let message = format!("Unexpected node id. Expected {}, but received {id}", self.image.node_id);
-            return Err(invalid_request(message));
+            return Err(MetadataError::invalid_request(message));
         }
+
         let Some(first) = resource.configs.first() else { return Ok(()) };
         let operation = match first.config_operation {
             SET | DELETE => {
@@ -106,53 +128,56 @@ impl ClusterMetadata {
             }
             APPEND => "APPEND",
             SUBTRACT => "SUBTRACT",
-            other => return Err(invalid_request(format!("Unknown operations type {other}"))),
+            other => return Err(MetadataError::invalid_request(format!("Unknown operations type {other}"))),
         };
-        Err(invalid_request(format!("{operation} operation is not allowed for the BROKER_LOGGER resource")))
+        Err(MetadataError::invalid_request(format!(
+            "{operation} operation is not allowed for the BROKER_LOGGER resource"
+        )))
     }
 }
 
-fn invalid_request(message: impl Into<String>) -> MetadataError {
-    MetadataError::new(ErrorCode::InvalidRequest, message)
-}
-
 fn parse_node_id(name: &str) -> Result<i32, MetadataError> {
-    name.parse().map_err(|_| invalid_request(format!("Node id must be an integer, but it is: {name}")))
+    name.parse().map_err(|_| MetadataError::invalid_request(format!("Node id must be an integer, but it is: {name}")))
 }
 
 /// Whether a config can only be set per broker, which is true of most listener-prefixed configs.
 fn is_per_broker(name: &str) -> bool {
-    let listener_config = || name.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
-    match describe::broker_key(name) {
-        Some(key) => key.is_per_broker,
-        None => listener_config().is_some_and(|(_, key)| !CLUSTER_LISTENER_KEYS.contains(&key)),
+    if let Some(key) = describe::broker_key(name) {
+        return key.is_per_broker;
     }
+    let Some(listener_and_key) = name.strip_prefix("listener.name.") else { return false };
+    let Some((_, key)) = listener_and_key.split_once('.') else { return false };
+    !CLUSTER_LISTENER_KEYS.contains(&key)
 }
 
 /// Rejects read-only configs, per-broker configs set cluster-wide, and security configs without a listener prefix.
 fn check_updates(changes: &[AlterableConfig], is_default: bool) -> Result<(), MetadataError> {
-    let keys = changes.iter().filter(|change| change.config_operation != DELETE);
-    let keys: Vec<_> = keys.filter_map(|change| describe::broker_key(&change.name)).collect();
-    let rejected_names = |is_rejected: &dyn Fn(&&crate::config::Key) -> bool| {
-        let names: Vec<&str> = keys.iter().copied().filter(|key| is_rejected(key)).map(|key| key.name).collect();
-        (!names.is_empty()).then(|| names.join(", "))
-    };
-    if let Some(names) = rejected_names(&|key| !key.is_dynamic) {
-        return Err(invalid_request(format!("Cannot update these configs dynamically: [{names}]")));
+    let updates = changes.iter().filter(|change| change.config_operation != DELETE);
+    let updated_names: Vec<&str> = updates.map(|change| &*change.name).collect();
+    let keys: Vec<&Key> = updated_names.iter().copied().filter_map(describe::broker_key).collect();
+
+    let read_only: Vec<&str> = keys.iter().filter(|key| !key.is_dynamic).map(|key| key.name).collect();
+    if !read_only.is_empty() {
+        let names = read_only.join(", ");
+        return Err(MetadataError::invalid_request(format!("Cannot update these configs dynamically: [{names}]")));
     }
-    let per_broker = changes.iter().filter(|change| change.config_operation != DELETE && is_per_broker(&change.name));
-    let per_broker_keys: Vec<&str> = per_broker.map(|change| &*change.name).collect();
-    if is_default && !per_broker_keys.is_empty() {
-        let names = per_broker_keys.join(", ");
+
+    let per_broker: Vec<&str> = updated_names.iter().copied().filter(|name| is_per_broker(name)).collect();
+    if is_default && !per_broker.is_empty() {
+        let names = per_broker.join(", ");
         let message =
             format!("Cannot update these configs at default cluster level, broker id must be specified: [{names}]");
-        return Err(invalid_request(message));
+        return Err(MetadataError::invalid_request(message));
     }
-    if let Some(names) = rejected_names(&|key| key.name.starts_with("ssl.") || key.name.starts_with("sasl.")) {
+
+    let is_security_config = |name: &&str| name.starts_with("ssl.") || name.starts_with("sasl.");
+    let security: Vec<&str> = keys.iter().map(|key| key.name).filter(is_security_config).collect();
+    if !security.is_empty() {
+        let names = security.join(", ");
         let message = format!(
             "These security configs can be dynamically updated only per-listener using the listener prefix: [{names}]"
         );
-        return Err(invalid_request(message));
+        return Err(MetadataError::invalid_request(message));
     }
     Ok(())
 }

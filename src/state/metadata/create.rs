@@ -3,13 +3,14 @@
 //! Kafka's counterpart is `ReplicationControlManager.createTopics`. Each topic succeeds or fails individually. The
 //! checks run in Kafka's order, so a topic with several problems gets the same error as in Kafka.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
+use super::configs::{Configs, check_lengths, record_bytes};
 use super::describe::{self, ConfigEntry};
 use super::replay::CollisionIndex;
 use super::{
     ClusterMetadata, DECISION_BYTES_MAX, Effect, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX,
-    Record, STRING_BYTES_MAX, TopicSpec, TopicValue, names,
+    Record, TopicSpec, TopicValue, names,
 };
 use crate::config::{Config, TopicConfig};
 use crate::protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
@@ -20,7 +21,12 @@ use crate::state::{Caller, Decision, Env, ReplyTo, RequestContext};
 use crate::types::topic_names::is_internal;
 use crate::types::{ErrorCode, GroupId, MetadataImage, Rng, TopicId, TopicName};
 
-type Configs = BTreeMap<String, String>;
+/// The partition count of a request that leaves the choice to the broker.
+const DEFAULT_PARTITION_COUNT: i32 = -1;
+/// The replication factor of a request that leaves the choice to the broker.
+const DEFAULT_REPLICATION_FACTOR: i16 = -1;
+/// The first `CreateTopics` version whose response has the topic's configs.
+const FIRST_VERSION_WITH_CONFIGS: i16 = 5;
 
 impl ClusterMetadata {
     pub(super) fn create_topics(&self, env: &mut Env, context: &RequestContext<CreateTopicsRequest>) -> Decision<Self> {
@@ -30,18 +36,19 @@ impl ClusterMetadata {
             let topics = request.topics.iter().enumerate().map(reject).collect();
             return self.respond(context.reply(message!(CreateTopicsResponse { topics: topics })), Vec::new());
         }
-        let mut seen = BTreeSet::new();
-        let duplicates: BTreeSet<&str> =
-            request.topics.iter().map(|topic| &*topic.name).filter(|name| !seen.insert(*name)).collect();
+
+        let duplicates = names::duplicates(request.topics.iter().map(|topic| &*topic.name));
+        let mut reported_duplicates = BTreeSet::new();
         let limit_error = check_partition_limit(request, &env.config).err();
         let mut batch = CreationBatch::new(self);
         let mut outcomes: Vec<(&CreatableTopic, Result<CreatedTopic, MetadataError>)> = Vec::new();
         for topic in &request.topics {
             let outcome = if duplicates.contains(&*topic.name) {
-                if !seen.remove(&*topic.name) {
+                // A repeated name gets only one result.
+                if !reported_duplicates.insert(&*topic.name) {
                     continue;
                 }
-                Err(MetadataError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+                Err(MetadataError::invalid_request("Duplicate topic name."))
             } else if let Some(error) = &limit_error {
                 Err(error.clone())
             } else {
@@ -49,6 +56,7 @@ impl ClusterMetadata {
             };
             outcomes.push((topic, outcome));
         }
+
         let mut meter = ResponseMeter::new(env.config.response_bytes_max());
         let results = outcomes.into_iter().map(|(topic, outcome)| match outcome {
             Ok(created) => created_result(&self.image, &env.config, topic, &created, context.version, &mut meter),
@@ -65,8 +73,11 @@ impl ClusterMetadata {
         let mut batch = CreationBatch::new(self);
         let mut results = Vec::with_capacity(topics.len());
         for topic in topics {
-            let error = batch.create_from_spec(env, topic).err();
-            results.push((topic.name.clone(), error.map(|error| error.message.unwrap_or_default())));
+            let message = match batch.create_from_spec(env, topic) {
+                Ok(()) => None,
+                Err(error) => Some(error.message.unwrap_or_default()),
+            };
+            results.push((topic.name.clone(), message));
         }
         Decision {
             records: batch.records,
@@ -87,12 +98,19 @@ impl ClusterMetadata {
             let spec = if is_internal(name) {
                 super::internal_topics::topic_spec(name)
             } else {
-                TopicSpec { name: name.clone(), partition_count: -1, replication_factor: -1, configs: Vec::new() }
+                TopicSpec {
+                    name: name.clone(),
+                    partition_count: DEFAULT_PARTITION_COUNT,
+                    replication_factor: DEFAULT_REPLICATION_FACTOR,
+                    configs: Vec::new(),
+                }
             };
             // On failure the topic stays unknown in the `Metadata` response.
             let _ = batch.create_from_spec(env, &spec);
         }
-        self.respond(Caller::<CreateTopicsRequest>::internal(to).reply(CreateTopicsResponse::default()), batch.records)
+
+        let caller = Caller::<CreateTopicsRequest>::internal(to);
+        self.respond(caller.reply(CreateTopicsResponse::default()), batch.records)
     }
 }
 
@@ -101,7 +119,7 @@ fn check_partition_limit(request: &CreateTopicsRequest, config: &Config) -> Resu
     let mut total = 0i64;
     for topic in &request.topics {
         let count = match (topic.assignments.len(), topic.num_partitions) {
-            (0, -1) => i64::from(config.num_partitions),
+            (0, DEFAULT_PARTITION_COUNT) => i64::from(config.num_partitions),
             (0, count) => i64::from(count.max(0)),
             (assigned, _) => i64::try_from(assigned).unwrap_or(i64::MAX),
         };
@@ -150,13 +168,15 @@ impl<'a> CreationBatch<'a> {
     fn create(&mut self, env: &mut Env, topic: &CreatableTopic) -> Result<CreatedTopic, MetadataError> {
         if &*topic.name == names::CLUSTER_METADATA {
             let message = format!("Creation of internal topic {} is prohibited.", &*topic.name);
-            return Err(MetadataError::new(ErrorCode::InvalidRequest, message));
+            return Err(MetadataError::invalid_request(message));
         }
         self.check_name(&topic.name)?;
+
         let image = &self.metadata.image;
         let configs = requested_configs(topic)?;
         self.reserve_bytes(&topic.name, &configs)?;
         check_configs(image, &env.config, &configs)?;
+
         let partition_count = if topic.assignments.is_empty() {
             check_replication_factor(topic.replication_factor)?;
             resolve_partition_count(topic.num_partitions, &env.config)?
@@ -179,12 +199,13 @@ impl<'a> CreationBatch<'a> {
             );
             return Err(MetadataError::new(ErrorCode::TopicAlreadyExists, message));
         }
+
         self.check_name(&spec.name)?;
         let configs: Configs = spec.configs.iter().cloned().collect();
         self.reserve_bytes(&spec.name, &configs)?;
         check_configs(&self.metadata.image, &env.config, &configs)?;
         check_enough_brokers(spec.replication_factor, &env.config)?;
-        let count = if spec.partition_count == 0 { -1 } else { spec.partition_count };
+        let count = if spec.partition_count == 0 { DEFAULT_PARTITION_COUNT } else { spec.partition_count };
         let partition_count = resolve_partition_count(count, &env.config)?;
         self.add(env, &spec.name, partition_count, configs).map(drop)
     }
@@ -222,11 +243,16 @@ impl<'a> CreationBatch<'a> {
             return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
         }
         self.total_partitions = check_max_partitions(self.total_partitions, i64::from(partition_count), &env.config)?;
+
         let name = TopicName::from(name);
-        let id = self.metadata.reusable_ids.get(&name).copied().unwrap_or_else(|| self.new_id(&mut env.rng));
+        let id = match self.metadata.reusable_ids.get(&name) {
+            Some(id) => *id,
+            None => self.new_id(&mut env.rng),
+        };
         self.collisions.insert(&name);
         self.names.insert(name.clone());
         self.ids.insert(id);
+
         let value = TopicValue { name, partition_count, configs: configs.clone() };
         self.records.push(Record::Topic { topic_id: id, value: Some(value) });
         Ok(CreatedTopic { id, partition_count, configs })
@@ -282,25 +308,8 @@ fn check_configs(image: &MetadataImage, config: &Config, configs: &Configs) -> R
         .map_err(|error| MetadataError::new(ErrorCode::InvalidConfig, error.message))
 }
 
-/// Rejects names and values that are too long for some API versions to encode.
-pub(super) fn check_lengths(configs: &Configs) -> Result<(), MetadataError> {
-    match configs.iter().find(|(name, value)| name.len().max(value.len()) > STRING_BYTES_MAX) {
-        Some((name, _)) => {
-            let message = format!("The value of configuration {name} is longer than {STRING_BYTES_MAX} bytes.");
-            Err(MetadataError::new(ErrorCode::InvalidConfig, message))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Estimates the journal size of a record with these configs.
-pub(super) fn record_bytes(name: &str, configs: &Configs) -> usize {
-    let configs = configs.iter().map(|(name, value)| name.len() + value.len() + 16);
-    configs.fold(name.len() + 128, usize::saturating_add)
-}
-
 fn check_replication_factor(replication_factor: i16) -> Result<(), MetadataError> {
-    if replication_factor < -1 || replication_factor == 0 {
+    if replication_factor <= 0 && replication_factor != DEFAULT_REPLICATION_FACTOR {
         let message = "Replication factor must be larger than 0, or -1 to use the default value.";
         return Err(MetadataError::new(ErrorCode::InvalidReplicationFactor, message));
     }
@@ -321,7 +330,7 @@ fn check_enough_brokers(replication_factor: i16, config: &Config) -> Result<(), 
 
 fn resolve_partition_count(requested: i32, config: &Config) -> Result<i32, MetadataError> {
     match requested {
-        -1 => Ok(config.num_partitions),
+        DEFAULT_PARTITION_COUNT => Ok(config.num_partitions),
         1.. => Ok(requested),
         _ => {
             let message = "Number of partitions was set to an invalid non-positive value.";
@@ -332,12 +341,12 @@ fn resolve_partition_count(requested: i32, config: &Config) -> Result<i32, Metad
 
 fn check_counts_unset(topic: &CreatableTopic) -> Result<(), MetadataError> {
     let field = match (topic.replication_factor, topic.num_partitions) {
-        (-1, -1) => return Ok(()),
-        (-1, _) => "numPartitions",
+        (DEFAULT_REPLICATION_FACTOR, DEFAULT_PARTITION_COUNT) => return Ok(()),
+        (DEFAULT_REPLICATION_FACTOR, _) => "numPartitions",
         _ => "replication factor",
     };
     let message = format!("A manual partition assignment was specified, but {field} was not set to -1.");
-    Err(MetadataError::new(ErrorCode::InvalidRequest, message))
+    Err(MetadataError::invalid_request(message))
 }
 
 fn assigned_partition_count(node_id: i32, assignments: &[CreatableReplicaAssignment]) -> Result<i32, MetadataError> {
@@ -350,6 +359,7 @@ fn assigned_partition_count(node_id: i32, assignments: &[CreatableReplicaAssignm
         }
         check_assigned_brokers(node_id, &assignment.broker_ids)?;
     }
+
     match i32::try_from(indexes.len()) {
         Ok(count) if indexes.iter().copied().eq(0..count) => Ok(count),
         _ => invalid("partitions should be a consecutive 0-based integer sequence".to_owned()),
@@ -359,10 +369,11 @@ fn assigned_partition_count(node_id: i32, assignments: &[CreatableReplicaAssignm
 /// Validates a manual replica assignment. With a single broker, it must list exactly that broker.
 pub(super) fn check_assigned_brokers(node_id: i32, broker_ids: &[i32]) -> Result<(), MetadataError> {
     let invalid = |message: String| Err(MetadataError::new(ErrorCode::InvalidReplicaAssignment, message));
-    let mut seen = BTreeSet::new();
     if broker_ids.is_empty() {
         return invalid("The manual partition assignment includes an empty replica list.".to_owned());
     }
+
+    let mut seen = BTreeSet::new();
     for id in broker_ids {
         if *id != node_id {
             let message =
@@ -384,8 +395,11 @@ fn created_result(
     version: i16,
     meter: &mut ResponseMeter,
 ) -> CreatableTopicResult {
-    // The response has no configs field before version 5.
-    let configs = if version >= 5 { meter.add(|| created_configs(image, config, created)) } else { Ok(Vec::new()) };
+    let configs = if version >= FIRST_VERSION_WITH_CONFIGS {
+        meter.add(|| created_configs(image, config, created))
+    } else {
+        Ok(Vec::new())
+    };
     message!(CreatableTopicResult {
         name: topic.name.clone(),
         topic_id: wire_uuid(created.id),

@@ -3,10 +3,11 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use super::create::{check_assigned_brokers, check_max_partitions, record_bytes};
+use super::configs::record_bytes;
+use super::create::{check_assigned_brokers, check_max_partitions};
 use super::{
     ClusterMetadata, DECISION_BYTES_MAX, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record,
-    TopicValue,
+    TopicValue, names,
 };
 use crate::config::Config;
 use crate::protocol::message;
@@ -28,9 +29,9 @@ impl ClusterMetadata {
             let results = request.topics.iter().enumerate().map(reject).collect();
             return self.respond(context.reply(message!(CreatePartitionsResponse { results: results })), Vec::new());
         }
-        let mut seen = BTreeSet::new();
-        let duplicates: BTreeSet<&str> =
-            request.topics.iter().map(|topic| &*topic.name).filter(|name| !seen.insert(*name)).collect();
+
+        let duplicates = names::duplicates(request.topics.iter().map(|topic| &*topic.name));
+        let mut reported_duplicates = BTreeSet::new();
         let limit_error = self.check_additional_partition_limit(request).err();
         let mut total = self.total_partitions;
         let mut bytes = 0usize;
@@ -38,25 +39,30 @@ impl ClusterMetadata {
         let mut results = Vec::new();
         for topic in &request.topics {
             let outcome = if duplicates.contains(&*topic.name) {
-                if !seen.remove(&*topic.name) {
+                // A repeated name gets only one result.
+                if !reported_duplicates.insert(&*topic.name) {
                     continue;
                 }
-                Err(MetadataError::new(ErrorCode::InvalidRequest, "Duplicate topic name."))
+                Err(MetadataError::invalid_request("Duplicate topic name."))
             } else if let Some(error) = &limit_error {
                 Err(error.clone())
             } else {
                 // The new topic record repeats all of the topic's configs.
-                let record_size = self
-                    .image
-                    .topic(&topic.name)
-                    .map(|topic_image| record_bytes(&topic_image.name, &topic_image.configs));
-                bytes = bytes.saturating_add(record_size.unwrap_or_default());
-                let fits = bytes <= DECISION_BYTES_MAX;
-                if fits { self.add_partitions(topic, &mut total, &env.config) } else { Err(MetadataError::too_large()) }
+                if let Some(topic_image) = self.image.topic(&topic.name) {
+                    bytes = bytes.saturating_add(record_bytes(&topic_image.name, &topic_image.configs));
+                }
+                if bytes > DECISION_BYTES_MAX {
+                    Err(MetadataError::too_large())
+                } else {
+                    self.add_partitions(topic, &mut total, &env.config)
+                }
             };
-            let error = outcome.map(|record| records.push(record)).err();
-            results.push(topic_result(topic, error.as_ref()));
+            results.push(topic_result(topic, outcome.as_ref().err()));
+            if let Ok(record) = outcome {
+                records.push(record);
+            }
         }
+
         if request.validate_only {
             records.clear();
         }
@@ -88,6 +94,7 @@ impl ClusterMetadata {
             return Err(MetadataError::from_code(ErrorCode::UnknownTopicOrPartition));
         };
         check_increase(topic_image, topic.count)?;
+
         let additional = topic.count.saturating_sub(topic_image.partition_count);
         if let Some(assignments) = &topic.assignments {
             if i32::try_from(assignments.len()) != Ok(additional) {
@@ -101,6 +108,7 @@ impl ClusterMetadata {
                 check_assigned_brokers(self.image.node_id, &assignment.broker_ids)?;
             }
         }
+
         *total = check_max_partitions(*total, i64::from(additional), config)?;
         let value = TopicValue {
             name: topic_image.name.clone(),

@@ -11,6 +11,9 @@ use crate::protocol::{StrBytes, message, topic_id, wire_uuid};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, TopicId, TopicName};
 
+/// The first `DeleteTopics` version that supports `TOPIC_DELETION_DISABLED`.
+const FIRST_VERSION_WITH_DELETION_DISABLED: i16 = 3;
+
 /// A topic as identified in the request: by name, by id or, invalidly, by both or neither.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct RequestedTopic {
@@ -18,21 +21,34 @@ struct RequestedTopic {
     id: TopicId,
 }
 
+/// Why a requested topic is not deleted.
+struct Rejection {
+    /// The id to report. For a topic that the request lists both by name and by id, the name's result carries the id.
+    id: TopicId,
+    error: MetadataError,
+}
+
 impl ClusterMetadata {
     pub(super) fn delete_topics(&self, env: &mut Env, context: &RequestContext<DeleteTopicsRequest>) -> Decision<Self> {
         let topics = requested_topics(&context.request);
         if !env.config.delete_topic_enable {
-            // `TOPIC_DELETION_DISABLED` was added in version 3.
-            let code = if context.version < 3 { ErrorCode::InvalidRequest } else { ErrorCode::TopicDeletionDisabled };
+            let code = if context.version < FIRST_VERSION_WITH_DELETION_DISABLED {
+                ErrorCode::InvalidRequest
+            } else {
+                ErrorCode::TopicDeletionDisabled
+            };
             let error = MetadataError::from_code(code);
-            let responses = topics.iter().map(|topic| topic_result(topic, Err(&error))).collect();
+            let responses = topics.iter().map(|topic| error_result(topic, topic.id, &error)).collect();
             return self.respond(context.reply(message!(DeleteTopicsResponse { responses: responses })), Vec::new());
         }
         if topics.len() > ITEMS_PER_REQUEST_MAX {
-            let reject = |(index, topic)| topic_result(topic, Err(&MetadataError::too_many_items(index)));
+            let reject = |(index, topic): (usize, &RequestedTopic)| {
+                error_result(topic, topic.id, &MetadataError::too_many_items(index))
+            };
             let responses = topics.iter().enumerate().map(reject).collect();
             return self.respond(context.reply(message!(DeleteTopicsResponse { responses: responses })), Vec::new());
         }
+
         let mut occurrences = BTreeMap::<&RequestedTopic, u32>::new();
         for topic in &topics {
             *occurrences.entry(topic).or_default() += 1;
@@ -40,20 +56,23 @@ impl ClusterMetadata {
         let requested_ids: BTreeSet<TopicId> =
             topics.iter().filter(|topic| topic.name.is_none()).map(|topic| topic.id).collect();
         let requested_names: BTreeSet<&str> = topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
+
         let mut responses = Vec::new();
         let mut deleted: Vec<(TopicId, TopicName)> = Vec::new();
         for topic in &topics {
+            // A repeated topic gets only one result.
             let Some(count) = occurrences.remove(topic) else { continue };
             match self.resolve(topic, count, &requested_ids) {
                 // The request lists the topic twice, by name and by id. Only the entry with the name gets a result.
                 Ok((_, name)) if topic.name.is_none() && requested_names.contains(name.as_str()) => {}
                 Ok((id, name)) => {
-                    responses.push(topic_result(topic, Ok((id, &name))));
+                    responses.push(deleted_result(id, &name));
                     deleted.push((id, name));
                 }
-                Err((resolved, error)) => responses.push(topic_result(resolved.as_ref().unwrap_or(topic), Err(&error))),
+                Err(Rejection { id, error }) => responses.push(error_result(topic, id, &error)),
             }
         }
+
         let records = deleted.iter().map(|(id, _)| Record::Topic { topic_id: *id, value: None }).collect();
         let mut decision =
             self.respond(context.reply(message!(DeleteTopicsResponse { responses: responses })), records);
@@ -63,16 +82,15 @@ impl ClusterMetadata {
         decision
     }
 
-    /// Resolves a requested topic to its id and name. If the request lists a topic both by name and by id, the error
-    /// for the name carries both, so that the response can report them.
+    /// Resolves a requested topic to its id and name.
     fn resolve(
         &self,
         topic: &RequestedTopic,
         occurrences: u32,
         requested_ids: &BTreeSet<TopicId>,
-    ) -> Result<(TopicId, TopicName), (Option<RequestedTopic>, MetadataError)> {
-        let reject = |code, message: &str| Err((None, MetadataError::new(code, message)));
+    ) -> Result<(TopicId, TopicName), Rejection> {
         let RequestedTopic { name, id } = topic;
+        let reject = |code, message: &str| Err(Rejection { id: *id, error: MetadataError::new(code, message) });
         match name {
             None if id.is_zero() => reject(ErrorCode::InvalidRequest, "Neither topic name nor id were specified."),
             Some(_) if !id.is_zero() => {
@@ -87,8 +105,7 @@ impl ClusterMetadata {
             Some(name) => match self.image.topic(name) {
                 Some(topic) if requested_ids.contains(&topic.id) => {
                     let message = "The provided topic name maps to an ID that was already supplied.";
-                    let resolved = RequestedTopic { name: Some(name.clone()), id: topic.id };
-                    Err((Some(resolved), MetadataError::new(ErrorCode::InvalidRequest, message)))
+                    Err(Rejection { id: topic.id, error: MetadataError::invalid_request(message) })
                 }
                 Some(topic) => Ok((topic.id, topic.name.clone())),
                 None => reject(ErrorCode::UnknownTopicOrPartition, "This server does not host this topic-partition."),
@@ -107,19 +124,15 @@ fn requested_topics(request: &DeleteTopicsRequest) -> Vec<RequestedTopic> {
     by_name.chain(by_name_or_id).collect()
 }
 
-fn topic_result(
-    topic: &RequestedTopic,
-    outcome: Result<(TopicId, &TopicName), &MetadataError>,
-) -> DeletableTopicResult {
-    match outcome {
-        Ok((id, name)) => {
-            message!(DeletableTopicResult { name: Some(StrBytes::from(name.as_str())), topic_id: wire_uuid(id) })
-        }
-        Err(error) => message!(DeletableTopicResult {
-            name: topic.name.as_deref().map(StrBytes::from),
-            topic_id: wire_uuid(topic.id),
-            error_code: error.code.code(),
-            error_message: error.wire_message(),
-        }),
-    }
+fn deleted_result(id: TopicId, name: &TopicName) -> DeletableTopicResult {
+    message!(DeletableTopicResult { name: Some(StrBytes::from(name.as_str())), topic_id: wire_uuid(id) })
+}
+
+fn error_result(topic: &RequestedTopic, id: TopicId, error: &MetadataError) -> DeletableTopicResult {
+    message!(DeletableTopicResult {
+        name: topic.name.as_deref().map(StrBytes::from),
+        topic_id: wire_uuid(id),
+        error_code: error.code.code(),
+        error_message: error.wire_message(),
+    })
 }

@@ -3,13 +3,13 @@
 //! Kafka's counterpart is `ConfigHelper`. A value's source is the highest-precedence level that sets it: the resource
 //! itself, the dynamic per-broker config, the dynamic cluster-wide config, the static broker config, then the default.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use super::alter::{self, resource};
+use super::configs::{Configs, resource, unknown_resource_type};
 use super::{ITEMS_PER_REQUEST_MAX, MetadataError, names};
 use crate::config::{
-    BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, SECURITY_KEYS, THROTTLES, TOPIC_KEYS,
-    TopicConfig, listener_key,
+    BROKER_KEYS, Config, GROUP_KEYS, GroupConfig, KNOWN_WITHOUT_EFFECT, Key, Kind, SECURITY_KEYS, THROTTLES,
+    TOPIC_KEYS, TopicConfig, listener_key,
 };
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::{
@@ -31,6 +31,11 @@ mod source {
     pub(super) const DEFAULT: i8 = 5;
     pub(super) const GROUP: i8 = 8;
 }
+
+/// The first `DescribeConfigs` version whose response has each config's type and documentation.
+const FIRST_VERSION_WITH_TYPES: i16 = 3;
+/// The config type that stands for an unknown type.
+const UNKNOWN_TYPE: i8 = 0;
 
 /// All resource types that have configs.
 const RESOURCE_TYPES: [i8; 5] =
@@ -78,29 +83,35 @@ pub(crate) fn describe_configs(
     // can return a full set of configs for any name.
     let non_topic_resources = request.resources.iter().filter(|resource| resource.resource_type != resource::TOPIC);
     let has_too_many_resources = non_topic_resources.count() > ITEMS_PER_REQUEST_MAX;
-    let mut meter = ResponseMeter::new(config.response_bytes_max());
     // As in Kafka, one unknown resource type fails the whole request.
-    let unknown_type = request
-        .resources
-        .iter()
-        .map(|resource| resource.resource_type)
-        .find(|resource_type| !RESOURCE_TYPES.contains(resource_type));
-    let results = request.resources.iter().enumerate().map(|(index, resource)| {
-        let describe_resource = || match unknown_type {
-            _ if has_too_many_resources => Err(MetadataError::too_many_items(index)),
-            Some(resource_type) => Err(alter::unknown_resource_type(resource_type)),
-            None => describe(image, config, resource),
-        };
-        meter.add(|| resource_result(request, resource, describe_resource(), version)).unwrap_or_else(|TooLarge| {
-            message!(DescribeConfigsResult {
-                error_code: TooLarge::CODE.code(),
-                error_message: meter.message(),
-                resource_type: resource.resource_type,
-                resource_name: resource.resource_name.clone(),
-            })
-        })
-    });
-    message!(DescribeConfigsResponse { results: results.collect() })
+    let mut resource_types = request.resources.iter().map(|resource| resource.resource_type);
+    let unknown_type = resource_types.find(|resource_type| !RESOURCE_TYPES.contains(resource_type));
+
+    let mut meter = ResponseMeter::new(config.response_bytes_max());
+    let mut results = Vec::with_capacity(request.resources.len());
+    for (index, resource) in request.resources.iter().enumerate() {
+        let described = meter.add(|| {
+            let outcome = if has_too_many_resources {
+                Err(MetadataError::too_many_items(index))
+            } else if let Some(resource_type) = unknown_type {
+                Err(unknown_resource_type(resource_type))
+            } else {
+                describe(image, config, resource)
+            };
+            resource_result(request, resource, outcome, version)
+        });
+        results.push(described.unwrap_or_else(|TooLarge| too_large_result(resource, &mut meter)));
+    }
+    message!(DescribeConfigsResponse { results: results })
+}
+
+fn too_large_result(resource: &DescribeConfigsResource, meter: &mut ResponseMeter) -> DescribeConfigsResult {
+    message!(DescribeConfigsResult {
+        error_code: TooLarge::CODE.code(),
+        error_message: meter.message(),
+        resource_type: resource.resource_type,
+        resource_name: resource.resource_name.clone(),
+    })
 }
 
 fn resource_result(
@@ -109,35 +120,44 @@ fn resource_result(
     outcome: Result<Vec<ConfigEntry>, MetadataError>,
     version: i16,
 ) -> DescribeConfigsResult {
-    let keys = resource.configuration_keys.as_ref().filter(|keys| !keys.is_empty());
-    let keys: Option<BTreeSet<&str>> = keys.map(|keys| keys.iter().map(|key| &**key).collect());
-    let is_requested = |name: &str| keys.as_ref().is_none_or(|keys| keys.contains(name));
-    let (error_code, error_message, entries) = match outcome {
-        Ok(config_entries) => (0, Some(StrBytes::from("")), config_entries),
-        Err(error) => (error.code.code(), error.wire_message(), Vec::new()),
-    };
-    let configs = entries.into_iter().filter(|entry| is_requested(&entry.name)).map(|config_entry| {
-        let synonyms = if request.include_synonyms { config_entry.synonyms } else { Vec::new() };
-        let with_doc = request.include_documentation && version >= 3;
-        message!(DescribeConfigsResourceResult {
-            name: config_entry.name.into(),
-            value: config_entry.value.map(Into::into),
-            read_only: config_entry.is_read_only,
-            config_source: config_entry.source,
-            is_sensitive: config_entry.is_sensitive,
-            synonyms: synonyms.into_iter().map(wire_synonym).collect(),
-            config_type: if version >= 3 { config_entry.config_type } else { 0 },
-            documentation: with_doc.then(|| StrBytes::from(config_entry.doc.trim())),
-        })
-    });
-    let mut configs: Vec<_> = configs.collect();
-    configs.shrink_to_fit();
-    message!(DescribeConfigsResult {
-        error_code: error_code,
-        error_message: error_message,
+    let mut result = message!(DescribeConfigsResult {
         resource_type: resource.resource_type,
         resource_name: resource.resource_name.clone(),
-        configs: configs,
+    });
+    let mut entries = match outcome {
+        Ok(entries) => entries,
+        Err(error) => {
+            result.error_code = error.code.code();
+            result.error_message = error.wire_message();
+            return result;
+        }
+    };
+
+    // A request without keys asks for all of them.
+    let keys: BTreeSet<&str> = resource.configuration_keys.iter().flatten().map(|key| &**key).collect();
+    if !keys.is_empty() {
+        entries.retain(|entry| keys.contains(entry.name.as_str()));
+    }
+
+    result.error_message = Some(StrBytes::from(""));
+    result.configs = entries.into_iter().map(|entry| wire_config(entry, request, version)).collect();
+    result.configs.shrink_to_fit();
+    result
+}
+
+fn wire_config(entry: ConfigEntry, request: &DescribeConfigsRequest, version: i16) -> DescribeConfigsResourceResult {
+    let synonyms = if request.include_synonyms { entry.synonyms } else { Vec::new() };
+    let has_types = version >= FIRST_VERSION_WITH_TYPES;
+    let has_documentation = has_types && request.include_documentation;
+    message!(DescribeConfigsResourceResult {
+        name: entry.name.into(),
+        value: entry.value.map(Into::into),
+        read_only: entry.is_read_only,
+        config_source: entry.source,
+        is_sensitive: entry.is_sensitive,
+        synonyms: synonyms.into_iter().map(wire_synonym).collect(),
+        config_type: if has_types { entry.config_type } else { UNKNOWN_TYPE },
+        documentation: has_documentation.then(|| StrBytes::from(entry.doc.trim())),
     })
 }
 
@@ -147,10 +167,6 @@ fn wire_synonym(synonym: Synonym) -> DescribeConfigsSynonym {
         value: synonym.value.map(Into::into),
         source: synonym.source,
     })
-}
-
-fn invalid_request(text: impl Into<String>) -> MetadataError {
-    MetadataError::new(ErrorCode::InvalidRequest, text)
 }
 
 fn describe(
@@ -170,35 +186,40 @@ fn describe(
         resource::BROKER if name.is_empty() => Ok(cluster_configs(image, config)),
         resource::BROKER => match parse_node_id(name)? {
             id if id == image.node_id => Ok(node_configs(image, config)),
-            id => Err(invalid_request(format!(
+            id => Err(MetadataError::invalid_request(format!(
                 "Unexpected broker id, expected {} or empty string, but received {id}",
                 image.node_id
             ))),
         },
-        resource::BROKER_LOGGER if name.is_empty() => Err(invalid_request("Broker id must not be empty")),
+        resource::BROKER_LOGGER if name.is_empty() => {
+            Err(MetadataError::invalid_request("Broker id must not be empty"))
+        }
         resource::BROKER_LOGGER => match parse_node_id(name)? {
             // Kafka's Java loggers do not exist here.
             id if id == image.node_id => Ok(Vec::new()),
-            id => Err(invalid_request(format!("Unexpected broker id, expected {} but received {id}", image.node_id))),
+            id => Err(MetadataError::invalid_request(format!(
+                "Unexpected broker id, expected {} but received {id}",
+                image.node_id
+            ))),
         },
         resource::CLIENT_METRICS if name.is_empty() => {
-            Err(invalid_request("Client metrics subscription name must not be empty"))
+            Err(MetadataError::invalid_request("Client metrics subscription name must not be empty"))
         }
         resource::CLIENT_METRICS => Ok(client_metrics()),
-        resource::GROUP if name.is_empty() => Err(invalid_request("Group name must not be empty")),
+        resource::GROUP if name.is_empty() => Err(MetadataError::invalid_request("Group name must not be empty")),
         resource::GROUP => Ok(group_configs(image, config, name)),
-        other => Err(alter::unknown_resource_type(other)),
+        other => Err(unknown_resource_type(other)),
     }
 }
 
 fn parse_node_id(name: &str) -> Result<i32, MetadataError> {
-    name.parse().map_err(|_| invalid_request(format!("Broker id must be an integer, but it is: {name}")))
+    name.parse().map_err(|_| MetadataError::invalid_request(format!("Broker id must be an integer, but it is: {name}")))
 }
 
 /// Looks up a broker config key, including keys that are accepted but have no effect.
 pub(super) fn broker_key(name: &str) -> Option<&'static Key> {
-    Config::key(name)
-        .or_else(|| KNOWN_WITHOUT_EFFECT.iter().chain(SECURITY_KEYS).chain(THROTTLES).find(|key| key.name == name))
+    let mut other_keys = KNOWN_WITHOUT_EFFECT.iter().chain(SECURITY_KEYS).chain(THROTTLES);
+    Config::key(name).or_else(|| other_keys.find(|key| key.name == name))
 }
 
 /// Looks up the key definition used to validate `name`. For `listener.name.NAME.KEY`, that is `KEY`.
@@ -226,24 +247,33 @@ fn broker_synonyms(image: &MetadataImage, config: &Config, name: &str) -> Vec<Sy
     // A listener-prefixed config takes precedence over the unprefixed one.
     let fallback_names: Vec<&str> = std::iter::once(name).chain(listener_key(name).map(|key| key.name)).collect();
     let names = if synonym_names.is_empty() { &fallback_names[..] } else { synonym_names };
-    let value_at = |source: i8, name: &str| match source {
-        source::DYNAMIC_BROKER => image.node_configs.get(name).map(String::as_str),
-        source::DYNAMIC_DEFAULT_BROKER => cluster_value(image, config, name),
-        source::STATIC => config.explicit_text(name),
-        _ => broker_key(name).and_then(|key| key.default),
-    };
+
     let mut synonyms = Vec::new();
     for source in [source::DYNAMIC_BROKER, source::DYNAMIC_DEFAULT_BROKER, source::STATIC, source::DEFAULT] {
         for name in names {
-            if let Some(value) = value_at(source, name) {
-                let is_sensitive = key_definition(name).is_none_or(Key::is_sensitive);
-                let volume_default = config.volume_default(name).filter(|_| source == source::DEFAULT);
-                let value = volume_default.map_or_else(|| value.to_owned(), |bytes| bytes.to_string());
-                synonyms.push(Synonym::new(name, (!is_sensitive).then_some(value), source));
-            }
+            let Some(value) = value_at(image, config, source, name) else { continue };
+            let is_sensitive = key_definition(name).is_none_or(Key::is_sensitive);
+            let visible_value = if is_sensitive { None } else { Some(value) };
+            synonyms.push(Synonym::new(name, visible_value, source));
         }
     }
     synonyms
+}
+
+/// The value that one source gives a broker config.
+fn value_at(image: &MetadataImage, config: &Config, source: i8, name: &str) -> Option<String> {
+    match source {
+        source::DYNAMIC_BROKER => image.node_configs.get(name).cloned(),
+        source::DYNAMIC_DEFAULT_BROKER => cluster_value(image, config, name).map(str::to_owned),
+        source::STATIC => config.explicit_text(name).map(str::to_owned),
+        _ => {
+            let default = broker_key(name)?.default?;
+            match config.volume_default(name) {
+                Some(bytes) => Some(bytes.to_string()),
+                None => Some(default.to_owned()),
+            }
+        }
+    }
 }
 
 /// Describes a topic or group config. `override_source` is set if the resource overrides the broker's value.
@@ -253,10 +283,20 @@ fn resource_entry(
     override_source: Option<i8>,
     synonyms: Vec<Synonym>,
 ) -> ConfigEntry {
-    let source = override_source.or_else(|| synonyms.first().map(|first| first.source)).unwrap_or(source::DEFAULT);
+    let source = override_source.unwrap_or_else(|| effective_source(&synonyms));
     let override_synonym = override_source.map(|source| Synonym::new(key.name, value.clone(), source));
     let rest = skip_to_name(synonyms, key.synonym.unwrap_or(key.name));
     new_entry(key, value, source, override_synonym.into_iter().chain(rest).collect())
+}
+
+/// The source with the highest precedence.
+fn effective_source(synonyms: &[Synonym]) -> i8 {
+    synonyms.first().map_or(source::DEFAULT, |first| first.source)
+}
+
+/// The value at the source with the highest precedence.
+fn effective_value(synonyms: &[Synonym]) -> Option<String> {
+    synonyms.first()?.value.clone()
 }
 
 /// Drops leading synonyms up to the first entry for `name` itself, as Kafka does.
@@ -278,66 +318,78 @@ fn new_entry(key: &Key, value: Option<String>, source: i8, synonyms: Vec<Synonym
 }
 
 /// Describes all configs of a topic with these overrides.
-pub(super) fn topic_configs(
-    image: &MetadataImage,
-    config: &Config,
-    overrides: &BTreeMap<String, String>,
-) -> Vec<ConfigEntry> {
+pub(super) fn topic_configs(image: &MetadataImage, config: &Config, overrides: &Configs) -> Vec<ConfigEntry> {
     let pairs = overrides.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let effective = TopicConfig::effective(config, &image.broker_configs, pairs);
-    let visible = TOPIC_KEYS.iter().filter(|key| !key.is_internal || overrides.contains_key(key.name));
-    let describe = |key: &Key| {
-        let synonyms = key.synonym.map(|name| broker_synonyms(image, config, name)).unwrap_or_default();
-        let override_source = overrides.contains_key(key.name).then_some(source::TOPIC);
-        resource_entry(key, effective.text(key.name).flatten(), override_source, synonyms)
-    };
-    visible.map(describe).collect()
+
+    let mut entries = Vec::new();
+    for key in TOPIC_KEYS {
+        let is_overridden = overrides.contains_key(key.name);
+        if key.is_internal && !is_overridden {
+            continue;
+        }
+        let synonyms = match key.synonym {
+            Some(name) => broker_synonyms(image, config, name),
+            None => Vec::new(),
+        };
+        let override_source = is_overridden.then_some(source::TOPIC);
+        entries.push(resource_entry(key, effective.text(key.name).flatten(), override_source, synonyms));
+    }
+    entries
 }
 
 fn group_configs(image: &MetadataImage, config: &Config, name: &str) -> Vec<ConfigEntry> {
-    let overrides = image.group_configs.get(name);
-    let is_overridden = |key: &Key| overrides.is_some_and(|configs| configs.contains_key(key.name));
-    let pairs = overrides
-        .into_iter()
-        .flat_map(|overrides| overrides.iter())
-        .map(|(name, value)| (name.as_str(), value.as_str()));
+    let empty = Configs::new();
+    let overrides = image.group_configs.get(name).map_or(&empty, |configs| configs.as_ref());
+    let pairs = overrides.iter().map(|(name, value)| (name.as_str(), value.as_str()));
     let values = GroupConfig::unclamped(&config.with_dynamic(&image.broker_configs), pairs);
-    let visible = GROUP_KEYS.iter().filter(|key| !key.is_internal || is_overridden(key));
-    let describe = |key: &Key| {
+
+    let mut entries = Vec::new();
+    for key in GROUP_KEYS {
+        let is_overridden = overrides.contains_key(key.name);
+        if key.is_internal && !is_overridden {
+            continue;
+        }
         let synonyms = match key.synonym {
             Some(name) => broker_synonyms(image, config, name),
             None => vec![Synonym::new(key.name, key.default.map(str::to_owned), source::DEFAULT)],
         };
-        resource_entry(key, values.text(key.name).flatten(), is_overridden(key).then_some(source::GROUP), synonyms)
-    };
-    visible.map(describe).collect()
+        let override_source = is_overridden.then_some(source::GROUP);
+        entries.push(resource_entry(key, values.text(key.name).flatten(), override_source, synonyms));
+    }
+    entries
 }
 
 /// Describes all configs of this broker.
 fn node_configs(image: &MetadataImage, config: &Config) -> Vec<ConfigEntry> {
     let values = config.with_dynamic(&image.broker_configs);
-    let describe = |key: &Key| {
-        let synonyms: Vec<Synonym> = skip_to_name(broker_synonyms(image, config, key.name), key.name).collect();
-        let source = synonyms.first().map_or(source::DEFAULT, |first| first.source);
-        if key.is_internal && source == source::DEFAULT {
-            return None;
-        }
-        let stored = || synonyms.first().and_then(|first| first.value.clone());
-        let value = values.text(key.name).unwrap_or_else(stored);
-        Some(new_entry(key, value, source, synonyms))
-    };
     let known_keys = || BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(KNOWN_WITHOUT_EFFECT);
-    let known_entries = known_keys().filter_map(describe);
-    let is_known = |name: &str| known_keys().any(|key| key.name == name);
-    let extra_names = image.broker_configs.keys().filter(|name| !is_known(name));
-    known_entries.chain(extra_names.map(|name| extra_key_entry(image, config, name))).collect()
+
+    let mut entries = Vec::new();
+    for key in known_keys() {
+        let synonyms: Vec<Synonym> = skip_to_name(broker_synonyms(image, config, key.name), key.name).collect();
+        let source = effective_source(&synonyms);
+        if key.is_internal && source == source::DEFAULT {
+            continue;
+        }
+        let value = values.text(key.name).unwrap_or_else(|| effective_value(&synonyms));
+        entries.push(new_entry(key, value, source, synonyms));
+    }
+    for name in image.broker_configs.keys() {
+        let is_known = known_keys().any(|key| key.name == name.as_str());
+        if !is_known {
+            entries.push(extra_key_entry(image, config, name));
+        }
+    }
+    entries
 }
 
 /// Describes a key that is listed only when set: a throttle, a listener-prefixed key or an unknown key.
 fn extra_key_entry(image: &MetadataImage, config: &Config, name: &str) -> ConfigEntry {
     let Some(key) = key_definition(name) else { return unknown_key_entry(image, config, name) };
     let synonyms = broker_synonyms(image, config, name);
-    let (value, source) = synonyms.first().map_or((None, source::DEFAULT), |first| (first.value.clone(), first.source));
+    let value = effective_value(&synonyms);
+    let source = effective_source(&synonyms);
     let entry = new_entry(key, value, source, synonyms);
     // Kafka reports listener-prefixed configs as read-only, although they can be changed.
     ConfigEntry { name: name.to_owned(), is_read_only: key.name != name || !key.is_dynamic, ..entry }
@@ -345,16 +397,18 @@ fn extra_key_entry(image: &MetadataImage, config: &Config, name: &str) -> Config
 
 /// Describes the cluster-wide dynamic configs.
 fn cluster_configs(image: &MetadataImage, config: &Config) -> Vec<ConfigEntry> {
-    let describe = |name: &str| {
-        let Some(key) = broker_key(name) else {
-            return extra_key_entry(image, &Config::default(), name);
-        };
-        let value = cluster_value(image, config, name).filter(|_| !key.is_sensitive()).map(str::to_owned);
-        let synonym = Synonym::new(name, value.clone(), source::DYNAMIC_DEFAULT_BROKER);
-        new_entry(key, value, source::DYNAMIC_DEFAULT_BROKER, vec![synonym])
+    let mut names: BTreeSet<&str> = image.cluster_configs.keys().map(String::as_str).collect();
+    names.insert(MIN_INSYNC_REPLICAS);
+    names.into_iter().map(|name| cluster_entry(image, config, name)).collect()
+}
+
+fn cluster_entry(image: &MetadataImage, config: &Config, name: &str) -> ConfigEntry {
+    let Some(key) = broker_key(name) else {
+        return extra_key_entry(image, &Config::default(), name);
     };
-    let stored_names = image.cluster_configs.keys().map(String::as_str);
-    stored_names.chain([MIN_INSYNC_REPLICAS]).collect::<BTreeSet<&str>>().into_iter().map(describe).collect()
+    let value = if key.is_sensitive() { None } else { cluster_value(image, config, name).map(str::to_owned) };
+    let synonym = Synonym::new(name, value.clone(), source::DYNAMIC_DEFAULT_BROKER);
+    new_entry(key, value, source::DYNAMIC_DEFAULT_BROKER, vec![synonym])
 }
 
 /// Describes an unknown key. Its value is hidden because it may be a secret.
@@ -363,10 +417,10 @@ fn unknown_key_entry(image: &MetadataImage, config: &Config, name: &str) -> Conf
     ConfigEntry {
         name: name.to_owned(),
         value: None,
-        source: sources.first().map_or(source::DEFAULT, |first| first.source),
+        source: effective_source(&sources),
         is_read_only: true,
         is_sensitive: true,
-        config_type: 0,
+        config_type: UNKNOWN_TYPE,
         synonyms: sources,
         doc: "Unknown to this broker.",
     }
@@ -375,13 +429,15 @@ fn unknown_key_entry(image: &MetadataImage, config: &Config, name: &str) -> Conf
 /// The defaults that Kafka returns for a nonexistent client metrics subscription. This broker does not allow creating
 /// subscriptions (see `alter_client_metrics`).
 fn client_metrics() -> Vec<ConfigEntry> {
-    use crate::config::Kind::{Int, List};
-    let rows = [
-        ("interval.ms", "300000", Int, "How often a client pushes its metrics, in milliseconds."),
-        ("match", "", List, "Which clients push their metrics."),
-        ("metrics", "", List, "Which metrics clients push."),
-    ];
-    let describe = |(name, value, kind, doc): (&str, &str, crate::config::Kind, &'static str)| ConfigEntry {
+    vec![
+        default_entry("interval.ms", "300000", Kind::Int, "How often a client pushes its metrics, in milliseconds."),
+        default_entry("match", "", Kind::List, "Which clients push their metrics."),
+        default_entry("metrics", "", Kind::List, "Which metrics clients push."),
+    ]
+}
+
+fn default_entry(name: &str, value: &str, kind: Kind, doc: &'static str) -> ConfigEntry {
+    ConfigEntry {
         name: name.to_owned(),
         value: Some(value.to_owned()),
         source: source::DEFAULT,
@@ -390,8 +446,7 @@ fn client_metrics() -> Vec<ConfigEntry> {
         config_type: kind.code(),
         synonyms: Vec::new(),
         doc,
-    };
-    rows.map(describe).into()
+    }
 }
 
 /// Handles `ListConfigResources` (KIP-1142). Lists all topics, this broker, and the groups that have config overrides.
@@ -410,6 +465,7 @@ pub(crate) fn list_config_resources(
     if requested.iter().any(|kind| !RESOURCE_TYPES.contains(kind)) {
         return message!(ListConfigResourcesResponse { error_code: ErrorCode::UnsupportedVersion.code() });
     }
+
     let node_id = image.node_id.to_string();
     let resources = requested.into_iter().flat_map(|kind| {
         let names: Box<dyn Iterator<Item = &str>> = match kind {

@@ -5,7 +5,7 @@
 //! pages contain only authorized topics. The other responses are built unfiltered, and the server layer filters them.
 
 use std::collections::BTreeSet;
-use std::ops::Bound;
+use std::ops::{Bound, RangeInclusive};
 
 use super::names;
 use crate::config::Config;
@@ -13,6 +13,7 @@ use crate::protocol::messages::describe_cluster_response::DescribeClusterBroker;
 use crate::protocol::messages::describe_topic_partitions_response::{
     Cursor, DescribeTopicPartitionsResponsePartition, DescribeTopicPartitionsResponseTopic,
 };
+use crate::protocol::messages::metadata_request::MetadataRequestTopic;
 use crate::protocol::messages::metadata_response::{
     MetadataResponseBroker, MetadataResponsePartition, MetadataResponseTopic,
 };
@@ -34,6 +35,15 @@ const CLUSTER_OPERATIONS: i32 = 8096;
 /// The authorized operations value when the client did not request them.
 const OPERATIONS_OMITTED: i32 = i32::MIN;
 
+/// The first `Metadata` version in which a client can forbid auto-creation.
+const FIRST_VERSION_WITH_CREATION_FLAG: i16 = 4;
+/// The first `Metadata` version that reports the authorized operations of topics.
+const FIRST_VERSION_WITH_TOPIC_OPERATIONS: i16 = 8;
+/// The `Metadata` versions that report the authorized operations of the cluster.
+const VERSIONS_WITH_CLUSTER_OPERATIONS: RangeInclusive<i16> = 8..=10;
+/// The first `Metadata` version that accepts topic ids and null names, although the id field exists from version 10.
+const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 12;
+
 const BROKER_ENDPOINT: i8 = 1;
 const CONTROLLER_ENDPOINT: i8 = 2;
 
@@ -53,22 +63,26 @@ pub(crate) fn metadata(
         return (rejection, Vec::new());
     }
     let meter = &mut ResponseMeter::new(config.listing_bytes_max());
-    let (topics, mut to_create) = match &request.topics {
+    let (mut topics, mut to_create) = match &request.topics {
         None => (all_topics(image, meter), Vec::new()),
         // In version 0, an empty list means all topics.
         Some(topics) if topics.is_empty() && version == 0 => (all_topics(image, meter), Vec::new()),
         Some(_) => requested_topics(image, request, meter),
     };
-    let allows_creation = version < 4 || request.allow_auto_topic_creation;
-    to_create.retain(|name| is_internal(name) || (allows_creation && config.auto_create_topics_enable));
-    let operations_if = |requested: bool, operations: i32| if requested { operations } else { OPERATIONS_OMITTED };
-    let include_topic_operations = version >= 8 && request.include_topic_authorized_operations;
-    let topics = topics.into_iter().map(|mut topic| {
-        topic.topic_authorized_operations =
-            operations_if(include_topic_operations && topic.name.is_some(), TOPIC_OPERATIONS);
-        topic
-    });
-    let include_cluster_operations = (8..=10).contains(&version) && request.include_cluster_authorized_operations;
+
+    let client_allows_creation = version < FIRST_VERSION_WITH_CREATION_FLAG || request.allow_auto_topic_creation;
+    let allows_creation = client_allows_creation && config.auto_create_topics_enable;
+    to_create.retain(|name| allows_creation || is_internal(name));
+
+    let include_topic_operations =
+        version >= FIRST_VERSION_WITH_TOPIC_OPERATIONS && request.include_topic_authorized_operations;
+    for topic in &mut topics {
+        let is_included = include_topic_operations && topic.name.is_some();
+        topic.topic_authorized_operations = operations_if(is_included, TOPIC_OPERATIONS);
+    }
+
+    let include_cluster_operations =
+        VERSIONS_WITH_CLUSTER_OPERATIONS.contains(&version) && request.include_cluster_authorized_operations;
     let broker = message!(MetadataResponseBroker {
         node_id: image.node_id,
         host: host.into(),
@@ -79,35 +93,42 @@ pub(crate) fn metadata(
         brokers: vec![broker],
         cluster_id: Some(StrBytes::from(image.cluster_id.as_str())),
         controller_id: image.node_id,
-        topics: topics.collect(),
+        topics: topics,
         cluster_authorized_operations: operations_if(include_cluster_operations, CLUSTER_OPERATIONS),
     });
     (response, to_create)
 }
 
-/// Returns an error response if the request is invalid. Topic ids and null names require version 12, although the id
-/// field exists from version 10. From version 12, each topic needs a name or an id.
+fn operations_if(is_requested: bool, operations: i32) -> i32 {
+    if is_requested { operations } else { OPERATIONS_OMITTED }
+}
+
+/// Returns an error response if any requested topic is invalid.
 fn reject_if_invalid(request: &MetadataRequest, version: i16) -> Option<MetadataResponse> {
     let topics = request.topics.as_ref()?;
-    let is_invalid = topics.iter().any(|topic| {
-        let has_id = !topic_id(topic.topic_id).is_zero();
-        if version < 12 { has_id || topic.name.is_none() } else { !has_id && topic.name.is_none() }
-    });
-    let error_result = |topic: &crate::protocol::messages::metadata_request::MetadataRequestTopic| {
+    if topics.iter().all(|topic| is_valid_topic(topic, version)) {
+        return None;
+    }
+
+    let results = topics.iter().map(|topic| {
         message!(MetadataResponseTopic {
             error_code: ErrorCode::InvalidRequest.code(),
             name: Some(topic.name.clone().unwrap_or_default()),
             topic_id: topic.topic_id,
             topic_authorized_operations: OPERATIONS_OMITTED,
         })
-    };
-    is_invalid.then(|| {
-        message!(MetadataResponse {
-            controller_id: -1,
-            topics: topics.iter().map(error_result).collect(),
-            error_code: ErrorCode::InvalidRequest.code(),
-        })
-    })
+    });
+    Some(message!(MetadataResponse {
+        controller_id: -1,
+        topics: results.collect(),
+        error_code: ErrorCode::InvalidRequest.code(),
+    }))
+}
+
+fn is_valid_topic(topic: &MetadataRequestTopic, version: i16) -> bool {
+    let has_name = topic.name.is_some();
+    let has_id = !topic_id(topic.topic_id).is_zero();
+    if version >= FIRST_VERSION_WITH_TOPIC_IDS { has_name || has_id } else { has_name && !has_id }
 }
 
 fn all_topics(image: &MetadataImage, meter: &mut ResponseMeter) -> Vec<MetadataResponseTopic> {
@@ -122,15 +143,16 @@ fn requested_topics(
     meter: &mut ResponseMeter,
 ) -> (Vec<MetadataResponseTopic>, Vec<TopicName>) {
     let topics = request.topics.as_deref().unwrap_or_default();
-    let ids: BTreeSet<TopicId> = topics.iter().map(|topic| topic_id(topic.topic_id)).collect();
-    let ids: Vec<TopicId> = ids.into_iter().filter(|id| !id.is_zero()).collect();
+    let ids: BTreeSet<TopicId> =
+        topics.iter().map(|topic| topic_id(topic.topic_id)).filter(|id| !id.is_zero()).collect();
     if !ids.is_empty() {
-        let response = |id: TopicId| {
-            let described = image.topic_by_id(id).map(|topic| described_topic(topic, image, meter));
-            described.unwrap_or_else(|| unknown_id(id))
-        };
-        return (ids.into_iter().map(response).collect(), Vec::new());
+        let responses = ids.into_iter().map(|id| match image.topic_by_id(id) {
+            Some(topic) => described_topic(topic, image, meter),
+            None => unknown_id(id),
+        });
+        return (responses.collect(), Vec::new());
     }
+
     let names: BTreeSet<&str> = topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
     let mut to_create = Vec::new();
     let mut responses = Vec::with_capacity(names.len());
@@ -181,7 +203,9 @@ fn described_topic(topic: &TopicImage, image: &MetadataImage, meter: &mut Respon
         topic_id: wire_uuid(topic.id),
         is_internal: is_internal(&topic.name),
     });
-    match meter.count(&described).and_then(|()| meter.collect((0..topic.partition_count).map(partition))) {
+
+    let partitions = (0..topic.partition_count).map(partition);
+    match meter.count(&described).and_then(|()| meter.collect(partitions)) {
         Ok(partitions) => described.partitions = partitions,
         Err(TooLarge) => described.error_code = TooLarge::CODE.code(),
     }
@@ -197,27 +221,27 @@ pub(crate) fn describe_topic_partitions(
     request: &DescribeTopicPartitionsRequest,
 ) -> DescribeTopicPartitionsResponse {
     let mut names: BTreeSet<&str> = request.topics.iter().map(|topic| &*topic.name).collect();
-    let position = request.cursor.as_ref().map(|cursor| (&*cursor.topic_name, cursor.partition_index));
+    let cursor_topic = request.cursor.as_ref().map(|cursor| &*cursor.topic_name);
+    let cursor_partition = request.cursor.as_ref().map_or(0, |cursor| cursor.partition_index);
     // An empty list means all topics. In that case the cursor need not name an existing topic.
-    if names.is_empty() {
-        let start = position.map_or(Bound::Unbounded, |(name, _)| Bound::Included(name));
-        names.extend(image.topics.range::<str, _>((start, Bound::Unbounded)).map(|(name, _)| name.as_str()));
-    } else if let Some((name, index)) = position
-        && (index < 0 || !names.contains(name))
-    {
+    let is_for_all_topics = names.is_empty();
+    let is_cursor_topic_valid = is_for_all_topics || cursor_topic.is_none_or(|name| names.contains(name));
+    if !is_cursor_topic_valid || cursor_partition < 0 {
         return invalid_cursor_response(request);
     }
-    if position.is_some_and(|(_, index)| index < 0) {
-        return invalid_cursor_response(request);
+
+    let start = cursor_topic.map_or(Bound::Unbounded, Bound::Included);
+    if is_for_all_topics {
+        names.extend(image.topics.range::<str, _>((start, Bound::Unbounded)).map(|(name, _)| name.as_str()));
     }
     let unauthorized: Vec<&str> = names.extract_if(.., |name| !authorizer.can_describe_topic(name)).collect();
+
     let limit = request.response_partition_limit.min(config.max_request_partition_size_limit).max(1);
     let mut remaining = usize::try_from(limit).unwrap_or(1);
     let mut topics = Vec::new();
     let mut next_cursor = None;
-    let start = position.map_or(Bound::Unbounded, |(name, _)| Bound::Included(name));
     for name in names.range::<str, _>((start, Bound::Unbounded)) {
-        let first_partition = position.filter(|(cursor, _)| cursor == name).map_or(0, |(_, index)| index);
+        let first_partition = if cursor_topic == Some(*name) { cursor_partition } else { 0 };
         if remaining == 0 {
             next_cursor = Some(cursor(name, first_partition));
             break;
@@ -231,11 +255,17 @@ pub(crate) fn describe_topic_partitions(
             break;
         }
     }
-    let is_requested = |name: &&str| !request.topics.is_empty() && position.is_none_or(|(cursor, _)| *name >= cursor);
-    topics.extend(unauthorized.into_iter().filter(is_requested).map(|name| {
+
+    // Only a topic that the request names is reported as unauthorized.
+    if !is_for_all_topics {
         let code = ErrorCode::TopicAuthorizationFailed.code();
-        message!(DescribeTopicPartitionsResponseTopic { error_code: code, name: Some(name.into()) })
-    }));
+        for name in unauthorized {
+            if cursor_topic.is_none_or(|first| name >= first) {
+                let name = Some(name.into());
+                topics.push(message!(DescribeTopicPartitionsResponseTopic { error_code: code, name: name }));
+            }
+        }
+    }
     message!(DescribeTopicPartitionsResponse { topics: topics, next_cursor: next_cursor })
 }
 
@@ -271,9 +301,9 @@ fn describe_partitions(
             last_known_elr: Some(Vec::new()),
         })
     };
-    let partitions: Vec<_> = (first_partition..topic.partition_count).take(limit).map(partition).collect();
-    let next = i32::try_from(partitions.len()).ok().and_then(|count| first_partition.checked_add(count));
-    let next = next.filter(|next| *next < topic.partition_count);
+    let mut indexes = first_partition..topic.partition_count;
+    let partitions: Vec<_> = indexes.by_ref().take(limit).map(partition).collect();
+    let next = indexes.next();
     let described = message!(DescribeTopicPartitionsResponseTopic {
         name: Some(name.into()),
         topic_id: wire_uuid(topic.id),
@@ -321,8 +351,8 @@ pub(crate) fn describe_cluster(
             return error_response(ErrorCode::UnsupportedEndpointType, format!("Unsupported endpoint type {other}"));
         }
     }
-    let operations =
-        if request.include_cluster_authorized_operations { CLUSTER_OPERATIONS } else { OPERATIONS_OMITTED };
+
+    let operations = operations_if(request.include_cluster_authorized_operations, CLUSTER_OPERATIONS);
     let broker = message!(DescribeClusterBroker {
         broker_id: image.node_id,
         host: host.into(),

@@ -23,6 +23,10 @@ impl MetadataError {
         Self { code, message: None }
     }
 
+    pub(super) fn invalid_request(message: impl Into<String>) -> Self {
+        Self::new(ErrorCode::InvalidRequest, message)
+    }
+
     /// The error for records that do not fit in one journal entry.
     pub(crate) fn too_large() -> Self {
         Self::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")

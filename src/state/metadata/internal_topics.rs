@@ -27,16 +27,19 @@ impl ClusterMetadata {
     /// is not done at creation, because a client or an earlier version may have created the topic.
     pub(crate) fn limit_offsets_topic_segments(&self, env: &Env) -> Decision<Self> {
         const SEGMENT_BYTES: &str = "segment.bytes";
-        let topic = self.image.topic(OFFSETS_TOPIC).filter(|topic| {
-            !topic.configs.contains_key(SEGMENT_BYTES)
-                && TopicConfig::from_metadata(&env.config, &self.image, topic).segment_bytes > OFFSETS_SEGMENT_BYTES
-        });
-        let record = topic.map(|topic| {
-            let mut configs = (*topic.configs).clone();
-            configs.insert(SEGMENT_BYTES.to_owned(), OFFSETS_SEGMENT_BYTES.to_string());
-            let value = TopicValue { name: topic.name.clone(), partition_count: topic.partition_count, configs };
-            Record::Topic { topic_id: topic.id, value: Some(value) }
-        });
-        Decision { records: record.into_iter().collect(), ..Decision::empty() }
+
+        let Some(topic) = self.image.topic(OFFSETS_TOPIC) else { return Decision::empty() };
+        if topic.configs.contains_key(SEGMENT_BYTES) {
+            return Decision::empty();
+        }
+        if TopicConfig::from_metadata(&env.config, &self.image, topic).segment_bytes <= OFFSETS_SEGMENT_BYTES {
+            return Decision::empty();
+        }
+
+        let mut configs = (*topic.configs).clone();
+        configs.insert(SEGMENT_BYTES.to_owned(), OFFSETS_SEGMENT_BYTES.to_string());
+        let value = TopicValue { name: topic.name.clone(), partition_count: topic.partition_count, configs };
+        let record = Record::Topic { topic_id: topic.id, value: Some(value) };
+        Decision { records: vec![record], ..Decision::empty() }
     }
 }

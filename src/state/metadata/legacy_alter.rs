@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::alter::{Configs, DELETE, SET, resource, unknown_resource_type};
+use super::configs::{Configs, DELETE, SET, resource, unknown_resource_type};
 use super::{ClusterMetadata, MetadataError};
 use crate::protocol::message;
 use crate::protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
@@ -16,12 +16,13 @@ impl ClusterMetadata {
     pub(super) fn alter_configs(&self, env: &mut Env, context: &RequestContext<AlterConfigsRequest>) -> Decision<Self> {
         let request = &context.request;
         let mut seen = BTreeSet::new();
-        let changes = request.resources.iter().map(|legacy_resource| {
+        let mut changes = Vec::with_capacity(request.resources.len());
+        for legacy_resource in &request.resources {
             // Duplicate resources are rejected later, so compute the deletions only for the first occurrence.
             let is_first_occurrence = seen.insert((legacy_resource.resource_type, &*legacy_resource.resource_name));
-            self.to_incremental(legacy_resource, is_first_occurrence)
-        });
-        let changes: Vec<AlterConfigsResource> = changes.collect();
+            changes.push(self.to_incremental(legacy_resource, is_first_occurrence));
+        }
+
         let (outcomes, records) = self.alter_resources(&changes, &env.config);
         let responses = request.resources.iter().zip(outcomes).map(|(legacy_resource, outcome)| {
             // Only `IncrementalAlterConfigs` supports broker loggers.
@@ -35,7 +36,8 @@ impl ClusterMetadata {
             })
         });
         let response = message!(AlterConfigsResponse { responses: responses.collect() });
-        self.respond(context.reply(response), if request.validate_only { Vec::new() } else { records })
+        let records = if request.validate_only { Vec::new() } else { records };
+        self.respond(context.reply(response), records)
     }
 
     /// Builds the incremental changes that leave a resource with exactly the requested configs.
@@ -48,9 +50,9 @@ impl ClusterMetadata {
             message!(AlterableConfig { name: config.name.clone(), config_operation: SET, value: config.value.clone() })
         });
         let mut configs: Vec<AlterableConfig> = set_operations.collect();
-        if let Some(current) = self
-            .current_configs(legacy_resource.resource_type, &legacy_resource.resource_name)
-            .filter(|_| is_first_occurrence)
+
+        if is_first_occurrence
+            && let Some(current) = self.current_configs(legacy_resource.resource_type, &legacy_resource.resource_name)
         {
             let requested_keys: BTreeSet<&str> = legacy_resource.configs.iter().map(|config| &*config.name).collect();
             let removed = current.keys().filter(|name| !requested_keys.contains(name.as_str()));

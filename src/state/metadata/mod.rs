@@ -10,6 +10,7 @@
 
 mod alter;
 mod alter_broker;
+mod configs;
 mod create;
 mod create_partitions;
 mod delete;

@@ -1,4 +1,6 @@
-//! Topic name validation and collision detection.
+//! Topic name validation, and the detection of collisions and duplicates.
+
+use std::collections::BTreeSet;
 
 use super::MetadataError;
 use crate::types::{ErrorCode, topic_names};
@@ -16,6 +18,18 @@ pub(super) fn check(name: &str) -> Result<(), MetadataError> {
 /// `None` if the name has neither character.
 pub(super) fn collision_key(name: &str) -> Option<String> {
     name.contains(['.', '_']).then(|| name.replace('.', "_"))
+}
+
+/// The names that occur more than once.
+pub(super) fn duplicates<T: Copy + Ord>(names: impl Iterator<Item = T>) -> BTreeSet<T> {
+    let mut seen = BTreeSet::new();
+    let mut duplicates = BTreeSet::new();
+    for name in names {
+        if !seen.insert(name) {
+            duplicates.insert(name);
+        }
+    }
+    duplicates
 }
 
 #[cfg(test)]

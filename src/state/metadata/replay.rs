@@ -47,11 +47,14 @@ impl ClusterMetadata {
             }
             self.collisions.insert(&value.name);
         }
+
         self.total_partitions += i64::from(partition_count) - i64::from(previous_count.unwrap_or(0));
         let image = Arc::make_mut(&mut self.image);
         let configs = Arc::new(value.configs.clone());
         image.insert_topic(TopicImage { id, name: value.name.clone(), partition_count, configs });
-        image.topics_version = image.topics_version.wrapping_add(u64::from(previous_count != Some(partition_count)));
+        if previous_count != Some(partition_count) {
+            image.topics_version = image.topics_version.wrapping_add(1);
+        }
     }
 
     fn remove_topic(&mut self, id: TopicId) {
@@ -86,7 +89,8 @@ pub(super) struct CollisionIndex(BTreeMap<String, Vec<TopicName>>);
 impl CollisionIndex {
     /// Returns a topic whose name differs from `name` only in `.` versus `_`.
     pub(super) fn collision(&self, name: &str) -> Option<&TopicName> {
-        self.0.get(&names::collision_key(name)?)?.iter().find(|other| other.as_str() != name)
+        let key = names::collision_key(name)?;
+        self.0.get(&key)?.iter().find(|other| other.as_str() != name)
     }
 
     pub(super) fn insert(&mut self, name: &TopicName) {

@@ -9,12 +9,12 @@ use crate::protocol::messages::alter_partition_reassignments_request::Reassignab
 use crate::protocol::messages::alter_partition_reassignments_response::{
     ReassignablePartitionResponse, ReassignableTopicResponse,
 };
+use crate::protocol::messages::describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
 use crate::protocol::messages::elect_leaders_request::TopicPartitions;
 use crate::protocol::messages::elect_leaders_response::{PartitionResult, ReplicaElectionResult};
 use crate::protocol::messages::{
     AlterPartitionReassignmentsRequest, AlterPartitionReassignmentsResponse, DescribeQuorumRequest,
     DescribeQuorumResponse, ElectLeadersRequest, ElectLeadersResponse, ListPartitionReassignmentsResponse,
-    describe_quorum_response,
 };
 use crate::protocol::{ErrorMessages, StrBytes, message};
 use crate::types::{ErrorCode, MetadataImage, TimestampMs};
@@ -40,49 +40,50 @@ pub(crate) fn alter_partition_reassignments(
     request: &AlterPartitionReassignmentsRequest,
 ) -> AlterPartitionReassignmentsResponse {
     let mut messages = ErrorMessages::new();
-    let topics = request.topics.iter().map(|topic| {
+    let mut responses = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
         let name = topic.name.as_str();
-        let partitions = topic.partitions.iter().map(|partition| {
-            let error = validate_reassignment(image, name, partition, &mut messages).err();
-            let (code, text) = error.unwrap_or((ErrorCode::None, None));
-            message!(ReassignablePartitionResponse {
+        let mut partitions = Vec::with_capacity(topic.partitions.len());
+        for partition in &topic.partitions {
+            let (code, text) = check_reassignment(image, name, partition, &mut messages);
+            partitions.push(message!(ReassignablePartitionResponse {
                 partition_index: partition.partition_index,
                 error_code: code.code(),
                 error_message: text,
-            })
-        });
-        message!(ReassignableTopicResponse { name: topic.name.clone(), partitions: partitions.collect() })
-    });
+            }));
+        }
+        responses.push(message!(ReassignableTopicResponse { name: topic.name.clone(), partitions: partitions }));
+    }
     message!(AlterPartitionReassignmentsResponse {
         allow_replication_factor_change: request.allow_replication_factor_change,
         error_message: None,
-        responses: topics.collect(),
+        responses: responses,
     })
 }
 
-type ReassignmentError = (ErrorCode, Option<StrBytes>);
-
-fn validate_reassignment(
+/// The error code and message for the reassignment of one partition.
+fn check_reassignment(
     image: &MetadataImage,
     topic: &str,
     partition: &ReassignablePartition,
     messages: &mut ErrorMessages,
-) -> Result<(), ReassignmentError> {
+) -> (ErrorCode, Option<StrBytes>) {
     let index = partition.partition_index;
-    let mut unknown = |text: &dyn Fn() -> String| Err((ErrorCode::UnknownTopicOrPartition, messages.add(text)));
-    match image.topic(topic) {
-        None => return unknown(&|| format!("Unable to find a topic named {topic}.")),
-        Some(topic_image) if !(0..topic_image.partition_count).contains(&index) => {
-            return unknown(&|| format!("Unable to find partition {topic}:{index}."));
-        }
-        Some(_) => {}
+    let Some(topic_image) = image.topic(topic) else {
+        let text = messages.add(|| format!("Unable to find a topic named {topic}."));
+        return (ErrorCode::UnknownTopicOrPartition, text);
+    };
+    if !(0..topic_image.partition_count).contains(&index) {
+        let text = messages.add(|| format!("Unable to find partition {topic}:{index}."));
+        return (ErrorCode::UnknownTopicOrPartition, text);
     }
+
     // Null replicas mean "cancel the reassignment".
-    let Some(replicas) = &partition.replicas else { return Err((ErrorCode::NoReassignmentInProgress, None)) };
-    check_assigned_brokers(image.node_id, replicas).map_err(|error: MetadataError| {
-        let text = error.message.and_then(|text| messages.add(|| text));
-        (error.code, text)
-    })
+    let Some(replicas) = &partition.replicas else { return (ErrorCode::NoReassignmentInProgress, None) };
+    match check_assigned_brokers(image.node_id, replicas) {
+        Ok(()) => (ErrorCode::None, None),
+        Err(MetadataError { code, message }) => (code, message.and_then(|text| messages.add(|| text))),
+    }
 }
 
 /// Handles `ElectLeaders`. No election is ever needed.
@@ -95,26 +96,14 @@ pub(crate) fn elect_leaders(
     let is_valid_type = ELECTION_TYPES.contains(&request.election_type);
     let top_level_error = if is_valid_type { ErrorCode::None } else { ErrorCode::InvalidRequest };
     let result = |topic: &str, index: i32| {
-        if !is_valid_type {
-            let text = messages.add(|| format!("Unknown election type {}", request.election_type));
-            return message!(PartitionResult {
-                partition_id: index,
-                error_code: top_level_error.code(),
-                error_message: text
-            });
-        }
-        let (code, text) = match image.topic(topic) {
-            None => (ErrorCode::UnknownTopicOrPartition, messages.add(|| format!("No such topic as {topic}"))),
-            Some(topic_image) if !(0..topic_image.partition_count).contains(&index) => {
-                (ErrorCode::UnknownTopicOrPartition, messages.add(|| format!("No such partition as {topic}-{index}")))
-            }
-            Some(_) => {
-                let text = || "Leader election not needed for topic partition.".to_owned();
-                (ErrorCode::ElectionNotNeeded, messages.add(text))
-            }
+        let (code, text) = if is_valid_type {
+            check_election(image, topic, index, &mut messages)
+        } else {
+            (top_level_error, messages.add(|| format!("Unknown election type {}", request.election_type)))
         };
         message!(PartitionResult { partition_id: index, error_code: code.code(), error_message: text })
     };
+
     let results = if let Some(topics) = &request.topic_partitions {
         election_results(topics, result)
     } else {
@@ -122,11 +111,31 @@ pub(crate) fn elect_leaders(
         let names = image.topics.keys();
         names.map(|name| message!(ReplicaElectionResult { topic: name.as_str().into() })).collect()
     };
+
     let mut response = message!(ElectLeadersResponse { replica_election_results: results });
     if version >= FIRST_ELECT_VERSION_WITH_ERROR_CODE {
         response.error_code = top_level_error.code();
     }
     response
+}
+
+/// The error code and message for the election in one partition.
+fn check_election(
+    image: &MetadataImage,
+    topic: &str,
+    index: i32,
+    messages: &mut ErrorMessages,
+) -> (ErrorCode, Option<StrBytes>) {
+    let Some(topic_image) = image.topic(topic) else {
+        let text = messages.add(|| format!("No such topic as {topic}"));
+        return (ErrorCode::UnknownTopicOrPartition, text);
+    };
+    if !(0..topic_image.partition_count).contains(&index) {
+        let text = messages.add(|| format!("No such partition as {topic}-{index}"));
+        return (ErrorCode::UnknownTopicOrPartition, text);
+    }
+    let text = messages.add(|| "Leader election not needed for topic partition.".to_owned());
+    (ErrorCode::ElectionNotNeeded, text)
 }
 
 fn election_results(
@@ -151,23 +160,10 @@ pub(crate) fn describe_quorum(
     request: &DescribeQuorumRequest,
     version: i16,
 ) -> DescribeQuorumResponse {
-    use describe_quorum_response::{Listener, Node, PartitionData, ReplicaState, TopicData};
-    let is_metadata_partition = matches!(request.topics.as_slice(), [topic] if *topic.topic_name == *names::CLUSTER_METADATA
-        && matches!(topic.partitions.as_slice(), [partition] if partition.partition_index == 0));
-    if !is_metadata_partition {
-        let mut messages = ErrorMessages::new();
-        let topics = request.topics.iter().map(|topic| {
-            let partitions = topic.partitions.iter().map(|partition| {
-                message!(PartitionData {
-                    partition_index: partition.partition_index,
-                    error_code: ErrorCode::UnknownTopicOrPartition.code(),
-                    error_message: messages.add(|| "This server does not host this topic-partition.".to_owned()),
-                })
-            });
-            message!(TopicData { topic_name: topic.topic_name.clone(), partitions: partitions.collect() })
-        });
-        return message!(DescribeQuorumResponse { topics: topics.collect() });
+    if !is_for_metadata_partition(request) {
+        return unknown_partitions_response(request);
     }
+
     // The log end offset is one past the last record, so it is never 0.
     let log_end_offset = i64::try_from(image.lsn.0).unwrap_or(i64::MAX).saturating_add(1);
     let voter = message!(ReplicaState {
@@ -187,4 +183,27 @@ pub(crate) fn describe_quorum(
     let node = message!(Node { node_id: image.node_id, listeners: vec![listener] });
     let nodes = if version >= FIRST_QUORUM_VERSION_WITH_NODES { vec![node] } else { Vec::new() };
     message!(DescribeQuorumResponse { topics: vec![topic], nodes: nodes })
+}
+
+/// Whether the request names the metadata log's only partition, and nothing else.
+fn is_for_metadata_partition(request: &DescribeQuorumRequest) -> bool {
+    let [topic] = request.topics.as_slice() else { return false };
+    let [partition] = topic.partitions.as_slice() else { return false };
+    *topic.topic_name == *names::CLUSTER_METADATA && partition.partition_index == 0
+}
+
+fn unknown_partitions_response(request: &DescribeQuorumRequest) -> DescribeQuorumResponse {
+    let mut messages = ErrorMessages::new();
+    let mut topics = Vec::with_capacity(request.topics.len());
+    for topic in &request.topics {
+        let partitions = topic.partitions.iter().map(|partition| {
+            message!(PartitionData {
+                partition_index: partition.partition_index,
+                error_code: ErrorCode::UnknownTopicOrPartition.code(),
+                error_message: messages.add(|| "This server does not host this topic-partition.".to_owned()),
+            })
+        });
+        topics.push(message!(TopicData { topic_name: topic.topic_name.clone(), partitions: partitions.collect() }));
+    }
+    message!(DescribeQuorumResponse { topics: topics })
 }

@@ -301,7 +301,8 @@ fn partition_count_can_only_increase() {
         ]
     );
     assert_eq!(fixture.image().topic("a").unwrap().partition_count, 5);
-    let (id, configs) = (fixture.topic_id("a"), fixture.image().topic("a").unwrap().configs.clone());
+    let id = fixture.topic_id("a");
+    let configs = fixture.image().topic("a").unwrap().configs.clone();
     assert_eq!(create_partitions_with(&mut fixture, 3, true, vec![increase_to("a", 8)]), [(0, None)]);
     let topic = fixture.image().topic("a").unwrap();
     assert_eq!(

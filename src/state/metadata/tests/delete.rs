@@ -41,7 +41,8 @@ const UNKNOWN_ID: TopicId = TopicId::from_bytes([5; 16]);
 fn topic_is_deleted_by_name_or_id_and_can_be_recreated() {
     let mut fixture = Fixture::new();
     fixture.create_topics(&[("a", 1), ("b", 1), ("c", 1)]);
-    let (a, b) = (fixture.topic_id("a"), fixture.topic_id("b"));
+    let a = fixture.topic_id("a");
+    let b = fixture.topic_id("b");
     let topics = vec![by_name("a"), by_id(b), by_name("none"), by_id(UNKNOWN_ID)];
     let (responses, effects) = delete(&mut fixture, topics);
     assert_eq!(summary(&responses[0]), (Some("a"), a, 0, None));

@@ -8,7 +8,7 @@ use crate::protocol::messages::describe_configs_response::{DescribeConfigsResour
 use crate::protocol::messages::{DescribeConfigsRequest, ListConfigResourcesRequest};
 
 fn query(resource_type: i8, name: &str, keys: &[&str]) -> DescribeConfigsResource {
-    let keys = (!keys.is_empty()).then(|| keys.iter().map(|key| (*key).into()).collect());
+    let keys = if keys.is_empty() { None } else { Some(keys.iter().map(|key| (*key).into()).collect()) };
     message!(DescribeConfigsResource {
         resource_type: resource_type,
         resource_name: name.into(),

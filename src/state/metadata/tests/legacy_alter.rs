@@ -28,7 +28,8 @@ fn request_replaces_all_configs_of_a_resource() {
     let mut fixture = Fixture::new();
     fixture.create_topics(&[("in", 1)]);
     let success = [(0, String::new())];
-    let (policy, retention) = (("cleanup.policy", Some("compact")), ("retention.ms", Some("5000")));
+    let policy = ("cleanup.policy", Some("compact"));
+    let retention = ("retention.ms", Some("5000"));
     assert_eq!(replace(&mut fixture, false, vec![legacy_resource(TOPIC, "in", &[policy, retention])]), success);
     assert_eq!(replace(&mut fixture, true, vec![legacy_resource(TOPIC, "in", &[])]), success, "validate_only succeeds");
     assert_eq!(

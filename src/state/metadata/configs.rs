@@ -1,0 +1,70 @@
+//! What creating, altering and describing configs have in common: resource types, operations, limits and list values.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{MetadataError, STRING_BYTES_MAX};
+use crate::config::list_elements;
+use crate::types::ErrorCode;
+
+/// The configs of one resource.
+pub(super) type Configs = BTreeMap<String, String>;
+
+/// Resource type ids from Kafka's `ConfigResource.Type`.
+pub(super) mod resource {
+    pub(in crate::state::metadata) const TOPIC: i8 = 2;
+    pub(in crate::state::metadata) const BROKER: i8 = 4;
+    pub(in crate::state::metadata) const BROKER_LOGGER: i8 = 8;
+    pub(in crate::state::metadata) const CLIENT_METRICS: i8 = 16;
+    pub(in crate::state::metadata) const GROUP: i8 = 32;
+}
+
+/// Operation ids from Kafka's `AlterConfigOp.OpType`.
+pub(super) const SET: i8 = 0;
+pub(super) const DELETE: i8 = 1;
+pub(super) const APPEND: i8 = 2;
+pub(super) const SUBTRACT: i8 = 3;
+
+/// The estimated journal size of a record, without its name and configs.
+const RECORD_OVERHEAD_BYTES: usize = 128;
+/// The estimated journal size of a config, without its name and value.
+const CONFIG_OVERHEAD_BYTES: usize = 16;
+
+pub(super) fn unknown_resource_type(resource_type: i8) -> MetadataError {
+    MetadataError::invalid_request(format!("Unknown resource type {resource_type}"))
+}
+
+/// Rejects names and values that are too long for some API versions to encode.
+pub(super) fn check_lengths(configs: &Configs) -> Result<(), MetadataError> {
+    for (name, value) in configs {
+        if name.len() > STRING_BYTES_MAX || value.len() > STRING_BYTES_MAX {
+            let message = format!("The value of configuration {name} is longer than {STRING_BYTES_MAX} bytes.");
+            return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+        }
+    }
+    Ok(())
+}
+
+/// Estimates the journal size of a record with these configs.
+pub(super) fn record_bytes(name: &str, configs: &Configs) -> usize {
+    let config_sizes = configs.iter().map(|(name, value)| name.len() + value.len() + CONFIG_OVERHEAD_BYTES);
+    config_sizes.fold(name.len() + RECORD_OVERHEAD_BYTES, usize::saturating_add)
+}
+
+/// Appends the elements of `additions` that `list` does not contain yet.
+pub(super) fn appended(list: &str, additions: &str) -> String {
+    let mut elements: Vec<&str> = list_elements(list).collect();
+    let mut seen: BTreeSet<&str> = elements.iter().copied().collect();
+    for element in list_elements(additions) {
+        if seen.insert(element) {
+            elements.push(element);
+        }
+    }
+    elements.join(",")
+}
+
+/// Removes the elements of `removals` from `list`.
+pub(super) fn subtracted(list: &str, removals: &str) -> String {
+    let removed: BTreeSet<&str> = list_elements(removals).collect();
+    let kept: Vec<&str> = list_elements(list).filter(|element| !removed.contains(element)).collect();
+    kept.join(",")
+}
