@@ -25,10 +25,11 @@ impl<K: Ord + Clone> Timers<K> {
             self.by_time.insert((deadline, key));
             return;
         };
-        let mut entry = (std::mem::replace(armed, deadline), key);
-        self.by_time.remove(&entry);
-        entry.0 = deadline;
-        self.by_time.insert(entry);
+        let old_deadline = std::mem::replace(armed, deadline);
+        let old_entry = (old_deadline, key);
+        self.by_time.remove(&old_entry);
+        let (_, key) = old_entry;
+        self.by_time.insert((deadline, key));
     }
 
     /// Disarms `key`. Returns whether it was armed.

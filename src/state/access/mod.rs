@@ -57,7 +57,8 @@ impl StateMachine for AccessControl {
     type Scope = ();
 
     fn decide(&self, (): &mut (), env: &mut Env, input: Input) -> Decision<Self> {
-        let (config, mut records) = (&env.config, Vec::new());
+        let config = &env.config;
+        let mut records = Vec::new();
         let (to, reply) = match input {
             Input::CreateAcls(context) => context.reply(self.create_acls(config, &context.request, &mut records)),
             Input::DeleteAcls(context) => context.reply(self.delete_acls(config, &context.request, &mut records)),
@@ -146,7 +147,10 @@ impl ItemError {
 
 /// Converts an optional error to the error code and error message fields of a response item.
 fn error_fields(error: Option<&ItemError>, texts: &mut ErrorMessages) -> (i16, Option<StrBytes>) {
-    error.map_or((0, None), |ItemError(code, text)| (code.code(), texts.add(|| text.clone())))
+    match error {
+        Some(ItemError(code, text)) => (code.code(), texts.add(|| text.clone())),
+        None => (ErrorCode::None.code(), None),
+    }
 }
 
 /// Checks the length of a name that will be stored.

@@ -28,6 +28,15 @@ const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;
 const SPECIFIED: i8 = 2;
 
+/// The progress of one `AlterClientQuotas` request.
+struct Alteration {
+    /// The entities that earlier entries have changed.
+    changed: BTreeSet<QuotaEntity>,
+    next_id: i64,
+    /// The number of entities with quotas, including the new ones.
+    entity_count: usize,
+}
+
 impl AccessControl {
     /// Handles `AlterClientQuotas`. The changes to each entity are applied atomically.
     pub(super) fn alter_quotas(
@@ -36,37 +45,60 @@ impl AccessControl {
         request: &AlterClientQuotasRequest,
         records: &mut Vec<Record>,
     ) -> AlterClientQuotasResponse {
-        let (mut seen, mut next_id, mut count) = (BTreeSet::new(), self.quotas.next_id(), self.quotas.len());
-        let mut alter = |entry: &EntryData| {
-            let entity = parse_entity(&entry.entity)?;
-            let stored = self.image.quotas.get(&entity).cloned().unwrap_or_default();
-            let quotas = apply_ops(&entity, stored.clone(), &entry.ops)?;
-            if seen.contains(&entity) {
-                return Err(ItemError::invalid("An earlier entry of this request changes the same entity."));
-            }
-            if quotas == stored {
-                return Ok(());
-            }
-            check_change_count(request.entries.len())?;
-            let id = self.quotas.id_of(&entity).unwrap_or(next_id);
-            if id == next_id {
-                check_capacity("entities with quotas", count, config.max_access_entries)?;
-                (next_id, count) = (next_id + 1, count + 1);
-            }
-            seen.insert(entity.clone());
-            let value = (!quotas.is_empty()).then_some(ClientQuotaValue { entity, quotas });
-            records.extend((!request.validate_only).then_some(Record::ClientQuota { id, value }));
-            Ok(())
-        };
+        let mut alteration =
+            Alteration { changed: BTreeSet::new(), next_id: self.quotas.next_id(), entity_count: self.quotas.len() };
         let mut texts = ErrorMessages::new();
-        let entries = request.entries.iter().map(|entry| {
-            let (code, text) = error_fields(alter(entry).as_ref().err(), &mut texts);
+        let mut entries = Vec::with_capacity(request.entries.len());
+        for entry in &request.entries {
+            let outcome = self.alter_entity(config, request, entry, &mut alteration);
+            let (code, text) = error_fields(outcome.as_ref().err(), &mut texts);
             let entity = entry.entity.iter().cloned().map(|part| {
                 message!(altered::EntityData { entity_type: part.entity_type, entity_name: part.entity_name })
             });
-            message!(altered::EntryData { error_code: code, error_message: text, entity: entity.collect() })
-        });
-        message!(AlterClientQuotasResponse { entries: entries.collect() })
+            entries.push(message!(altered::EntryData {
+                error_code: code,
+                error_message: text,
+                entity: entity.collect(),
+            }));
+            if !request.validate_only
+                && let Ok(Some(record)) = outcome
+            {
+                records.push(record);
+            }
+        }
+        message!(AlterClientQuotasResponse { entries: entries })
+    }
+
+    /// Returns the record with an entity's new quotas, or `None` if nothing changes.
+    fn alter_entity(
+        &self,
+        config: &Config,
+        request: &AlterClientQuotasRequest,
+        entry: &EntryData,
+        alteration: &mut Alteration,
+    ) -> Result<Option<Record>, ItemError> {
+        let entity = parse_entity(&entry.entity)?;
+        let stored = self.image.quotas.get(&entity).cloned().unwrap_or_default();
+        let quotas = apply_ops(&entity, stored.clone(), &entry.ops)?;
+        if alteration.changed.contains(&entity) {
+            return Err(ItemError::invalid("An earlier entry of this request changes the same entity."));
+        }
+        if quotas == stored {
+            return Ok(None);
+        }
+        check_change_count(request.entries.len())?;
+
+        let id = self.quotas.id_of(&entity).unwrap_or(alteration.next_id);
+        let is_new = id == alteration.next_id;
+        if is_new {
+            check_capacity("entities with quotas", alteration.entity_count, config.max_access_entries)?;
+            alteration.next_id += 1;
+            alteration.entity_count += 1;
+        }
+        alteration.changed.insert(entity.clone());
+
+        let value = if quotas.is_empty() { None } else { Some(ClientQuotaValue { entity, quotas }) };
+        Ok(Some(Record::ClientQuota { id, value }))
     }
 }
 
@@ -74,6 +106,7 @@ fn parse_entity(parts: &[EntityData]) -> Result<QuotaEntity, ItemError> {
     if parts.is_empty() {
         return Err(ItemError::invalid("Invalid empty client quota entity"));
     }
+
     let mut entity = QuotaEntity::default();
     for part in parts {
         let slot = match &*part.entity_type {
@@ -82,14 +115,9 @@ fn parse_entity(parts: &[EntityData]) -> Result<QuotaEntity, ItemError> {
             IP => &mut entity.ip,
             other => return Err(ItemError::invalid(format!("Unhandled client quota entity type: {other}"))),
         };
-        *slot = Some(match &part.entity_name {
-            Some(name) if name.is_empty() => {
-                return Err(ItemError::invalid(format!("The name of a {} cannot be empty.", part.entity_type)));
-            }
-            Some(name) => EntityName::Named(bounded_name("entity name", &canonical_name(&part.entity_type, name))?),
-            None => EntityName::Default,
-        });
+        *slot = Some(parse_entity_name(part)?);
     }
+
     if entity.ip.is_some() && entity_components(&entity).count() > 1 {
         let text = "Invalid quota entity combination, IP entity should not be combined with User or ClientId";
         return Err(ItemError::invalid(text));
@@ -97,12 +125,26 @@ fn parse_entity(parts: &[EntityData]) -> Result<QuotaEntity, ItemError> {
     Ok(entity)
 }
 
-/// Normalizes an IP address, which can be written in many ways. Other names are unchanged.
-fn canonical_name(entity_type: &str, name: &str) -> String {
-    let address = name.parse::<IpAddr>().ok().filter(|_| entity_type == IP);
-    address.map_or_else(|| name.to_owned(), |address| address.to_canonical().to_string())
+fn parse_entity_name(part: &EntityData) -> Result<EntityName, ItemError> {
+    let Some(name) = &part.entity_name else { return Ok(EntityName::Default) };
+    if name.is_empty() {
+        return Err(ItemError::invalid(format!("The name of a {} cannot be empty.", part.entity_type)));
+    }
+    let name = canonical_name(&part.entity_type, name);
+    Ok(EntityName::Named(bounded_name("entity name", &name)?))
 }
 
+/// Normalizes an IP address, which can be written in many ways. Other names are unchanged.
+fn canonical_name(entity_type: &str, name: &str) -> String {
+    if entity_type == IP
+        && let Ok(address) = name.parse::<IpAddr>()
+    {
+        return address.to_canonical().to_string();
+    }
+    name.to_owned()
+}
+
+/// The type and name of each part that the entity has. A default has no name.
 fn entity_components(entity: &QuotaEntity) -> impl Iterator<Item = (&'static str, Option<&str>)> {
     let parts = ENTITY_TYPES.into_iter().zip([&entity.user, &entity.client_id, &entity.ip]);
     parts.filter_map(|(entity_type, name)| Some((entity_type, name.as_ref()?.text())))
@@ -117,29 +159,40 @@ fn apply_ops(entity: &QuotaEntity, mut quotas: QuotaValues, ops: &[OpData]) -> R
         if op.remove {
             quotas.retain(|quota, _| *quota.key() != *op.key);
         } else {
-            quotas.insert(validate_quota(entity, &op.key, op.value).map_err(ItemError::invalid)?, op.value);
+            let quota = validate_quota(entity, &op.key, op.value).map_err(ItemError::invalid)?;
+            quotas.insert(quota, op.value);
         }
     }
     Ok(quotas)
 }
 
 fn validate_quota(entity: &QuotaEntity, key: &str, value: f64) -> Result<Quota, String> {
-    if let Some(name) = entity.ip.as_ref().and_then(EntityName::text).filter(|name| name.parse::<IpAddr>().is_err()) {
+    if let Some(name) = entity.ip.as_ref().and_then(EntityName::text)
+        && name.parse::<IpAddr>().is_err()
+    {
         return Err(format!("{name} is not a valid IP address; host names are not resolved."));
     }
-    match Quota::from_key(key).filter(|quota| (*quota == Quota::ConnectionCreationRate) == entity.ip.is_some()) {
+
+    // An IP address can have only the connection creation rate, and no other entity can have that.
+    let fits_entity = |quota: &Quota| (*quota == Quota::ConnectionCreationRate) == entity.ip.is_some();
+    let Some(quota) = Quota::from_key(key).filter(fits_entity) else {
         // Reject this quota, since accepting it would suggest that it is enforced.
-        None if key == "controller_mutation_rate" => {
-            Err(format!("{key} is not supported; use max.partitions to limit topic creation."))
+        if key == "controller_mutation_rate" {
+            return Err(format!("{key} is not supported; use max.partitions to limit topic creation."));
         }
-        None => Err(format!("Invalid configuration key {key}")),
-        Some(_) if !value.is_finite() => Err(format!("Quota {key} must be a finite number")),
-        Some(_) if value <= 0.0 => Err(format!("Quota {key} must be greater than 0")),
-        Some(quota) if quota != Quota::RequestPercentage && value.fract() != 0.0 => {
-            Err(format!("{key} cannot be a fractional value."))
-        }
-        Some(quota) => Ok(quota),
+        return Err(format!("Invalid configuration key {key}"));
+    };
+
+    if !value.is_finite() {
+        return Err(format!("Quota {key} must be a finite number"));
     }
+    if value <= 0.0 {
+        return Err(format!("Quota {key} must be greater than 0"));
+    }
+    if quota != Quota::RequestPercentage && value.fract() != 0.0 {
+        return Err(format!("{key} cannot be a fractional value."));
+    }
+    Ok(quota)
 }
 
 /// Returns the entities that match the request's filter, with their quotas.
@@ -155,31 +208,52 @@ pub(crate) fn describe_quotas(
     if let Err(error) = check_filter(&request.components) {
         return reject(error);
     }
-    let components = request.components.iter();
-    let filters: Vec<_> = components
-        .map(|part| (part, part.match_.as_ref().map(|name| canonical_name(&part.entity_type, name))))
-        .collect();
-    let matches_filter = |entity: &QuotaEntity| {
-        let matches_component = |(part, expected): &(&ComponentData, Option<String>)| {
-            let mut names = entity_components(entity).filter(|(entity_type, _)| **entity_type == *part.entity_type);
-            names.any(|(_, name)| part.match_type == SPECIFIED || name == expected.as_deref())
-        };
-        filters.iter().all(matches_component) && (!request.strict || entity_components(entity).count() == filters.len())
+
+    let filters: Vec<ComponentFilter<'_>> = request.components.iter().map(ComponentFilter::new).collect();
+    let is_selected = |entity: &QuotaEntity| {
+        let has_other_parts = entity_components(entity).count() != filters.len();
+        if request.strict && has_other_parts {
+            return false;
+        }
+        filters.iter().all(|filter| filter.matches(entity))
     };
-    let entries = image.quotas.iter().filter(|(entity, _)| matches_filter(entity)).map(|(entity, quotas)| {
-        let entity = entity_components(entity).map(|(entity_type, name)| {
-            message!(described::EntityData { entity_type: entity_type.into(), entity_name: name.map(Into::into) })
-        });
-        let values = quotas
-            .iter()
-            .map(|(quota, value)| message!(described::ValueData { key: quota.key().into(), value: *value }));
-        message!(described::EntryData { entity: entity.collect(), values: values.collect() })
-    });
+    let selected = image.quotas.iter().filter(|(entity, _)| is_selected(entity));
+    let entries = selected.map(|(entity, quotas)| described_entry(entity, quotas));
+
     let mut meter = ResponseMeter::new(config.listing_bytes_max());
     match meter.collect(entries) {
         Ok(entries) => message!(DescribeClientQuotasResponse { entries: Some(entries) }),
         Err(TooLarge) => reject(ItemError::too_large(&mut meter)),
     }
+}
+
+/// One component of a filter.
+struct ComponentFilter<'a> {
+    component: &'a ComponentData,
+    /// The canonical form of the name to match.
+    name: Option<String>,
+}
+
+impl<'a> ComponentFilter<'a> {
+    fn new(component: &'a ComponentData) -> Self {
+        let name = component.match_.as_ref().map(|name| canonical_name(&component.entity_type, name));
+        Self { component, name }
+    }
+
+    fn matches(&self, entity: &QuotaEntity) -> bool {
+        let part = entity_components(entity).find(|(entity_type, _)| **entity_type == *self.component.entity_type);
+        let Some((_, name)) = part else { return false };
+        self.component.match_type == SPECIFIED || name == self.name.as_deref()
+    }
+}
+
+fn described_entry(entity: &QuotaEntity, quotas: &QuotaValues) -> described::EntryData {
+    let entity = entity_components(entity).map(|(entity_type, name)| {
+        message!(described::EntityData { entity_type: entity_type.into(), entity_name: name.map(Into::into) })
+    });
+    let values =
+        quotas.iter().map(|(quota, value)| message!(described::ValueData { key: quota.key().into(), value: *value }));
+    message!(described::EntryData { entity: entity.collect(), values: values.collect() })
 }
 
 fn check_filter(components: &[ComponentData]) -> Result<(), ItemError> {
@@ -207,6 +281,7 @@ fn check_filter(components: &[ComponentData]) -> Result<(), ItemError> {
         };
         return invalid(format!("Request specified {name}, but also specified a match string."));
     }
+
     if seen.contains(IP) && seen.len() > 1 {
         let text = "Invalid entity filter component combination. IP filter component should not be used with user or clientId filter component.";
         return invalid(text.to_owned());

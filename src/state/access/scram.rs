@@ -41,36 +41,57 @@ impl AccessControl {
         for upsertion in &request.upsertions {
             users.entry(&upsertion.name).or_default().push((upsertion.mechanism, Some(upsertion)));
         }
-        let mut count = self.image.users.len();
-        let mut alter = |user: &str, changes: &[Change<'_>]| {
-            check_change_count(users.len())?;
-            if user.is_empty() {
-                return Err(unacceptable("Username must not be empty"));
-            }
-            let user = bounded_name("user name", user)?;
-            let stored = self.image.users.get(&user);
-            let next = apply_changes(stored.cloned().unwrap_or_default(), changes)?;
-            if stored.is_none() {
-                check_capacity("users", count, config.max_access_entries)?;
-                count += 1;
-            }
-            records.push(Record::ScramCredentials { user, value: (!next.is_empty()).then_some(next) });
-            Ok(())
-        };
+
+        let mut user_count = self.image.users.len();
         let mut texts = ErrorMessages::new();
-        let results = users.iter().map(|(user, changes)| {
-            let (code, text) = error_fields(alter(user, changes).as_ref().err(), &mut texts);
-            message!(AlterUserScramCredentialsResult { user: (*user).into(), error_code: code, error_message: text })
-        });
-        message!(AlterUserScramCredentialsResponse { results: results.collect() })
+        let mut results = Vec::with_capacity(users.len());
+        for (&user, changes) in &users {
+            let outcome =
+                check_change_count(users.len()).and_then(|()| self.alter_user(config, user, changes, &mut user_count));
+            let (code, text) = error_fields(outcome.as_ref().err(), &mut texts);
+            results.push(message!(AlterUserScramCredentialsResult {
+                user: user.into(),
+                error_code: code,
+                error_message: text,
+            }));
+            if let Ok(record) = outcome {
+                records.push(record);
+            }
+        }
+        message!(AlterUserScramCredentialsResponse { results: results })
+    }
+
+    /// Returns the record with a user's new credentials. A new user is added to `user_count`.
+    fn alter_user(
+        &self,
+        config: &Config,
+        user: &str,
+        changes: &[Change<'_>],
+        user_count: &mut usize,
+    ) -> Result<Record, ItemError> {
+        if user.is_empty() {
+            return Err(unacceptable("Username must not be empty"));
+        }
+        let user = bounded_name("user name", user)?;
+        let stored = self.image.users.get(&user);
+        let next = apply_changes(stored.cloned().unwrap_or_default(), changes)?;
+        if stored.is_none() {
+            check_capacity("users", *user_count, config.max_access_entries)?;
+            *user_count += 1;
+        }
+
+        let value = if next.is_empty() { None } else { Some(next) };
+        Ok(Record::ScramCredentials { user, value })
     }
 }
 
 fn apply_changes(mut credentials: ScramCredentials, changes: &[Change<'_>]) -> Result<ScramCredentials, ItemError> {
-    if changes.iter().map(|(code, _)| code).collect::<BTreeSet<_>>().len() < changes.len() {
+    let mechanism_codes: BTreeSet<i8> = changes.iter().map(|(code, _)| *code).collect();
+    if mechanism_codes.len() < changes.len() {
         let text = "A user credential cannot be altered twice in the same request";
         return Err(ItemError(ErrorCode::DuplicateResource, text.to_owned()));
     }
+
     for (code, upsertion) in changes {
         let unknown = || ItemError(ErrorCode::UnsupportedSaslMechanism, "Unknown SCRAM mechanism".to_owned());
         let mechanism = ScramMechanism::from_code(*code).ok_or_else(unknown)?;
@@ -86,9 +107,11 @@ fn apply_changes(mut credentials: ScramCredentials, changes: &[Change<'_>]) -> R
 
 /// Validates an upsertion and derives its stored key and server key (RFC 5802, section 3).
 fn credential(mechanism: ScramMechanism, upsertion: &ScramCredentialUpsertion) -> Result<ScramCredential, ItemError> {
-    if !ITERATIONS.contains(&upsertion.iterations) {
-        let is_low = upsertion.iterations < *ITERATIONS.start();
-        return Err(unacceptable(if is_low { "Too few iterations" } else { "Too many iterations" }));
+    if upsertion.iterations < *ITERATIONS.start() {
+        return Err(unacceptable("Too few iterations"));
+    }
+    if upsertion.iterations > *ITERATIONS.end() {
+        return Err(unacceptable("Too many iterations"));
     }
     if upsertion.salted_password.is_empty() || upsertion.salt.len() > SALT_BYTES_MAX {
         return Err(unacceptable(&format!(
@@ -120,35 +143,41 @@ pub(crate) fn describe_credentials(
     if occurrences.is_empty() {
         occurrences.extend(image.users.keys().map(|user| (&**user, 1)));
     }
+
     let mut texts = ErrorMessages::new();
     let results = occurrences.into_iter().map(|(user, count)| {
-        let error = |code, text| ItemError(code, format!("{text}: {user}"));
-        let credentials = if count > 1 {
-            let text = "Cannot describe SCRAM credentials for the same user twice in a single request";
-            Err(error(ErrorCode::DuplicateResource, text))
-        } else {
-            let text = "Attempt to describe a user credential that does not exist";
-            image.users.get(user).ok_or_else(|| error(ErrorCode::ResourceNotFound, text))
-        };
-        let (code, text) = error_fields(credentials.as_ref().err(), &mut texts);
-        let infos =
-            credentials.into_iter().flat_map(|credentials| credentials.iter()).map(|(mechanism, credential)| {
-                message!(CredentialInfo {
-                    mechanism: mechanism.code(),
-                    iterations: credential.iterations.cast_signed()
-                })
-            });
+        let outcome = describe_user(image, user, count);
+        let (code, text) = error_fields(outcome.as_ref().err(), &mut texts);
         message!(DescribeUserScramCredentialsResult {
             user: user.into(),
             error_code: code,
             error_message: text,
-            credential_infos: infos.collect(),
+            credential_infos: outcome.unwrap_or_default(),
         })
     });
     let mut meter = ResponseMeter::new(config.listing_bytes_max());
     let Ok(results) = meter.collect(results) else {
-        let (code, text) = (TooLarge::CODE.code(), meter.message());
-        return message!(DescribeUserScramCredentialsResponse { error_code: code, error_message: text });
+        return message!(DescribeUserScramCredentialsResponse {
+            error_code: TooLarge::CODE.code(),
+            error_message: meter.message(),
+        });
     };
     message!(DescribeUserScramCredentialsResponse { results: results })
+}
+
+/// Describes the credentials of a user that the request names `occurrences` times.
+fn describe_user(image: &AccessImage, user: &str, occurrences: u32) -> Result<Vec<CredentialInfo>, ItemError> {
+    if occurrences > 1 {
+        let text = format!("Cannot describe SCRAM credentials for the same user twice in a single request: {user}");
+        return Err(ItemError(ErrorCode::DuplicateResource, text));
+    }
+    let Some(credentials) = image.users.get(user) else {
+        let text = format!("Attempt to describe a user credential that does not exist: {user}");
+        return Err(ItemError(ErrorCode::ResourceNotFound, text));
+    };
+
+    let infos = credentials.iter().map(|(mechanism, credential)| {
+        message!(CredentialInfo { mechanism: mechanism.code(), iterations: credential.iterations.cast_signed() })
+    });
+    Ok(infos.collect())
 }

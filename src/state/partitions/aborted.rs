@@ -51,8 +51,8 @@ impl PartitionStates {
     /// Runs the next removal step.
     pub(super) fn continue_aborted_backlog(&self, backlog: &mut Backlog, env: &Env) -> Decision<Self> {
         let Some(partition) = backlog.partitions.pop_first() else { return Decision::empty() };
-        let records =
-            self.remove_aborted_below(backlog, env, partition, self.partition_state(partition).log_start_offset);
+        let log_start_offset = self.partition_state(partition).log_start_offset;
+        let records = self.remove_aborted_below(backlog, env, partition, log_start_offset);
         if let Some(next) = backlog.partitions.first() {
             backlog.add(*next, env);
         }
@@ -79,7 +79,8 @@ impl PartitionStates {
 
     /// The marker offsets of the partition's aborted transactions that end below `log_start_offset`.
     fn aborted_below(&self, partition: TopicPartition, log_start_offset: Offset) -> impl Iterator<Item = Offset> {
-        self.aborted.range((partition, Offset(i64::MIN))..(partition, log_start_offset)).map(|((_, marker), _)| *marker)
+        let keys = (partition, Offset(i64::MIN))..(partition, log_start_offset);
+        self.aborted.range(keys).map(|((_, marker), _)| *marker)
     }
 }
 

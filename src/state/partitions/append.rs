@@ -1,27 +1,17 @@
 //! Appends batches and advances log start offsets.
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 
 use super::aborted::Backlog;
 use super::producer::{BatchCheck, ProducerState};
-use super::{LogStartOffsetValue, PartitionStates, Record, Reply, STORED_EPOCH, reject};
+use super::{Append, LogStartOffsetValue, NO_OFFSET, PartitionStates, Record, Reply, STORED_EPOCH, reject};
 use crate::protocol::batch::{BatchMeta, set_base_offset, set_leader_epoch};
 use crate::state::{Decision, Env, ReplyTo};
 use crate::types::{ErrorCode, Lsn, Offset, ProducerId, TopicPartition};
 
-/// The log start offset in replies that do not report one.
-const NO_OFFSET: Offset = Offset(-1);
-
 impl PartitionStates {
-    pub(super) fn append(
-        &self,
-        env: &Env,
-        to: ReplyTo,
-        partition: TopicPartition,
-        meta: &BatchMeta,
-        batch: Bytes,
-        has_epoch_per_transaction: bool,
-    ) -> Decision<Self> {
+    pub(super) fn append(&self, env: &Env, append: Append) -> Decision<Self> {
+        let Append { to, partition, meta, batch, has_epoch_per_transaction } = append;
         if !env.image.has_partition(partition) {
             return reject(env, to, ErrorCode::UnknownTopicOrPartition, NO_OFFSET, Lsn(0));
         }
@@ -30,7 +20,8 @@ impl PartitionStates {
         if meta.producer_id >= ProducerId(0) {
             let unknown_producer = ProducerState::default();
             let producer = self.producers.get(&(partition, meta.producer_id)).unwrap_or(&unknown_producer);
-            match producer.check_batch(meta, meta.is_transactional && has_epoch_per_transaction) {
+            let must_start_at_zero = meta.is_transactional && has_epoch_per_transaction;
+            match producer.check_batch(&meta, must_start_at_zero) {
                 BatchCheck::InSequence => {}
                 BatchCheck::Duplicate(original, lsn) => {
                     let reply = Reply::Appended {
@@ -53,6 +44,7 @@ impl PartitionStates {
         if state.log_end_offset.0.checked_add(i64::from(meta.offset_count)).is_none() {
             return reject(env, to, ErrorCode::OffsetOutOfRange, state.log_start_offset, state.lsn);
         }
+
         // This copies the batch only if it is shared.
         let mut batch = BytesMut::from(batch);
         let stamped =
@@ -63,7 +55,7 @@ impl PartitionStates {
 
         let mut records = self.maybe_start_epoch(env, partition);
         let batch = batch.freeze();
-        records.push(Record::Append { partition, base_offset: state.log_end_offset, meta: *meta, batch });
+        records.push(Record::Append { partition, base_offset: state.log_end_offset, meta, batch });
         let reply = Reply::Appended {
             base_offset: state.log_end_offset,
             log_append_time: meta.log_append_time,
@@ -77,7 +69,7 @@ impl PartitionStates {
         if log_end_offset <= self.partition_state(partition).log_end_offset {
             return; // Already included in the checkpoint.
         }
-        self.replay_offsets(lsn, partition, true, |state| state.log_end_offset = log_end_offset);
+        self.replay_offsets(lsn, partition, |state| state.log_end_offset = log_end_offset);
         if meta.producer_id >= ProducerId(0) {
             self.replay_producer(partition, meta.producer_id, |producer| {
                 if meta.is_control {
@@ -111,6 +103,7 @@ impl PartitionStates {
             let reply = Reply::LogStartOffset { low_watermark: state.log_start_offset };
             return Decision::reply(to, reply, state.lsn.max(env.image.lsn));
         }
+
         // The new log start offset is written first, so that readers never see aborted records whose transaction has
         // already been removed.
         let mut records = vec![Record::LogStartOffset {

@@ -18,12 +18,15 @@ impl PartitionStates {
     pub(super) fn maybe_start_epoch(&self, env: &Env, partition: TopicPartition) -> Vec<Record> {
         let epoch = env.image.leader_epoch;
         let mut epochs = self.leader_epochs.range((partition, i32::MIN)..=(partition, i32::MAX));
-        if epochs.next_back().map_or(0, |((_, last), _)| *last) >= epoch {
+        let latest_epoch = epochs.next_back().map_or(0, |((_, latest), _)| *latest);
+        if latest_epoch >= epoch {
             return Vec::new();
         }
+
         let start_offset = self.partition_state(partition).log_end_offset;
         let mut records =
             vec![Record::LeaderEpoch { partition, epoch, value: Some(LeaderEpochValue { start_offset }) }];
+
         // `count` misses two epochs: the latest one, which `next_back` consumed, and the new one.
         let excess = (epochs.clone().count() + 2).saturating_sub(EPOCHS_MAX);
         records.extend(epochs.take(excess).map(|(key, _)| tombstone(*key)));
@@ -38,7 +41,9 @@ impl PartitionStates {
     /// Removes the epochs that end at or below the new log start offset.
     pub(super) fn remove_epochs_below(&self, partition: TopicPartition, log_start_offset: Offset) -> Vec<Record> {
         let epochs = self.leader_epochs.range((partition, i32::MIN)..=(partition, i32::MAX));
-        let ended_count = epochs.clone().skip(1).take_while(|(_, start)| **start <= log_start_offset).count();
+        // An epoch ends where the next one starts.
+        let end_offsets = epochs.clone().skip(1).map(|(_, start)| *start);
+        let ended_count = end_offsets.take_while(|end| *end <= log_start_offset).count();
         epochs.take(ended_count).map(|(key, _)| tombstone(*key)).collect()
     }
 }

@@ -60,10 +60,13 @@ impl ExpirationScan {
 
     /// Records that `lsn` has been reached by `now`, and drops samples that are no longer needed.
     fn add_sample(&mut self, lsn: Lsn, now: TimestampMs, expiration_ms: i64) {
-        let is_due = self.samples.back().is_none_or(|(time, _)| ms_between(*time, now) >= expiration_ms / SAMPLES_MAX);
+        let interval_ms = expiration_ms / SAMPLES_MAX;
+        let is_due = self.samples.back().is_none_or(|(time, _)| ms_between(*time, now) >= interval_ms);
         if is_due {
             self.samples.push_back((now, lsn));
         }
+
+        // Of the samples that are at least `expiration_ms` old, only the newest is needed.
         while self.samples.get(1).is_some_and(|(time, _)| ms_between(*time, now) >= expiration_ms) {
             self.samples.pop_front();
         }
@@ -84,6 +87,7 @@ impl PartitionStates {
         let expiration_ms = expiration_ms(env);
         scan.add_sample(self.lsn, env.now, expiration_ms);
         let idle_up_to = scan.idle_lsn_threshold(env.now, expiration_ms);
+
         let start = scan.cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
         let mut unchecked = self.producers.range((start, Bound::Unbounded));
         let mut decision = Decision::empty();
@@ -97,6 +101,7 @@ impl PartitionStates {
             }
             scan.cursor = Some(*key);
         }
+
         if unchecked.next().is_some() {
             scan.due = Some(env.now);
         } else {

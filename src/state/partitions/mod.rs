@@ -23,6 +23,7 @@ mod model_tests;
 mod tests;
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 
@@ -131,9 +132,7 @@ impl StateMachine for PartitionStates {
 
     fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         match input {
-            Input::Append(Append { to, partition, meta, batch, has_epoch_per_transaction }) => {
-                self.append(env, to, partition, &meta, batch, has_epoch_per_transaction)
-            }
+            Input::Append(append) => self.append(env, append),
             Input::WriteMarker { to, partition, marker } => self.write_marker(env, to, partition, &marker),
             Input::DescribeProducers { to, partition } => self.describe_producers(env, to, partition),
             Input::AdvanceLogStartOffset { to, partition, offset } => {
@@ -152,18 +151,8 @@ impl StateMachine for PartitionStates {
             Record::Append { partition, base_offset, meta, .. } => {
                 self.replay_append(lsn, *partition, *base_offset, meta);
             }
-            Record::LogStartOffset { partition, value } => {
-                self.replay_offsets(lsn, *partition, value.is_some(), |state| {
-                    state.log_start_offset =
-                        value.map_or(Offset(0), |value| state.log_start_offset.max(value.log_start));
-                    state.log_start_lsn = lsn;
-                });
-            }
-            Record::LogEndOffset { partition, value } => {
-                self.replay_offsets(lsn, *partition, value.is_some(), |state| {
-                    state.log_end_offset = value.map_or(Offset(0), |value| state.log_end_offset.max(value.next_offset));
-                });
-            }
+            Record::LogStartOffset { partition, value } => self.replay_log_start_offset(lsn, *partition, *value),
+            Record::LogEndOffset { partition, value } => self.replay_log_end_offset(lsn, *partition, *value),
             Record::Aborted { partition, last_offset, value } => match value {
                 Some(value) => drop(self.aborted.insert((*partition, *last_offset), *value)),
                 None => drop(self.aborted.remove(&(*partition, *last_offset))),
@@ -189,14 +178,18 @@ impl StateMachine for PartitionStates {
     }
 
     fn next_deadline(soft: &Soft) -> Option<TimestampMs> {
-        soft.expiration_scan.next_deadline().into_iter().chain(soft.aborted_backlog.next_deadline()).min()
+        let deadlines = [soft.expiration_scan.next_deadline(), soft.aborted_backlog.next_deadline()];
+        deadlines.into_iter().flatten().min()
     }
 
     fn pop_due(soft: &mut Soft, now: TimestampMs) -> Option<Input> {
         if soft.aborted_backlog.pop_due(now) {
             return Some(Input::ExpireAborted);
         }
-        soft.expiration_scan.pop_due(now).then_some(Input::ExpireProducers)
+        if soft.expiration_scan.pop_due(now) {
+            return Some(Input::ExpireProducers);
+        }
+        None
     }
 
     fn scope(input: &Input) -> Option<TopicPartition> {
@@ -250,13 +243,12 @@ impl PartitionStates {
     pub(crate) fn remove_topic(&mut self, topic: TopicId) {
         let first = TopicPartition { topic_id: topic, partition: i32::MIN };
         let last = TopicPartition { topic_id: topic, partition: i32::MAX };
-        self.partitions.extract_if(first..=last, |_, _| true).for_each(drop);
         let offsets = (first, Offset(i64::MIN))..=(last, Offset(i64::MAX));
-        self.open_transactions.extract_if(offsets.clone(), |_, _| true).for_each(drop);
-        self.aborted.extract_if(offsets, |_, _| true).for_each(drop);
-        self.leader_epochs.extract_if((first, i32::MIN)..=(last, i32::MAX), |_, _| true).for_each(drop);
-        let (first, last) = ((first, ProducerId(i64::MIN)), (last, ProducerId(i64::MAX)));
-        self.producers.extract_if(first..=last, |_, _| true).for_each(drop);
+        remove_range(&mut self.partitions, first..=last);
+        remove_range(&mut self.open_transactions, offsets.clone());
+        remove_range(&mut self.aborted, offsets);
+        remove_range(&mut self.leader_epochs, (first, i32::MIN)..=(last, i32::MAX));
+        remove_range(&mut self.producers, (first, ProducerId(i64::MIN))..=(last, ProducerId(i64::MAX)));
     }
 
     /// Applies `change` to a producer's state and keeps the index of open transactions up to date.
@@ -288,18 +280,27 @@ impl PartitionStates {
         }
     }
 
-    /// Applies `change` to a partition's state. A missing entry is created only if `create` is set, and an entry is
-    /// removed if both of its offsets end up 0.
-    fn replay_offsets(
-        &mut self,
-        lsn: Lsn,
-        partition: TopicPartition,
-        create: bool,
-        change: impl FnOnce(&mut PartitionState),
-    ) {
-        if !create && !self.partitions.contains_key(&partition) {
-            return;
-        }
+    fn replay_log_start_offset(&mut self, lsn: Lsn, partition: TopicPartition, value: Option<LogStartOffsetValue>) {
+        self.replay_offsets(lsn, partition, |state| {
+            state.log_start_offset = match value {
+                Some(value) => state.log_start_offset.max(value.log_start),
+                None => Offset(0),
+            };
+            state.log_start_lsn = lsn;
+        });
+    }
+
+    fn replay_log_end_offset(&mut self, lsn: Lsn, partition: TopicPartition, value: Option<LogEndOffsetValue>) {
+        self.replay_offsets(lsn, partition, |state| {
+            state.log_end_offset = match value {
+                Some(value) => state.log_end_offset.max(value.next_offset),
+                None => Offset(0),
+            };
+        });
+    }
+
+    /// Applies `change` to a partition's state. The partition has an entry afterwards unless both of its offsets are 0.
+    fn replay_offsets(&mut self, lsn: Lsn, partition: TopicPartition, change: impl FnOnce(&mut PartitionState)) {
         let state = self.partitions.entry(partition).or_default();
         change(state);
         state.lsn = state.lsn.max(lsn);
@@ -311,6 +312,12 @@ impl PartitionStates {
 
 /// The leader epoch written into stored batches. The real epoch is filled in when a batch is read.
 const STORED_EPOCH: i32 = 0;
+/// The log start offset in replies that do not report one.
+const NO_OFFSET: Offset = Offset(-1);
+
+fn remove_range<K: Ord, V>(map: &mut BTreeMap<K, V>, keys: RangeInclusive<K>) {
+    map.extract_if(keys, |_, _| true).for_each(drop);
+}
 
 /// Builds an error reply. Besides `required_lsn`, the reply always depends on the metadata's LSN, because the metadata
 /// determines whether the partition exists.

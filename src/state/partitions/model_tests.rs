@@ -49,8 +49,11 @@ fn any_step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// A batch's first sequence, last sequence and base offset.
-type WrittenBatch = (i32, i32, i64);
+struct WrittenBatch {
+    first_sequence: i32,
+    last_sequence: i32,
+    base_offset: i64,
+}
 
 #[derive(Default)]
 struct Model {
@@ -76,7 +79,8 @@ impl Model {
         let rejected = |error| Reply::Rejected { error, log_start_offset };
         if meta.producer_id.0 >= 0 {
             let key = (partition, meta.producer_id.0);
-            let (epoch, first) = (meta.producer_epoch.0, meta.base_sequence);
+            let epoch = meta.producer_epoch.0;
+            let first = meta.base_sequence;
             let advance_sequence = |sequence: i32, steps: i32| {
                 i32::try_from((i64::from(sequence) + i64::from(steps)) % (1 << 31)).unwrap()
             };
@@ -87,21 +91,23 @@ impl Model {
                     return rejected(ErrorCode::OutOfOrderSequenceNumber);
                 }
                 Some((current, written)) if epoch == *current => {
-                    let duplicate = written.iter().rev().take(5).find(|batch| (batch.0, batch.1) == (first, last));
+                    let mut retained = written.iter().rev().take(5);
+                    let duplicate = retained.find(|batch| batch.first_sequence == first && batch.last_sequence == last);
                     if let Some(batch) = duplicate {
-                        return appended(batch.2, meta.max_timestamp.0);
+                        return appended(batch.base_offset, meta.max_timestamp.0);
                     }
-                    if first != advance_sequence(written.last().unwrap().1, 1) {
+                    if first != advance_sequence(written.last().unwrap().last_sequence, 1) {
                         return rejected(ErrorCode::OutOfOrderSequenceNumber);
                     }
                 }
                 _ => {}
             }
-            let producer = self.producers.entry(key).or_default();
-            if producer.0 != epoch {
-                *producer = (epoch, Vec::new());
+            let (current, written) = self.producers.entry(key).or_default();
+            if *current != epoch {
+                *current = epoch;
+                written.clear();
             }
-            producer.1.push((first, last, end));
+            written.push(WrittenBatch { first_sequence: first, last_sequence: last, base_offset: end });
         }
         self.end_offsets.insert(partition, end + i64::from(meta.offset_count));
         appended(end, -1)
@@ -123,14 +129,15 @@ impl Model {
 
     fn batch_meta(&self, partition: i32, producer: i64, epoch: i16, sequence: &Sequence, count: i32) -> BatchMeta {
         let written: &[WrittenBatch] = self.producers.get(&(partition, producer)).map_or(&[], |(_, written)| written);
-        let next = written.last().map_or(0, |batch| batch.1.wrapping_add(1).max(0));
+        let next = written.last().map_or(0, |batch| batch.last_sequence.wrapping_add(1).max(0));
         let (base_sequence, count) = match sequence {
             Sequence::Next => (next, count),
             Sequence::Arbitrary(sequence) => (*sequence, count),
             Sequence::Retry(back) => {
                 let batch = written.iter().rev().nth(*back).or(written.first());
-                batch.map_or((next, count), |(first, last, _)| {
-                    (*first, i32::try_from((i64::from(*last) - i64::from(*first)) & 0x7fff_ffff).unwrap() + 1)
+                batch.map_or((next, count), |batch| {
+                    let distance = (i64::from(batch.last_sequence) - i64::from(batch.first_sequence)) & 0x7fff_ffff;
+                    (batch.first_sequence, i32::try_from(distance).unwrap() + 1)
                 })
             }
         };

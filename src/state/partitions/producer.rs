@@ -131,22 +131,34 @@ impl ProducerState {
         if self.txn_first_offset.is_some() && !meta.is_transactional {
             return BatchCheck::Rejected(ErrorCode::InvalidTxnState);
         }
+
         let is_same_epoch = meta.producer_epoch == self.epoch;
-        if is_same_epoch {
-            let sequences = (meta.base_sequence, last_sequence(meta));
-            let duplicate =
-                self.batches.iter().find(|(batch, _)| (batch.base_sequence, batch.last_sequence) == sequences);
-            if let Some((batch, lsn)) = duplicate {
-                return BatchCheck::Duplicate(*batch, *lsn);
-            }
+        if is_same_epoch && let Some((batch, lsn)) = self.find_duplicate(meta) {
+            return BatchCheck::Duplicate(*batch, *lsn);
         }
+
         // Unless `must_start_at_zero` is set, accept any sequence from a producer that is unknown or has no epoch. Its
         // earlier batches may have been deleted from the log, or its state may have expired.
-        let is_in_sequence = (self.epoch == NO_EPOCH && !must_start_at_zero) || {
-            let last = if is_same_epoch { self.last_sequence() } else { NO_SEQUENCE };
-            meta.base_sequence == if last == NO_SEQUENCE { 0 } else { add_to_sequence(last, 1) }
-        };
+        let accepts_any_sequence = self.epoch == NO_EPOCH && !must_start_at_zero;
+        let expected_sequence = if is_same_epoch { self.next_sequence() } else { 0 };
+        let is_in_sequence = accepts_any_sequence || meta.base_sequence == expected_sequence;
         if is_in_sequence { BatchCheck::InSequence } else { BatchCheck::Rejected(ErrorCode::OutOfOrderSequenceNumber) }
+    }
+
+    /// The retained batch that has the same sequence numbers as this one.
+    fn find_duplicate(&self, meta: &BatchMeta) -> Option<&(ProducerBatch, Lsn)> {
+        let last_sequence = last_sequence(meta);
+        self.batches
+            .iter()
+            .find(|(batch, _)| batch.base_sequence == meta.base_sequence && batch.last_sequence == last_sequence)
+    }
+
+    /// The sequence number with which the next batch of this epoch must start.
+    fn next_sequence(&self) -> i32 {
+        match self.last_sequence() {
+            NO_SEQUENCE => 0,
+            last => add_to_sequence(last, 1),
+        }
     }
 
     /// Records an appended batch. A new epoch clears the retained batches.
@@ -158,6 +170,7 @@ impl ProducerState {
         while self.batches.len() >= BATCHES_MAX {
             self.batches.pop_front();
         }
+
         let batch = ProducerBatch {
             base_sequence: meta.base_sequence,
             last_sequence: last_sequence(meta),

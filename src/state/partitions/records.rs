@@ -34,7 +34,8 @@ impl Record {
     pub(crate) fn touched(&self) -> (TopicPartition, Option<ProducerId>) {
         match self {
             Self::Append { partition, meta, .. } => {
-                (*partition, Some(meta.producer_id).filter(|producer| *producer >= ProducerId(0)))
+                let producer = if meta.producer_id >= ProducerId(0) { Some(meta.producer_id) } else { None };
+                (*partition, producer)
             }
             Self::LogStartOffset { partition, .. }
             | Self::LogEndOffset { partition, .. }

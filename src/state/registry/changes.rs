@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::error::{
+    REFERENCE_EXISTS, SUBJECT_NOT_SOFT_DELETED, SUBJECT_SOFT_DELETED, VERSION_NOT_SOFT_DELETED, VERSION_SOFT_DELETED,
+};
 use super::records::entry_bytes;
 use super::{
     Change, Deleted, Mode, Outcome, Record, RegistryError, RegistryImage, SchemaIdsValue, SchemaValue, Settings,
@@ -56,7 +59,8 @@ impl RegistryImage {
                 self.configure(subject, |config| config.settings = Settings::default())
             }
             Change::SetMode { subject, mode, force } => {
-                if mode == Mode::Import && !force && self.mode(&subject) != Mode::Import && self.has_schemas(&subject) {
+                let starts_import = mode == Mode::Import && self.mode(&subject) != Mode::Import;
+                if starts_import && !force && self.has_schemas(&subject) {
                     let message =
                         "Cannot import since found existing subjects; delete them permanently or add ?force=true";
                     return Err(RegistryError::not_permitted(message));
@@ -69,6 +73,7 @@ impl RegistryImage {
                 self.configure(subject, |config| config.mode = None)
             }
         };
+
         let growth: usize = records.iter().map(|record| self.growth(record)).sum();
         if growth > 0 && self.bytes + growth > bytes_max {
             return Err(RegistryError::too_large(format!(
@@ -89,8 +94,8 @@ impl RegistryImage {
                 let before = self.own_config(subject);
                 // The global entry is exempt, so that a full registry can always be made writable for deletions.
                 let is_new = !subject.is_empty() && *before == SubjectConfigValue::default();
-                value.settings.bytes().saturating_sub(before.settings.bytes())
-                    + if is_new { entry_bytes(subject) } else { 0 }
+                let settings_growth = value.settings.bytes().saturating_sub(before.settings.bytes());
+                if is_new { settings_growth + entry_bytes(subject) } else { settings_growth }
             }
             _ => 0,
         }
@@ -119,8 +124,11 @@ impl RegistryImage {
             let message = format!("Reserving ids requires import mode, and a maxId of at most {IMPORTED_ID_MAX}");
             return Err(RegistryError::not_permitted(message));
         }
-        let record = (max_id > self.last_id).then_some(Record::SchemaIds { value: SchemaIdsValue { last_id: max_id } });
-        Ok((Outcome::Reserved, record.into_iter().collect()))
+        let mut records = Vec::new();
+        if max_id > self.last_id {
+            records.push(Record::SchemaIds { value: SchemaIdsValue { last_id: max_id } });
+        }
+        Ok((Outcome::Reserved, records))
     }
 
     fn register(&self, registration: Registration) -> Decided {
@@ -131,6 +139,7 @@ impl RegistryImage {
         self.check_writable(&subject)?;
         let id = self.choose_id(&subject, &schema, id)?;
         let version = self.choose_version(&subject, id, version)?;
+
         let mut records = Vec::new();
         if id > self.last_id {
             records.push(Record::SchemaIds { value: SchemaIdsValue { last_id: id } });
@@ -147,13 +156,17 @@ impl RegistryImage {
     /// GUID never changes its meaning.
     fn changed_schema(&self, id: i32, schema: Arc<SchemaValue>) -> Result<Option<Arc<SchemaValue>>, RegistryError> {
         let stored = self.schemas.get(&id).filter(|(_, stored)| stored.has_content_of(&schema));
-        let Some(guid) = schema.parsed_imported_guid() else { return Ok(stored.is_none().then_some(schema)) };
-        if let Ok((other_id, other)) = self.schema(SchemaKey::Guid(guid))
-            && self.is_in_use(other_id)
-            && (other.text != schema.text || other.references != schema.references || other.contract != schema.contract)
-        {
-            return Err(RegistryError::not_permitted(format!("The GUID {guid} belongs to schema {other_id}")));
+        let Some(guid) = schema.parsed_imported_guid() else {
+            return Ok(if stored.is_some() { None } else { Some(schema) });
+        };
+        if let Ok((other_id, other)) = self.schema(SchemaKey::Guid(guid)) {
+            let has_same_meaning =
+                other.text == schema.text && other.references == schema.references && other.contract == schema.contract;
+            if !has_same_meaning && self.is_in_use(other_id) {
+                return Err(RegistryError::not_permitted(format!("The GUID {guid} belongs to schema {other_id}")));
+            }
         }
+
         match stored {
             None => Ok(Some(schema)),
             Some((stored_guid, _)) if *stored_guid == guid => Ok(None),
@@ -161,28 +174,32 @@ impl RegistryImage {
                 Err(RegistryError::not_permitted(format!("Schema {id} was imported with the GUID {stored_guid}")))
             }
             Some((_, stored)) => {
-                Ok(Some(Arc::new(SchemaValue { imported_guid: Some(guid.to_string()), ..(**stored).clone() })))
+                let value = SchemaValue { imported_guid: Some(guid.to_string()), ..(**stored).clone() };
+                Ok(Some(Arc::new(value)))
             }
         }
     }
 
     fn choose_id(&self, subject: &str, schema: &SchemaValue, requested: Option<i32>) -> Result<i32, RegistryError> {
         let rejected = |message: String| Err(RegistryError::not_permitted(message));
-        match (self.mode(subject) == Mode::Import, requested) {
-            (true, Some(id)) if self.is_in_use(id) && !self.has_value(id, schema) => {
-                rejected(format!("Overwrite new schema with id {id} is not permitted."))
+        if self.mode(subject) != Mode::Import {
+            if requested.is_some() {
+                return rejected(format!("Subject {subject} is not in import mode, so it cannot be given an id"));
             }
-            (true, Some(id @ ..=IMPORTED_ID_MAX)) => Ok(id),
-            (true, Some(_)) => rejected(format!("An imported id must be at most {IMPORTED_ID_MAX}")),
-            (true, None) => rejected(format!("Subject {subject} is in import mode, so the request must have an id")),
-            (false, Some(_)) => {
-                rejected(format!("Subject {subject} is not in import mode, so it cannot be given an id"))
-            }
-            (false, None) => match self.id_of(schema).or(self.last_id.checked_add(1)) {
-                Some(id) => Ok(id),
-                None => rejected("All schema ids have been used".to_owned()),
-            },
+            let id = self.id_of(schema).or(self.last_id.checked_add(1));
+            return id.ok_or_else(|| RegistryError::not_permitted("All schema ids have been used"));
         }
+
+        let Some(id) = requested else {
+            return rejected(format!("Subject {subject} is in import mode, so the request must have an id"));
+        };
+        if self.is_in_use(id) && !self.has_value(id, schema) {
+            return rejected(format!("Overwrite new schema with id {id} is not permitted."));
+        }
+        if id > IMPORTED_ID_MAX {
+            return rejected(format!("An imported id must be at most {IMPORTED_ID_MAX}"));
+        }
+        Ok(id)
     }
 
     fn choose_version(&self, subject: &str, id: i32, requested: Option<i32>) -> Result<i32, RegistryError> {
@@ -197,6 +214,7 @@ impl RegistryImage {
                  delete versions permanently"
             )));
         };
+
         if Some(version) != next && self.mode(subject) != Mode::Import {
             let reason = format!("version {version} is not one more than the previous version, {last}");
             return Err(RegistryError::invalid_schema(reason));
@@ -214,48 +232,52 @@ impl RegistryImage {
         let is_latest_live = selector == VersionSelector::Latest && !is_permanent;
         let deleted = if is_latest_live { Deleted::Excluded } else { Deleted::Included };
         let (version, value) = self.version(subject, selector, deleted)?;
-        match (value.deleted, is_permanent) {
-            (true, false) => Err(RegistryError::new(
-                40406,
-                format!(
-                    "Subject '{subject}' Version {version} was soft deleted. Set permanent=true to delete permanently"
-                ),
-            )),
-            (false, true) => Err(RegistryError::new(
-                40407,
-                format!("Subject '{subject}' Version {version} was not deleted first before being permanently deleted"),
-            )),
-            _ => self.delete(subject, &[(version, value)], is_permanent),
+        if value.deleted && !is_permanent {
+            let message = format!(
+                "Subject '{subject}' Version {version} was soft deleted. Set permanent=true to delete permanently"
+            );
+            return Err(RegistryError::new(VERSION_SOFT_DELETED, message));
         }
+        if is_permanent && !value.deleted {
+            let message =
+                format!("Subject '{subject}' Version {version} was not deleted first before being permanently deleted");
+            return Err(RegistryError::new(VERSION_NOT_SOFT_DELETED, message));
+        }
+        self.delete(subject, &[(version, value)], is_permanent)
     }
 
     fn delete_subject(&self, subject: &Subject, is_permanent: bool) -> Decided {
-        self.version(subject, VersionSelector::Latest, Deleted::Included)?;
-        let deleted = match (self.has_schemas(subject), is_permanent) {
-            (true, false) => Deleted::Excluded,
-            (false, true) => Deleted::Only,
-            (false, false) => {
-                let message = format!("Subject '{subject}' was soft deleted.Set permanent=true to delete permanently");
-                return Err(RegistryError::new(40404, message));
-            }
-            (true, true) => {
-                let message = format!("Subject '{subject}' was not deleted first before being permanently deleted");
-                return Err(RegistryError::new(40405, message));
-            }
-        };
-        self.delete(subject, &self.versions(subject, deleted).collect::<Vec<_>>(), is_permanent)
+        if self.version_count(subject) == 0 {
+            return Err(RegistryError::subject_not_found(subject));
+        }
+        let is_soft_deleted = !self.has_schemas(subject);
+        if is_soft_deleted && !is_permanent {
+            let message = format!("Subject '{subject}' was soft deleted.Set permanent=true to delete permanently");
+            return Err(RegistryError::new(SUBJECT_SOFT_DELETED, message));
+        }
+        if is_permanent && !is_soft_deleted {
+            let message = format!("Subject '{subject}' was not deleted first before being permanently deleted");
+            return Err(RegistryError::new(SUBJECT_NOT_SOFT_DELETED, message));
+        }
+
+        let deleted = if is_permanent { Deleted::Only } else { Deleted::Excluded };
+        let versions: Vec<_> = self.versions(subject, deleted).collect();
+        self.delete(subject, &versions, is_permanent)
     }
 
     fn delete(&self, subject: &Subject, versions: &[(i32, SubjectVersionValue)], is_permanent: bool) -> Decided {
         self.check_writable(subject)?;
         let numbers: BTreeSet<i32> = versions.iter().map(|(version, _)| *version).collect();
         let deleted = if is_permanent { Deleted::Included } else { Deleted::Excluded };
-        // Many versions can have one id, so look at each id's versions only once.
+
+        // `remains` tells whether a schema id is still in use after the deletion. Many versions can have one id, so it
+        // looks at each id's versions only once.
         let mut remaining = BTreeMap::new();
         let mut remains = |id| {
             let is_kept = |(other, version): (&Subject, i32)| other != subject || !numbers.contains(&version);
             *remaining.entry(id).or_insert_with(|| self.usages(id, deleted).any(is_kept))
         };
+
         let mut records = Vec::new();
         for (version, value) in versions.iter().copied() {
             if self.referrers(subject, version, deleted).any(&mut remains) {
@@ -263,14 +285,15 @@ impl RegistryImage {
                     "One or more references exist to the schema {{magic=1,keytype=SCHEMA,subject={subject},\
                      version={version}}}."
                 );
-                return Err(RegistryError::new(42206, message));
+                return Err(RegistryError::new(REFERENCE_EXISTS, message));
             }
             if is_permanent && !remains(value.id) {
                 records.push(Record::Schema { id: value.id, value: None });
             }
-            let value = (!is_permanent).then_some(SubjectVersionValue { deleted: true, ..value });
+            let value = if is_permanent { None } else { Some(SubjectVersionValue { deleted: true, ..value }) };
             records.push(Record::SubjectVersion { subject: Arc::clone(subject), version, value });
         }
+
         if is_permanent && versions.len() == self.version_count(subject) {
             records.push(Record::SubjectConfig { subject: Arc::clone(subject), value: None });
         }
@@ -297,14 +320,18 @@ impl RegistryImage {
         if predecessor.last_id > self.last_id {
             records.push(Record::SchemaIds { value: SchemaIdsValue { last_id: predecessor.last_id } });
         }
+
         let mut bytes = 0;
         for (id, (_, value)) in predecessor.schemas.iter().rev() {
             let former_versions = self.missing_versions(predecessor, *id, value);
-            let own = self.schemas.get(id).map(|(_, own)| own);
-            if own.is_some_and(|own| own.former_versions == former_versions || !own.has_content_of(value)) {
-                continue;
-            }
-            let value = SchemaValue { former_versions, ..(**own.unwrap_or(value)).clone() };
+            let base = match self.schemas.get(id) {
+                // This image has given the id to another schema.
+                Some((_, own)) if !own.has_content_of(value) => continue,
+                Some((_, own)) if own.former_versions == former_versions => continue,
+                Some((_, own)) => own,
+                None => value,
+            };
+            let value = SchemaValue { former_versions, ..(**base).clone() };
             bytes += value.bytes();
             if bytes > INHERITED_BYTES_MAX.min(bytes_max / 2) {
                 break;

@@ -2,6 +2,18 @@
 
 use std::fmt::Display;
 
+const SUBJECT_NOT_FOUND: u16 = 40401;
+const VERSION_NOT_FOUND: u16 = 40402;
+const SCHEMA_NOT_FOUND: u16 = 40403;
+pub(super) const SUBJECT_SOFT_DELETED: u16 = 40404;
+pub(super) const SUBJECT_NOT_SOFT_DELETED: u16 = 40405;
+pub(super) const VERSION_SOFT_DELETED: u16 = 40406;
+pub(super) const VERSION_NOT_SOFT_DELETED: u16 = 40407;
+const INVALID_SCHEMA: u16 = 42201;
+const OPERATION_NOT_PERMITTED: u16 = 42205;
+pub(super) const REFERENCE_EXISTS: u16 = 42206;
+const TOO_LARGE: u16 = 42209;
+
 /// An error response. The first three digits of `error_code` are the HTTP status.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, thiserror::Error)]
 #[error("{message}")]
@@ -16,30 +28,30 @@ impl RegistryError {
     }
 
     pub(crate) fn subject_not_found(subject: &str) -> Self {
-        Self::new(40401, format!("Subject '{subject}' not found."))
+        Self::new(SUBJECT_NOT_FOUND, format!("Subject '{subject}' not found."))
     }
 
     pub(crate) fn version_not_found(version: impl Display) -> Self {
-        Self::new(40402, format!("Version {version} not found."))
+        Self::new(VERSION_NOT_FOUND, format!("Version {version} not found."))
     }
 
     pub(crate) fn schema_not_found(key: impl Display) -> Self {
-        Self::new(40403, format!("Schema {key} not found"))
+        Self::new(SCHEMA_NOT_FOUND, format!("Schema {key} not found"))
     }
 
     pub(crate) fn no_such_schema() -> Self {
-        Self::new(40403, "Schema not found")
+        Self::new(SCHEMA_NOT_FOUND, "Schema not found")
     }
 
     pub(crate) fn invalid_schema(reason: impl Display) -> Self {
-        Self::new(42201, format!("Invalid schema: {reason}"))
+        Self::new(INVALID_SCHEMA, format!("Invalid schema: {reason}"))
     }
 
     pub(crate) fn not_permitted(message: impl Into<String>) -> Self {
-        Self::new(42205, message)
+        Self::new(OPERATION_NOT_PERMITTED, message)
     }
 
     pub(crate) fn too_large(message: impl Into<String>) -> Self {
-        Self::new(42209, message)
+        Self::new(TOO_LARGE, message)
     }
 }

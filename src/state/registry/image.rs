@@ -67,7 +67,11 @@ pub(crate) enum Deleted {
 
 impl Deleted {
     pub(crate) fn selects(self, version: SubjectVersionValue) -> bool {
-        self == Self::Included || version.deleted == (self == Self::Only)
+        match self {
+            Self::Excluded => !version.deleted,
+            Self::Included => true,
+            Self::Only => version.deleted,
+        }
     }
 }
 
@@ -121,6 +125,7 @@ impl RegistryImage {
             }
             self.schemas.remove_mut(&id);
         }
+
         if let Some(value) = value {
             let content_guid = value.content_guid();
             let guid = value.parsed_imported_guid().unwrap_or(content_guid);
@@ -128,8 +133,12 @@ impl RegistryImage {
             self.last_id = self.last_id.max(id);
             self.guids.insert_mut((content_guid, id));
             self.guids.insert_mut((guid, id));
-            value.references.iter().for_each(|reference| self.referrers.insert_mut(referrer(reference)));
-            value.former_versions.iter().for_each(|version| self.former_versions.insert_mut(former(version)));
+            for reference in &value.references {
+                self.referrers.insert_mut(referrer(reference));
+            }
+            for version in &value.former_versions {
+                self.former_versions.insert_mut(former(version));
+            }
             self.schemas.insert_mut(id, (guid, Arc::clone(value)));
         }
     }
@@ -138,9 +147,11 @@ impl RegistryImage {
         let Versions { mut by_number, mut lineage } = self.subjects.get(subject).cloned().unwrap_or_default();
         let before = by_number.get(&version).copied();
         let is_appended = by_number.last().is_none_or(|(last, _)| *last < version);
-        if !is_appended && before.map(|before| before.id) != value.map(|value| value.id) {
+        let keeps_schema = before.map(|before| before.id) == value.map(|value| value.id);
+        if !is_appended && !keeps_schema {
             lineage = Lineage::default();
         }
+
         if let Some(before) = before {
             self.bytes -= entry_bytes(subject);
             self.usages.remove_mut(&(before.id, Arc::clone(subject), version));
@@ -151,6 +162,7 @@ impl RegistryImage {
             self.usages.insert_mut((value.id, Arc::clone(subject), version));
             by_number.insert_mut(version, value);
         }
+
         if by_number.is_empty() {
             self.subjects.remove_mut(subject);
         } else {
@@ -178,8 +190,12 @@ impl RegistryImage {
             SchemaKey::Id(id) => Some(id),
             SchemaKey::Guid(guid) => self.preferred_id(guid, |_| true),
         };
-        let found = id.and_then(|id| self.schemas.get(&id).map(|(_, value)| (id, value)));
-        found.ok_or_else(|| RegistryError::schema_not_found(key))
+        if let Some(id) = id
+            && let Some((_, value)) = self.schemas.get(&id)
+        {
+            return Ok((id, value));
+        }
+        Err(RegistryError::schema_not_found(key))
     }
 
     pub(crate) fn guid(&self, id: i32) -> Option<Uuid> {
@@ -225,10 +241,10 @@ impl RegistryImage {
 
     /// The subjects and versions that have this schema id.
     pub(crate) fn usages(&self, id: i32, deleted: Deleted) -> impl Iterator<Item = (&Subject, i32)> {
-        let usages = self.usages.range((id, Subject::from(""), i32::MIN)..).take_while(move |usage| usage.0 == id);
-        usages.map(|(_, subject, version)| (subject, *version)).filter(move |(subject, version)| {
-            self.exact_version(subject, *version).is_some_and(|value| deleted.selects(value))
-        })
+        let from_id = self.usages.range((id, Subject::from(""), i32::MIN)..);
+        let of_id = from_id.take_while(move |(usage_id, _, _)| *usage_id == id);
+        let usages = of_id.map(|(_, subject, version)| (subject, *version));
+        usages.filter(move |(subject, version)| self.selected_version(subject, *version, deleted).is_some())
     }
 
     /// The ids of the schemas that refer to this version and have a selected version themselves.
@@ -242,9 +258,11 @@ impl RegistryImage {
     pub(crate) fn subjects<'a>(&'a self, prefix: &'a str, deleted: Deleted) -> impl Iterator<Item = &'a Subject> {
         let subjects = self.subjects.range::<str, _>((Bound::Included(prefix), Bound::Unbounded));
         let subjects = subjects.map(|(subject, _)| subject).take_while(move |subject| subject.starts_with(prefix));
-        subjects.filter(move |subject| {
-            let is_live = || self.versions(subject, Deleted::Excluded).next_back().is_some();
-            deleted == Deleted::Included || is_live() == (deleted == Deleted::Excluded)
+        let is_live = |subject: &str| self.versions(subject, Deleted::Excluded).next_back().is_some();
+        subjects.filter(move |subject| match deleted {
+            Deleted::Excluded => is_live(subject),
+            Deleted::Included => true,
+            Deleted::Only => !is_live(subject),
         })
     }
 
@@ -267,6 +285,10 @@ impl RegistryImage {
         self.subjects.get(subject)?.by_number.get(&version).copied()
     }
 
+    fn selected_version(&self, subject: &str, version: i32, deleted: Deleted) -> Option<SubjectVersionValue> {
+        self.exact_version(subject, version).filter(|value| deleted.selects(*value))
+    }
+
     /// Looks up one version of a subject. Returns its number and value.
     pub(crate) fn version(
         &self,
@@ -277,19 +299,26 @@ impl RegistryImage {
         let latest = self.versions(subject, deleted).next_back();
         let latest = latest.ok_or_else(|| RegistryError::subject_not_found(subject))?;
         let VersionSelector::Number(number) = selector else { return Ok(latest) };
-        let value = self.exact_version(subject, number).filter(|value| deleted.selects(*value));
-        value.map(|value| (number, value)).ok_or_else(|| RegistryError::version_not_found(number))
+        match self.selected_version(subject, number, deleted) {
+            Some(value) => Ok((number, value)),
+            None => Err(RegistryError::version_not_found(number)),
+        }
     }
 
     /// The number and id of a version that a test reset has removed, if a schema that outlived the reset refers to it.
     /// Running clients still ask for such versions.
     pub(crate) fn inherited_version(&self, subject: &Subject, selector: VersionSelector) -> Option<(i32, i32)> {
         let VersionSelector::Number(version) = selector else { return None };
+        if self.exact_version(subject, version).is_some() {
+            return None;
+        }
+
         let bound = |id| (Arc::clone(subject), version, id);
         let (_, _, referrer) = self.referrers.range(bound(i32::MIN)..=bound(i32::MAX)).next_back()?;
-        let mut references = self.schemas.get(referrer)?.1.references.iter();
+        let (_, schema) = self.schemas.get(referrer)?;
+        let mut references = schema.references.iter();
         let reference = references.find(|reference| reference.subject == *subject && reference.version == version)?;
-        self.exact_version(subject, version).is_none().then_some((version, reference.id))
+        Some((version, reference.id))
     }
 
     /// A reference whose subject and version have been given to another schema since a test reset.
@@ -324,7 +353,9 @@ impl RegistryImage {
 
     /// The schemas that `references` lead to, each after those that it refers to.
     pub(crate) fn dependencies<'a>(&'a self, references: &'a [Reference]) -> Result<Vec<Dependency<'a>>, SchemaError> {
-        let (mut dependencies, mut seen, mut bytes) = (Vec::new(), BTreeSet::new(), 0);
+        let mut dependencies = Vec::new();
+        let mut seen = BTreeSet::new();
+        let mut bytes = 0;
         // The flag is set once the schema's own references have been pushed.
         let mut stack: Vec<_> = references.iter().rev().map(|reference| (reference, false)).collect();
         while let Some((reference, is_expanded)) = stack.pop() {

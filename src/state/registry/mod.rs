@@ -175,5 +175,6 @@ impl SchemaRegistry {
 fn restore_offset(last_id: i32, now: TimestampMs) -> i32 {
     let remaining = i64::from(i32::MAX - last_id.max(0));
     let period = ((remaining * remaining) >> 36).max(1);
-    i32::try_from((now.0 / RESTORED_ID_STEP_MS).rem_euclid(period)).expect("the period is at most 2^26")
+    let offset = (now.0 / RESTORED_ID_STEP_MS).rem_euclid(period);
+    i32::try_from(offset).expect("the period is at most 2^26")
 }

@@ -213,7 +213,9 @@ pub(crate) fn content_guid(text: &str, references: &[Reference], contract: &Cont
         digest.update(&*reference.subject);
         digest.update(reference.version.to_be_bytes());
     }
-    contract.parts().for_each(|part| digest.update(part));
+    for part in contract.parts() {
+        digest.update(part);
+    }
     Uuid::from_bytes(digest.finalize().into())
 }
 

@@ -52,7 +52,8 @@ impl Registry {
             references: reference.into_iter().collect(),
             ..SchemaValue::default()
         });
-        let (subject, checked_at) = (subject.into(), self.image.lsn);
+        let subject = subject.into();
+        let checked_at = self.image.lsn;
         Change::Register(Registration { subject, schema, id: None, version: None, deleted: false, checked_at })
     }
 
@@ -95,9 +96,11 @@ proptest! {
     fn an_id_names_one_schema_and_references_never_dangle(
         steps in prop::collection::vec((0..20_u8, "[abc]", "[xyz]", "[abcde]", 1..4_i32, any::<bool>()), 0..60),
     ) {
-        let (mut registry, mut assigned) = (Registry::default(), BTreeMap::new());
+        let mut registry = Registry::default();
+        let mut assigned = BTreeMap::new();
         for (kind, subject, text, referenced, version, is_permanent) in steps {
-            let (subject, version) = (Subject::from(subject), VersionSelector::Number(version));
+            let subject = Subject::from(subject);
+            let version = VersionSelector::Number(version);
             let change = match kind {
                 0 => { registry.reset(); continue }
                 1 => Change::SetConfig { subject, settings: Box::new(Settings { alias: Some(text), ..Settings::default() }) },
@@ -217,7 +220,8 @@ fn reset_leaves_space_in_a_full_registry() {
     for subject in ["a", "b", "c", "d"] {
         full.register(subject, subject, "").unwrap();
     }
-    let (mut registry, limit) = (Registry::default(), full.image.bytes);
+    let mut registry = Registry::default();
+    let limit = full.image.bytes;
     registry.replay(registry.image.inherit(&full.image, limit));
     assert_eq!(registry.image.schemas.keys().collect::<Vec<_>>(), [&3, &4]);
     assert_eq!(

@@ -71,14 +71,16 @@ impl Acknowledger<'_> {
         mut acknowledgements: Vec<Acknowledgement>,
     ) -> Result<Option<Record>, AcknowledgeError> {
         // Records below the start offset are already done, so acknowledgements for them are ignored.
-        acknowledgements.retain_mut(|(offsets, _)| {
+        for (offsets, _) in &mut acknowledgements {
             offsets.start = offsets.start.max(stored.start_offset);
-            !offsets.is_empty()
-        });
+        }
+        acknowledgements.retain(|(offsets, _)| !offsets.is_empty());
         self.check(partition, stored, &acknowledgements)?;
+
         let SessionId { group, member } = self.session;
         let expires_at = self.now.plus_ms(self.config.share_record_lock_duration_ms.into());
-        let (mut changes, mut renewed) = (Vec::new(), Vec::new());
+        let mut changes = Vec::new();
+        let mut renewed = Vec::new();
         let meters = &mut self.soft.meters;
         for (offsets, kind) in acknowledgements {
             match kind {
@@ -89,19 +91,29 @@ impl Acknowledger<'_> {
                 }
                 AcknowledgeType::Release => {
                     meters.released += count(&offsets);
-                    changes.extend(stored.states(offsets).map(|run| fail_delivery(run, false, &self.config, meters)));
+                    for run in stored.states(offsets) {
+                        changes.push(fail_delivery(run, Failure::Released, &self.config, meters));
+                    }
                 }
                 AcknowledgeType::Reject => {
-                    changes.extend(stored.states(offsets).map(|run| fail_delivery(run, true, &self.config, meters)));
+                    for run in stored.states(offsets) {
+                        changes.push(fail_delivery(run, Failure::Rejected, &self.config, meters));
+                    }
                 }
                 AcknowledgeType::Renew => renewed.push(Lock { offsets, member: member.clone(), expires_at }),
             }
         }
+
         if !renewed.is_empty() {
-            self.soft.change_locks(group, partition, |locks| renewed.into_iter().for_each(|lock| locks.lock(lock)));
+            self.soft.change_locks(group, partition, |locks| {
+                for lock in renewed {
+                    locks.lock(lock);
+                }
+            });
         }
+        // A change adds at most two runs, because it can split one.
         self.runs_written += stored.runs.len() + 2 * changes.len();
-        Ok(self.soft.transition((group, partition), stored, &changes))
+        Ok(self.soft.transition(group, partition, stored, &changes))
     }
 
     fn check(
@@ -117,8 +129,10 @@ impl Acknowledger<'_> {
                 "The request has too many acknowledgements. Send this partition's acknowledgements again.",
             );
         }
+
         let locks = self.soft.locks(&self.session.group, partition);
-        let delivered_up_to = locks.all().last().map_or(i64::MIN, |lock| lock.offsets.end).max(stored.end_offset());
+        let locked_up_to = locks.all().last().map_or(i64::MIN, |lock| lock.offsets.end);
+        let delivered_up_to = locked_up_to.max(stored.end_offset());
         let mut checked_up_to = i64::MIN;
         for (offsets, kind) in acknowledgements {
             if *kind == AcknowledgeType::Renew && !self.config.share_renew_acknowledge_enable {
@@ -149,17 +163,26 @@ impl SharePartitions {
     ) -> Decision<Self> {
         let expired = soft.change_locks(group, partition, |locks| locks.take_expired(env.now));
         let Some(stored) = self.stored(group, partition) else { return Decision::empty() };
+
         let config = group_config(env, group);
         let mut changes = Vec::new();
         for lock in expired {
             soft.meters.expired += count(&lock.offsets);
-            changes.extend(
-                stored.value.states(lock.offsets).map(|run| fail_delivery(run, false, &config, &mut soft.meters)),
-            );
+            for run in stored.value.states(lock.offsets) {
+                changes.push(fail_delivery(run, Failure::Released, &config, &mut soft.meters));
+            }
         }
-        let records = soft.transition((group, partition), &stored.value, &changes).into_iter().collect();
+        let records = soft.transition(group, partition, &stored.value, &changes).into_iter().collect();
         Decision { records, ..Decision::empty() }
     }
+}
+
+/// How a delivery fails.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Failure {
+    /// The member has released the records, or its acquisition lock has expired.
+    Released,
+    Rejected,
 }
 
 /// Returns the state of records after a release, rejection or lock expiry, with the delivery count incremented. Records
@@ -167,20 +190,22 @@ impl SharePartitions {
 /// group has a dead-letter topic, and `Done` if it has none.
 fn fail_delivery(
     (offsets, state): StateRange,
-    is_rejected: bool,
+    failure: Failure,
     config: &GroupConfig,
     meters: &mut Meters,
 ) -> StateRange {
     let RecordState::Available(previous_count) = state else { return (offsets, state) };
     let delivery_count = previous_count.saturating_add(1);
-    if !is_rejected && i32::from(delivery_count) < config.share_delivery_count_limit {
+    if failure == Failure::Released && i32::from(delivery_count) < config.share_delivery_count_limit {
         return (offsets, RecordState::Available(delivery_count));
     }
+
     meters.archived += count(&offsets);
-    let archived = match is_rejected {
-        _ if config.errors_deadletterqueue_topic_name.is_empty() => RecordState::Done,
-        true => RecordState::Rejected(delivery_count),
-        false => RecordState::Exhausted(delivery_count),
-    };
-    (offsets, archived)
+    if config.errors_deadletterqueue_topic_name.is_empty() {
+        return (offsets, RecordState::Done);
+    }
+    match failure {
+        Failure::Rejected => (offsets, RecordState::Rejected(delivery_count)),
+        Failure::Released => (offsets, RecordState::Exhausted(delivery_count)),
+    }
 }

@@ -84,20 +84,25 @@ impl SharePartitions {
         max_records: i64,
         may_wait: bool,
     ) -> Decision<Self> {
-        let (group, config) = (&session.group, group_config(env, &session.group));
-        let (mut available, mut remaining, mut is_at_lock_limit) = (Vec::new(), max_records, false);
+        let group = &session.group;
+        let config = group_config(env, group);
+        let mut available = Vec::new();
+        let mut remaining = max_records;
+        let mut is_at_lock_limit = false;
         for (partition, readable) in logs {
             let Some(stored) = self.stored(group, *partition).map(|stored| &stored.value) else { continue };
             if stored.start_offset == NO_START_OFFSET {
                 available.push((*partition, Available::NoStartOffset));
                 continue;
             }
+
             // Records that retention has deleted are marked as done.
             let deleted = stored.states(0..readable.start).filter(|(_, state)| state.is_available());
             let changes: Vec<StateRange> = deleted.map(|(offsets, _)| (offsets, RecordState::Done)).collect();
-            if let Some(record) = soft.transition((group, *partition), stored, &changes) {
+            if let Some(record) = soft.transition(group, *partition, stored, &changes) {
                 return Decision { records: vec![record], ..Decision::reply(to, Reply::Changed, Lsn(0)) };
             }
+
             let view = PartitionView { stored, locks: soft.locks(group, *partition), config: &config };
             is_at_lock_limit |= view.in_flight_end() < readable.end;
             let offsets = view.available(readable.clone(), &mut remaining);
@@ -105,11 +110,14 @@ impl SharePartitions {
                 available.push((*partition, Available::Offsets(offsets)));
             }
         }
+
         let Some(session) = soft.sessions.get_mut(session) else {
             return Decision::reply(to, Reply::Acquired(None), Lsn(0));
         };
         if may_wait && available.is_empty() {
-            soft.woken.extend(session.parked.replace(ParkedFetch { to, is_at_lock_limit }).map(|earlier| earlier.to));
+            if let Some(earlier) = session.parked.replace(ParkedFetch { to, is_at_lock_limit }) {
+                soft.woken.push(earlier.to);
+            }
             return Decision::empty();
         }
         Decision::reply(to, Reply::Available(available), Lsn(0))
@@ -129,15 +137,24 @@ impl SharePartitions {
         if !soft.sessions.contains_key(session) {
             return Decision::reply(to, Reply::Acquired(None), Lsn(0));
         }
-        let (group, config) = (&session.group, group_config(env, &session.group));
+
+        let group = &session.group;
+        let config = group_config(env, group);
         let expires_at = env.now.plus_ms(config.share_record_lock_duration_ms.into());
         let mut decision = Decision { required_lsn: self.reset_lsn, ..Decision::empty() };
         let initial_max_records = limits.max_records;
-        let per_partition = batches.iter().map(|(partition, batches)| {
-            let stored = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START_OFFSET);
-            let Some(stored) = stored else { return Vec::new() };
+        let mut per_partition = Vec::with_capacity(batches.len());
+        for (partition, batches) in batches {
+            let stored = match self.stored(group, *partition) {
+                Some(stored) if stored.value.start_offset != NO_START_OFFSET => stored,
+                _ => {
+                    per_partition.push(Vec::new());
+                    continue;
+                }
+            };
             let view = PartitionView { stored: &stored.value, locks: soft.locks(group, *partition), config: &config };
-            let (mut acquired, skipped) = view.select(batches, limits);
+            let Selection { mut acquired, skipped, .. } = view.select(batches, limits);
+
             // A record on its last delivery attempt must be the only record in the response, across all partitions.
             let last_delivery = config.share_delivery_count_limit.max(UNTHROTTLED_DELIVERIES + 1);
             if acquired.iter().any(|range| i32::from(range.delivery_count) >= last_delivery) {
@@ -147,7 +164,10 @@ impl SharePartitions {
                     limits.max_records = 0;
                 }
             }
+
+            let mut new_locks = Vec::with_capacity(acquired.len());
             for AcquiredRecords { offsets, delivery_count } in &acquired {
+                new_locks.push(Lock { offsets: offsets.clone(), member: session.member.clone(), expires_at });
                 limits.max_records -= count(offsets);
                 soft.meters.delivered += count(offsets);
                 if *delivery_count > 1 {
@@ -155,17 +175,11 @@ impl SharePartitions {
                     decision.required_lsn = decision.required_lsn.max(stored.lsn);
                 }
             }
-            let lock = |acquired: &AcquiredRecords| Lock {
-                offsets: acquired.offsets.clone(),
-                member: session.member.clone(),
-                expires_at,
-            };
-            soft.change_locks(group, *partition, |locks| locks.acquire(acquired.iter().map(lock).collect()));
-            decision.records.extend(soft.transition((group, *partition), &stored.value, &skipped));
-            acquired
-        });
-        let reply = Reply::Acquired(Some(per_partition.collect()));
-        decision.replies.push((to, reply));
+            soft.change_locks(group, *partition, |locks| locks.acquire(new_locks));
+            decision.records.extend(soft.transition(group, *partition, &stored.value, &skipped));
+            per_partition.push(acquired);
+        }
+        decision.replies.push((to, Reply::Acquired(Some(per_partition))));
         decision
     }
 }
@@ -178,8 +192,8 @@ impl PartitionView<'_> {
     }
 
     fn unlocked(&self, within: Range<i64>) -> impl Iterator<Item = UnlockedRange> {
-        let (start, end) = (within.start, within.end);
-        let runs = self.stored.runs_from(start).take_while(move |(run, _)| run.start < end);
+        let end = within.end;
+        let runs = self.stored.runs_from(within.start).take_while(move |(run, _)| run.start < end);
         let runs = runs.filter_map(|(run, state)| match state {
             RecordState::Available(delivery_count) => Some((run, delivery_count)),
             _ => None,
@@ -203,34 +217,39 @@ impl PartitionView<'_> {
                 offsets.end = offsets.end.min(self.in_flight_end());
             }
             *remaining -= count(&offsets);
-            available.extend((!offsets.is_empty()).then_some(offsets));
+            if !offsets.is_empty() {
+                available.push(offsets);
+            }
         }
         available
     }
 
-    /// Selects the records to acquire from these batches. Also returns the skipped records, which become done without a
-    /// delivery.
-    fn select(&self, batches: &[FetchedBatch], limits: AcquireLimits) -> (Vec<AcquiredRecords>, Vec<StateRange>) {
+    /// Selects the records to acquire from these batches.
+    fn select(&self, batches: &[FetchedBatch], limits: AcquireLimits) -> Selection {
         let mut selection =
             Selection { limits, remaining: limits.max_records, acquired: Vec::new(), skipped: Vec::new() };
-        let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return (Vec::new(), Vec::new()) };
+        let (Some(first), Some(last)) = (batches.first(), batches.last()) else { return selection };
         for unlocked in self.unlocked(first.offsets.start..last.offsets.end) {
             let throttle_limit = self.throttle_limit(&unlocked);
-            if selection.remaining <= 0 || throttle_limit.is_some() && !selection.acquired.is_empty() {
+            // Throttled records are delivered apart from all others.
+            let is_throttled = throttle_limit.is_some();
+            if selection.remaining <= 0 || (is_throttled && !selection.acquired.is_empty()) {
                 break;
             }
-            let (mut offsets, mut window_end) = (unlocked.offsets.clone(), i64::MAX);
+
+            let mut offsets = unlocked.offsets.clone();
+            let mut window_end = i64::MAX;
             if let Some(limit) = throttle_limit {
                 offsets.end = offsets.end.min(offsets.start.saturating_add(limit));
             } else if unlocked.delivery_count == 0 {
                 window_end = self.in_flight_end();
             }
             selection.add(batches, &offsets, window_end, unlocked.delivery_count.saturating_add(1));
-            if throttle_limit.is_some() && !selection.acquired.is_empty() {
+            if is_throttled && !selection.acquired.is_empty() {
                 break;
             }
         }
-        (selection.acquired, selection.skipped)
+        selection
     }
 
     /// The maximum number of these records to deliver at once, or `None` if they are not throttled.
@@ -239,11 +258,15 @@ impl PartitionView<'_> {
     /// delivered at once halves with each attempt, and is 1 on the last attempt. A record that crashes its consumer is
     /// therefore archived without its neighbours.
     fn throttle_limit(&self, unlocked: &UnlockedRange) -> Option<i64> {
-        let (limit, delivery_count) = (self.config.share_delivery_count_limit, i32::from(unlocked.delivery_count));
-        if delivery_count < ((limit + 1) / 2).max(UNTHROTTLED_DELIVERIES) {
+        let limit = self.config.share_delivery_count_limit;
+        let delivery_count = i32::from(unlocked.delivery_count);
+        let half_of_limit = (limit + 1) / 2;
+        if delivery_count < half_of_limit.max(UNTHROTTLED_DELIVERIES) {
             return None;
         }
-        Some(if delivery_count + 1 >= limit { 1 } else { (unlocked.run_len / 2).max(1) })
+
+        let is_last_attempt = delivery_count + 1 >= limit;
+        if is_last_attempt { Some(1) } else { Some((unlocked.run_len / 2).max(1)) }
     }
 }
 
@@ -253,6 +276,7 @@ struct Selection {
     /// How many more records the fetch may acquire.
     remaining: i64,
     acquired: Vec<AcquiredRecords>,
+    /// The skipped records, which become done without a delivery.
     skipped: Vec<StateRange>,
 }
 
@@ -261,7 +285,8 @@ impl Selection {
     fn add(&mut self, batches: &[FetchedBatch], unlocked: &Range<i64>, window_end: i64, delivery_count: i16) {
         let AcquireLimits { batch_size, is_strict, .. } = self.limits;
         let mut can_extend = false;
-        for batch in batches.iter().skip(batches.partition_point(|batch| batch.offsets.end <= unlocked.start)) {
+        let earlier_batches = batches.partition_point(|batch| batch.offsets.end <= unlocked.start);
+        for batch in batches.iter().skip(earlier_batches) {
             let mut offsets = overlap(&batch.offsets, unlocked);
             if offsets.is_empty() || offsets.start >= window_end || self.remaining <= 0 {
                 return;
@@ -270,17 +295,25 @@ impl Selection {
                 self.skipped.push((offsets, RecordState::Done));
                 continue;
             }
-            offsets.end = offsets.end.min(if is_strict {
+
+            let end_max = if is_strict {
                 offsets.start.saturating_add(self.remaining).min(window_end)
             } else {
                 window_end.saturating_add(OVERSHOOT_MAX)
-            });
+            };
+            offsets.end = offsets.end.min(end_max);
             self.remaining -= count(&offsets);
+
             let is_rest_of_batch = is_strict && offsets.start > batch.offsets.start;
-            let last = self.acquired.last_mut().filter(|last| can_extend && last.offsets.end == offsets.start);
-            match last.filter(|last| is_strict || delivery_count > 1 || count(&last.offsets) < batch_size) {
-                Some(last) => last.offsets.end = offsets.end,
-                None => self.acquired.push(AcquiredRecords { offsets, delivery_count }),
+            let ignores_batch_size = is_strict || delivery_count > 1;
+            if can_extend
+                && let Some(last) = self.acquired.last_mut()
+                && last.offsets.end == offsets.start
+                && (ignores_batch_size || count(&last.offsets) < batch_size)
+            {
+                last.offsets.end = offsets.end;
+            } else {
+                self.acquired.push(AcquiredRecords { offsets, delivery_count });
             }
             can_extend = !is_rest_of_batch;
         }

@@ -3,7 +3,7 @@
 //! A pending dead letter is hard state. The journal entry that appends it to the topic also marks it as done, so each
 //! dead letter is written exactly once.
 
-use std::ops::{Bound, Range};
+use std::ops::Bound;
 
 use super::window::{RecordState, count};
 use super::{Reply, SharePartitions, Soft};
@@ -25,16 +25,21 @@ pub(crate) struct DeadLetters {
 impl SharePartitions {
     pub(super) fn next_dead_letters(&self, soft: &mut Soft, to: ReplyTo) -> Decision<Self> {
         let after_last = soft.dead_letter_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
-        let next = self.dead_letters.range((after_last, Bound::Unbounded)).chain(&self.dead_letters).next();
-        let Some((next, stored)) = next.and_then(|next| Some((next, self.stored(&next.0, next.1)?))) else {
-            soft.woken.extend(soft.dead_letter_writer.replace(to));
+        // After the last partition, start again with the first.
+        let next = self.dead_letters.range((after_last, Bound::Unbounded)).next().or(self.dead_letters.first());
+        let Some((group, partition)) = next else {
+            if let Some(earlier) = soft.dead_letter_writer.replace(to) {
+                soft.woken.push(earlier);
+            }
             return Decision::empty();
         };
-        soft.dead_letter_cursor = Some(next.clone());
+        soft.dead_letter_cursor = Some((group.clone(), *partition));
+
+        let stored = self.stored(group, *partition).expect("replay indexes only stored share partitions");
         let runs = stored.value.runs_from(0).filter(|(_, state)| state.is_dead_letter());
         let records = runs.flat_map(|(offsets, state)| offsets.map(move |offset| (offset, state)));
         let records = records.take(DEAD_LETTERS_MAX).collect();
-        let letters = DeadLetters { group: next.0.clone(), partition: next.1, records };
+        let letters = DeadLetters { group: group.clone(), partition: *partition, records };
         Decision::reply(to, Reply::DeadLetters(letters), stored.lsn)
     }
 
@@ -48,14 +53,19 @@ impl SharePartitions {
         is_written: bool,
     ) -> Option<Decision<Self>> {
         let stored = &self.stored(&letters.group, letters.partition)?.value;
-        let changes = letters.records.iter().map(|(offset, state)| {
-            let range: Range<i64> = *offset..offset.saturating_add(1);
-            stored.states(range.clone()).any(|(_, current)| current == *state).then_some((range, RecordState::Done))
-        });
-        let changes: Vec<_> = changes.collect::<Option<_>>()?;
+        let mut changes = Vec::with_capacity(letters.records.len());
+        for (offset, state) in &letters.records {
+            let offsets = *offset..offset.saturating_add(1);
+            let is_pending = stored.states(offsets.clone()).any(|(_, current)| current == *state);
+            if !is_pending {
+                return None;
+            }
+            changes.push((offsets, RecordState::Done));
+        }
+
         let meter = if is_written { &mut soft.meters.dead_lettered } else { &mut soft.meters.dead_letter_failed };
         *meter += changes.iter().map(|(offsets, _)| count(offsets)).sum::<i64>();
-        let records = soft.transition((&letters.group, letters.partition), stored, &changes).into_iter().collect();
+        let records = soft.transition(&letters.group, letters.partition, stored, &changes).into_iter().collect();
         Some(Decision { records, replies: soft.take_woken().collect(), ..Decision::empty() })
     }
 }

@@ -34,7 +34,8 @@ impl Locks {
     /// The indices of the locks that overlap `offsets`.
     fn overlapping_indices(&self, offsets: &Range<i64>) -> Range<usize> {
         let first = self.0.partition_point(|lock| lock.offsets.end <= offsets.start);
-        first..self.0.partition_point(|lock| lock.offsets.start < offsets.end).max(first)
+        let end = self.0.partition_point(|lock| lock.offsets.start < offsets.end);
+        first..end.max(first)
     }
 
     fn overlapping(&self, offsets: &Range<i64>) -> &[Lock] {
@@ -44,15 +45,17 @@ impl Locks {
     /// Whether `member` holds all of these offsets.
     pub(super) fn are_held_by(&self, offsets: &Range<i64>, member: &MemberId) -> bool {
         let member_locks = self.overlapping(offsets).iter().filter(|lock| lock.member == *member);
-        member_locks.map(|lock| count(&overlap(&lock.offsets, offsets))).sum::<i64>() == count(offsets)
+        let held_count: i64 = member_locks.map(|lock| count(&overlap(&lock.offsets, offsets))).sum();
+        held_count == count(offsets)
     }
 
     /// The subranges of `offsets` that are not locked.
     pub(super) fn unlocked(&self, offsets: Range<i64>) -> impl Iterator<Item = Range<i64>> {
-        let mut from = offsets.start;
-        let locked = self.overlapping(&offsets).iter().map(|lock| (lock.offsets.start, lock.offsets.end));
-        let locked = locked.chain([(offsets.end, offsets.end)]);
-        locked.map(move |(start, end)| std::mem::replace(&mut from, end)..start).filter(|range| !range.is_empty())
+        // A gap starts where a lock ends, and ends where the next one starts.
+        let locks = self.overlapping(&offsets);
+        let starts = std::iter::once(offsets.start).chain(locks.iter().map(|lock| lock.offsets.end));
+        let ends = locks.iter().map(|lock| lock.offsets.start).chain([offsets.end]);
+        starts.zip(ends).map(|(start, end)| start..end).filter(|gap| !gap.is_empty())
     }
 
     /// Adds locks on offsets that no member holds.
@@ -85,7 +88,11 @@ impl Locks {
 
     /// Makes all of a member's locks expire at `now`.
     pub(super) fn expire_member(&mut self, member: &MemberId, now: TimestampMs) {
-        self.0.iter_mut().filter(|lock| lock.member == *member).for_each(|lock| lock.expires_at = now);
+        for lock in &mut self.0 {
+            if lock.member == *member {
+                lock.expires_at = now;
+            }
+        }
     }
 
     /// Removes and returns the expired locks.

@@ -166,14 +166,20 @@ impl StateMachine for SharePartitions {
                 } else {
                     self.dead_letters.remove(&(group.clone(), *partition));
                 }
+
                 let stored = StoredPartition { value: value.clone(), lsn };
                 let previous = self.groups.entry(group.clone()).or_default().insert(*partition, stored);
                 if previous.is_none() {
                     self.by_topic.insert((partition.topic_id, group.clone()));
                 }
-                let old_value =
-                    previous.map(|previous| previous.value).filter(|old| old.start_offset != NO_START_OFFSET);
-                if old_value.is_none_or(|previous| previous.end_offset() > value.end_offset()) {
+
+                let is_normal_progress = match previous {
+                    Some(StoredPartition { value: old, .. }) => {
+                        old.start_offset != NO_START_OFFSET && old.end_offset() <= value.end_offset()
+                    }
+                    None => false,
+                };
+                if !is_normal_progress {
                     self.reset_lsn = self.lsn;
                 }
             }
@@ -216,7 +222,9 @@ impl StateMachine for SharePartitions {
     /// Drops the group's acquisition locks, which makes its records available again, as a restart does.
     fn reset(&self, soft: &mut Soft, _env: &mut Env, scope: Option<GroupId>) -> Vec<ReplyTo> {
         if let Some(group) = scope {
-            soft.locked_partitions(&group).into_iter().for_each(|partition| soft.drop_locks(&group, partition));
+            for partition in soft.locked_partitions(&group) {
+                soft.drop_locks(&group, partition);
+            }
         }
         soft.take_woken().map(|(to, _)| to).collect()
     }
@@ -237,9 +245,8 @@ impl SharePartitions {
             }
             Reset::RemoveGroup(group, topic) => self.remove_group_state(soft, group, topic, &mut records),
             Reset::RemoveTopic(topic) => {
-                for (_, group) in
-                    self.by_topic.range((topic, GroupId::default())..).take_while(|(topic_id, _)| *topic_id == topic)
-                {
+                let from_topic = self.by_topic.range((topic, GroupId::default())..);
+                for (_, group) in from_topic.take_while(|(topic_id, _)| *topic_id == topic) {
                     self.remove_group_state(soft, group, Some(topic), &mut records);
                 }
             }
@@ -249,8 +256,13 @@ impl SharePartitions {
 
     fn remove_group_state(&self, soft: &mut Soft, group: &GroupId, topic: Option<TopicId>, records: &mut Vec<Record>) {
         let Some(stored) = self.groups.get(group) else { return };
-        for (partition, _) in topic.map_or_else(|| stored.range(..), |id| stored.range(partitions_of(id))) {
+        let partitions = match topic {
+            Some(id) => stored.range(partitions_of(id)),
+            None => stored.range(..),
+        };
+        for (partition, _) in partitions {
             soft.drop_locks(group, *partition);
+            // One record removes all partitions of a topic.
             let record = Record::TopicRemoved { group: group.clone(), topic: partition.topic_id };
             if records.last() != Some(&record) {
                 records.push(record);

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::window::{NO_START_OFFSET, RecordState, UNDELIVERED, count};
+use super::window::{NO_START_OFFSET, RecordState, SharePartitionValue, UNDELIVERED, count};
 use super::{SharePartitions, Soft, group_config};
 use crate::protocol::messages::describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup;
 use crate::protocol::messages::describe_share_group_offsets_response::{
@@ -26,30 +26,39 @@ impl SharePartitions {
     ) -> Vec<ShareProgress> {
         let Some(partitions) = self.groups.get(group) else { return Vec::new() };
         let locks_max = i64::from(group_config(env, group).share_partition_max_record_locks);
-        let entries = partitions.iter().filter_map(|(partition, stored)| {
-            let (stored, log, locks) = (&stored.value, log(*partition), soft.locks(group, *partition));
-            let has_start = stored.start_offset != NO_START_OFFSET;
-            let total = |predicate: fn(RecordState) -> bool| {
-                let runs = stored.states(log.clone()).filter(|(_, state)| has_start && predicate(*state));
-                runs.map(|(offsets, _)| count(&offsets)).sum()
+
+        let mut entries = Vec::new();
+        for (partition, stored) in partitions {
+            let stored = &stored.value;
+            let log = log(*partition);
+            let Some(topic) = env.image.topic_name(partition.topic_id) else { continue };
+
+            let locks = soft.locks(group, *partition);
+            let locked_up_to = locks.all().last().map_or(0, |lock| lock.offsets.end);
+            let delivered_up_to = locked_up_to.max(stored.end_offset());
+            let window_end = stored.start_offset.saturating_add(locks_max);
+            let is_window_full = window_end <= delivered_up_to && delivered_up_to < log.end;
+            let held_back_by = match locks.all().first() {
+                Some(lock) if is_window_full && lock.offsets.start == stored.start_offset => {
+                    Some((lock.member.clone(), lock.expires_at))
+                }
+                _ => None,
             };
-            let delivered_up_to = locks.all().last().map_or(0, |lock| lock.offsets.end).max(stored.end_offset());
-            let is_window_full = (stored.start_offset.saturating_add(locks_max)..log.end).contains(&delivered_up_to);
-            let blocking_lock =
-                locks.all().first().filter(|lock| is_window_full && lock.offsets.start == stored.start_offset);
-            Some(ShareProgress {
-                topic: env.image.topic_name(partition.topic_id)?.clone(),
+
+            let has_start = stored.start_offset != NO_START_OFFSET;
+            entries.push(ShareProgress {
+                topic: topic.clone(),
                 partition: *partition,
                 start_offset: has_start.then_some(stored.start_offset.max(log.start)),
                 end_offset: log.end,
-                lag: total(|state| state != RecordState::Done),
+                lag: count_records(stored, &log, |state| state != RecordState::Done),
                 in_flight: locks.record_count(),
-                returned: total(|state| state.is_available() && state != UNDELIVERED),
-                dead_letters: total(RecordState::is_dead_letter),
-                held_back_by: blocking_lock.map(|lock| (lock.member.clone(), lock.expires_at)),
-            })
-        });
-        entries.collect()
+                returned: count_records(stored, &log, |state| state.is_available() && state != UNDELIVERED),
+                dead_letters: count_records(stored, &log, RecordState::is_dead_letter),
+                held_back_by,
+            });
+        }
+        entries
     }
 
     /// Handles `DescribeShareGroupOffsets`. An unknown group, topic or partition is reported with no start offset and
@@ -62,19 +71,32 @@ impl SharePartitions {
         log: impl Fn(TopicPartition) -> Range<i64>,
     ) -> DescribeShareGroupOffsetsResponse {
         let mut meter = ResponseMeter::new(env.config.response_bytes_max());
-        let groups = request.groups.iter().map(|requested| {
+        let mut groups = Vec::with_capacity(request.groups.len());
+        for requested in &request.groups {
+            let described = meter.add(|| {
+                let progress = self.progress(soft, env, &requested.group_id, &log);
+                describe_topics(requested, &progress, &env.image)
+            });
             let mut group = message!(DescribeShareGroupOffsetsResponseGroup { group_id: requested.group_id.clone() });
-            let described = meter
-                .add(|| describe_topics(requested, &self.progress(soft, env, &requested.group_id, &log), &env.image));
             if let Ok(topics) = described {
                 group.topics = topics;
             } else {
-                (group.error_code, group.error_message) = (TooLarge::CODE.code(), meter.message());
+                group.error_code = TooLarge::CODE.code();
+                group.error_message = meter.message();
             }
-            group
-        });
-        message!(DescribeShareGroupOffsetsResponse { groups: groups.collect() })
+            groups.push(group);
+        }
+        message!(DescribeShareGroupOffsetsResponse { groups: groups })
     }
+}
+
+/// The number of the log's records whose state is selected. It is 0 for a share partition without a start offset.
+fn count_records(stored: &SharePartitionValue, log: &Range<i64>, is_selected: fn(RecordState) -> bool) -> i64 {
+    if stored.start_offset == NO_START_OFFSET {
+        return 0;
+    }
+    let runs = stored.states(log.clone()).filter(|(_, state)| is_selected(*state));
+    runs.map(|(offsets, _)| count(&offsets)).sum()
 }
 
 fn describe_topics(
@@ -82,30 +104,56 @@ fn describe_topics(
     progress: &[ShareProgress],
     image: &MetadataImage,
 ) -> Vec<DescribeShareGroupOffsetsResponseTopic> {
-    let describe = |name: &str, partitions: &mut dyn Iterator<Item = i32>| {
-        let topic_id = image.topic(name).map_or(TopicId::ZERO, |topic| topic.id);
-        let partitions = partitions.map(|partition| {
-            let index = progress.binary_search_by_key(&TopicPartition { topic_id, partition }, |entry| entry.partition);
-            let entry = index.ok().and_then(|index| progress.get(index)).filter(|state| state.start_offset.is_some());
-            message!(DescribeShareGroupOffsetsResponsePartition {
-                partition_index: partition,
-                start_offset: entry.and_then(|state| state.start_offset).unwrap_or(NO_START_OFFSET),
-                leader_epoch: entry.map_or(0, |_| image.leader_epoch),
-                lag: entry.map_or(-1, |entry| entry.lag),
-            })
-        });
-        message!(DescribeShareGroupOffsetsResponseTopic {
-            topic_name: name.into(),
-            topic_id: wire_uuid(topic_id),
-            partitions: partitions.collect(),
-        })
-    };
     if let Some(topics) = &requested.topics {
-        return topics.iter().map(|topic| describe(&topic.topic_name, &mut topic.partitions.iter().copied())).collect();
+        let described = topics
+            .iter()
+            .map(|topic| describe_topic(&topic.topic_name, topic.partitions.iter().copied(), progress, image));
+        return described.collect();
     }
-    let by_topic = progress.chunk_by(|entry, next| entry.topic == next.topic);
-    let describe_topic = |entries: &[ShareProgress]| {
-        Some(describe(&entries.first()?.topic, &mut entries.iter().map(|entry| entry.partition.partition)))
-    };
-    by_topic.filter_map(describe_topic).collect()
+
+    let mut topics = Vec::new();
+    for entries in progress.chunk_by(|entry, next| entry.topic == next.topic) {
+        let first = entries.first().expect("a chunk is never empty");
+        let indexes = entries.iter().map(|entry| entry.partition.partition);
+        topics.push(describe_topic(&first.topic, indexes, progress, image));
+    }
+    topics
+}
+
+fn describe_topic(
+    name: &str,
+    indexes: impl Iterator<Item = i32>,
+    progress: &[ShareProgress],
+    image: &MetadataImage,
+) -> DescribeShareGroupOffsetsResponseTopic {
+    let topic_id = image.topic(name).map_or(TopicId::ZERO, |topic| topic.id);
+    let partitions =
+        indexes.map(|partition| describe_partition(TopicPartition { topic_id, partition }, progress, image));
+    message!(DescribeShareGroupOffsetsResponseTopic {
+        topic_name: name.into(),
+        topic_id: wire_uuid(topic_id),
+        partitions: partitions.collect(),
+    })
+}
+
+fn describe_partition(
+    partition: TopicPartition,
+    progress: &[ShareProgress],
+    image: &MetadataImage,
+) -> DescribeShareGroupOffsetsResponsePartition {
+    let mut described = message!(DescribeShareGroupOffsetsResponsePartition {
+        partition_index: partition.partition,
+        start_offset: NO_START_OFFSET,
+        leader_epoch: 0,
+        lag: -1,
+    });
+    if let Ok(index) = progress.binary_search_by_key(&partition, |entry| entry.partition)
+        && let Some(entry) = progress.get(index)
+        && let Some(start_offset) = entry.start_offset
+    {
+        described.start_offset = start_offset;
+        described.leader_epoch = image.leader_epoch;
+        described.lag = entry.lag;
+    }
+    described
 }

@@ -1,6 +1,7 @@
 //! Share sessions (Kafka's `ShareSessionCache`). A session tracks the partitions that a member fetches from and the
 //! epoch of its next request. Closing a session releases the member's acquired records.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::acknowledge::{AcknowledgeError, Acknowledgement};
@@ -92,6 +93,7 @@ impl SharePartitions {
             }
             self.stored(&id.group, partition).ok_or(ErrorCode::UnknownTopicOrPartition)
         };
+
         let mut update =
             SessionUpdate { added: session.update_partitions(&request, &env.image), ..SessionUpdate::default() };
         if request.is_fetch {
@@ -100,11 +102,13 @@ impl SharePartitions {
                 result => (*partition, result.map(drop)),
             });
             update.partitions = partitions.collect();
-            (update.fetch_count, session.fetch_count) = (session.fetch_count, session.fetch_count.wrapping_add(1));
+            update.fetch_count = session.fetch_count;
+            session.fetch_count = session.fetch_count.wrapping_add(1);
         }
         if !update.added.is_empty() {
             session.limit_unknown_partitions(&env.image);
         }
+
         let mut decision = Decision { required_lsn: self.reset_lsn.max(env.image.lsn), ..Decision::empty() };
         let mut acknowledger = soft.acknowledger(id, group_config(env, &id.group), env.now);
         for (partition, acknowledgements) in request.acknowledgements {
@@ -116,6 +120,7 @@ impl SharePartitions {
             });
             update.acknowledged.push((partition, outcome));
         }
+
         if request.epoch == CLOSE_EPOCH {
             soft.close_session(id, env.now);
         }
@@ -127,9 +132,14 @@ impl SharePartitions {
 impl Session {
     /// Adds and removes the request's partitions. Returns the newly added ones.
     fn update_partitions(&mut self, request: &ShareRequest, image: &MetadataImage) -> BTreeSet<TopicPartition> {
-        let added = request.added.iter().copied();
-        let new: BTreeSet<_> = added.filter(|partition| !self.partitions.contains_key(partition)).collect();
-        self.partitions.extend(new.iter().map(|new| (*new, image.topic_by_id(new.topic_id).is_some())));
+        let mut new = BTreeSet::new();
+        for partition in &request.added {
+            if let Entry::Vacant(entry) = self.partitions.entry(*partition) {
+                let topic_exists = image.topic_by_id(partition.topic_id).is_some();
+                entry.insert(topic_exists);
+                new.insert(*partition);
+            }
+        }
         for partition in &request.forgotten {
             self.partitions.remove(partition);
         }
@@ -137,12 +147,11 @@ impl Session {
     }
 
     fn limit_unknown_partitions(&mut self, image: &MetadataImage) {
-        let mut unknown_count = 0;
-        self.partitions.retain(|partition, _| {
-            let exists = image.has_partition(*partition);
-            unknown_count += usize::from(!exists);
-            exists || unknown_count <= UNKNOWN_PARTITIONS_MAX
-        });
+        let unknown = self.partitions.keys().filter(|partition| !image.has_partition(**partition));
+        let excess: Vec<TopicPartition> = unknown.skip(UNKNOWN_PARTITIONS_MAX).copied().collect();
+        for partition in excess {
+            self.partitions.remove(&partition);
+        }
     }
 }
 
@@ -168,6 +177,7 @@ impl Soft {
             };
             self.sessions.insert(id.clone(), session);
         }
+
         let session = self.sessions.get_mut(id).ok_or(ErrorCode::ShareSessionNotFound)?;
         if *epoch != session.epoch && *epoch != CLOSE_EPOCH {
             return Err(ErrorCode::InvalidShareSessionEpoch);
@@ -177,7 +187,10 @@ impl Soft {
     }
 
     fn remove_session(&mut self, id: &SessionId) {
-        self.woken.extend(self.sessions.remove(id).and_then(|session| session.parked).map(|parked| parked.to));
+        let Some(session) = self.sessions.remove(id) else { return };
+        if let Some(parked) = session.parked {
+            self.woken.push(parked.to);
+        }
     }
 
     /// Closes a session and expires the member's locks. The lock timers then release the records one partition at a
@@ -191,7 +204,8 @@ impl Soft {
 
     pub(super) fn disconnect(&mut self, connection: ConnectionId, now: TimestampMs) {
         let closed = self.sessions.iter().filter(|(_, session)| session.connection == connection);
-        for id in closed.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+        let closed_ids: Vec<SessionId> = closed.map(|(id, _)| id.clone()).collect();
+        for id in closed_ids {
             self.close_session(&id, now);
         }
     }
@@ -201,10 +215,12 @@ impl Soft {
     pub(super) fn wake(&mut self, group: &GroupId, partition: TopicPartition, has_released: bool, has_advanced: bool) {
         let first = SessionId { group: group.clone(), member: MemberId::from("") };
         for (_, session) in self.sessions.range_mut(first..).take_while(|(id, _)| id.group == *group) {
-            let should_wake = |parked: &mut ParkedFetch| {
-                (has_released || has_advanced && parked.is_at_lock_limit) && session.partitions.contains_key(&partition)
-            };
-            self.woken.extend(session.parked.take_if(should_wake).map(|parked| parked.to));
+            let Some(parked) = &session.parked else { continue };
+            let may_acquire = has_released || (has_advanced && parked.is_at_lock_limit);
+            if may_acquire && session.partitions.contains_key(&partition) {
+                self.woken.push(parked.to);
+                session.parked = None;
+            }
         }
     }
 }

@@ -77,6 +77,7 @@ impl Soft {
         let before = locks.record_count();
         let result = change(locks);
         self.meters.in_flight += locks.record_count() - before;
+
         if let Some(first_expiry) = locks.all().iter().map(|lock| lock.expires_at).min() {
             self.timers.set((group.clone(), partition), first_expiry);
             return result;
@@ -97,20 +98,26 @@ impl Soft {
     /// share partition's new state. Returns `None` if `changes` is empty.
     pub(super) fn transition(
         &mut self,
-        (group, partition): (&GroupId, TopicPartition),
+        group: &GroupId,
+        partition: TopicPartition,
         before: &SharePartitionValue,
         changes: &[StateRange],
     ) -> Option<Record> {
         if changes.is_empty() {
             return None;
         }
+
         // Unlock in reverse order, so that fewer elements of the vector are shifted.
         self.change_locks(group, partition, |locks| {
-            changes.iter().rev().for_each(|(offsets, _)| locks.unlock(offsets));
+            for (offsets, _) in changes.iter().rev() {
+                locks.unlock(offsets);
+            }
         });
+
         let value = before.with_changes(changes);
         let has_released = changes.iter().any(|(_, state)| state.is_available());
-        self.wake(group, partition, has_released, value.start_offset > before.start_offset);
+        let has_advanced = value.start_offset > before.start_offset;
+        self.wake(group, partition, has_released, has_advanced);
         if changes.iter().any(|(_, state)| state.is_dead_letter()) {
             self.woken.extend(self.dead_letter_writer.take());
         }

@@ -288,7 +288,8 @@ fn range_based_state_matches_a_per_record_model() {
         let mut queue = Queue::new(12, 5, &[]);
         let mut model: BTreeMap<i64, ModelRecord> = (0..60).map(|offset| (offset, ModelRecord::default())).collect();
         for _ in 0..200 {
-            let (member, expires_at) = (if random_below(2) == 0 { 'a' } else { 'b' }, queue.env.now.plus_ms(30_000));
+            let member = if random_below(2) == 0 { 'a' } else { 'b' };
+            let expires_at = queue.env.now.plus_ms(30_000);
             match random_below(20) {
                 0 => {
                     queue.restart();
@@ -318,26 +319,29 @@ fn range_based_state_matches_a_per_record_model() {
                     }
                 }
                 _ => {
-                    let held_records = model
-                        .iter_mut()
-                        .filter(|(_, record)| record.holder.is_some_and(|(holder, _)| holder == member));
-                    let acks = held_records.filter_map(|(offset, record)| {
-                        let kind = *[Accept, Reject, Release, Release, Renew]
-                            .get(usize::try_from(random_below(16)).unwrap())?;
+                    let mut acks = Vec::new();
+                    for (offset, record) in &mut model {
+                        if record.holder.is_none_or(|(holder, _)| holder != member) {
+                            continue;
+                        }
+                        // Most records stay unacknowledged.
+                        let kinds = [Accept, Reject, Release, Release, Renew];
+                        let Some(&kind) = kinds.get(usize::try_from(random_below(16)).unwrap()) else { continue };
                         if kind == Renew {
                             record.holder = Some((member, expires_at));
                         } else {
                             record.end_delivery(kind != Release);
                         }
-                        Some((*offset..offset + 1, kind))
-                    });
-                    queue.acknowledge(member, &acks.collect::<Vec<_>>()).unwrap();
+                        acks.push((*offset..offset + 1, kind));
+                    }
+                    queue.acknowledge(member, &acks).unwrap();
                 }
             }
-            let count =
-                |predicate: fn(&ModelRecord) -> bool| model.values().map(|record| i64::from(predicate(record))).sum();
-            let expected: (i64, i64) = (count(|record| !record.is_done), count(|entry| entry.holder.is_some()));
-            assert_eq!((queue.progress().lag, queue.soft.meters().in_flight), expected, "seed {seed}");
+
+            let lag: i64 = model.values().map(|record| i64::from(!record.is_done)).sum();
+            let in_flight: i64 = model.values().map(|record| i64::from(record.holder.is_some())).sum();
+            assert_eq!(queue.progress().lag, lag, "seed {seed}");
+            assert_eq!(queue.soft.meters().in_flight, in_flight, "seed {seed}");
         }
     }
 }

@@ -75,10 +75,15 @@ impl SharePartitionValue {
 
     /// The runs that end after `from`, unclipped, followed by an unbounded run of undelivered records.
     pub(super) fn runs_from(&self, from: i64) -> impl Iterator<Item = StateRange> {
-        let (before, rest) = self.runs.split_at(self.runs.partition_point(|run| run.end_offset <= from));
+        let ended_count = self.runs.partition_point(|run| run.end_offset <= from);
+        let (before, rest) = self.runs.split_at(ended_count);
         let mut start = before.last().map_or(self.start_offset, |run| run.end_offset);
         let runs = rest.iter().copied().chain([Run { end_offset: i64::MAX, state: UNDELIVERED }]);
-        runs.map(move |run| (std::mem::replace(&mut start, run.end_offset)..run.end_offset, run.state))
+        runs.map(move |run| {
+            let offsets = start..run.end_offset;
+            start = run.end_offset;
+            (offsets, run.state)
+        })
     }
 
     /// The states of `offsets`, omitting any below the start offset.
@@ -92,15 +97,23 @@ impl SharePartitionValue {
     pub(super) fn with_changes(&self, changes: &[StateRange]) -> Self {
         let mut next = Self::starting_at(self.start_offset);
         for (offsets, state) in changes {
-            self.states(next.end_offset()..offsets.start).for_each(|(kept, state)| next.extend(kept.end, state));
+            next.copy_states(self, offsets.start);
             next.extend(offsets.end, *state);
         }
-        self.states(next.end_offset()..self.end_offset()).for_each(|(kept, state)| next.extend(kept.end, state));
+        next.copy_states(self, self.end_offset());
+
         if self.has_ascending_runs() {
             assert!(next.start_offset >= self.start_offset, "the start offset never decreases");
             assert!(next.has_ascending_runs(), "the runs stay in order");
         }
         next
+    }
+
+    /// Appends the states that `source` has between the end of this value and `end_offset`.
+    fn copy_states(&mut self, source: &Self, end_offset: i64) {
+        for (offsets, state) in source.states(self.end_offset()..end_offset) {
+            self.extend(offsets.end, state);
+        }
     }
 
     /// Whether each run ends after it begins. A stored value need not be valid.
@@ -113,11 +126,10 @@ impl SharePartitionValue {
     /// instead. Runs that were released separately are not merged, because a run's length determines how its next
     /// delivery is throttled.
     fn extend(&mut self, end_offset: i64, state: RecordState) {
+        let is_released = state.is_available() && state != UNDELIVERED;
         match self.runs.last_mut() {
             None if state == RecordState::Done => self.start_offset = end_offset,
-            Some(last) if last.state == state && (state == UNDELIVERED || !state.is_available()) => {
-                last.end_offset = end_offset;
-            }
+            Some(last) if last.state == state && !is_released => last.end_offset = end_offset,
             _ => self.runs.push(Run { end_offset, state }),
         }
     }

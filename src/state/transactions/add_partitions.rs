@@ -91,14 +91,13 @@ impl TransactionCoordinator {
         let mut records = Vec::new();
         let mut response = AddPartitionsToTxnResponse::default();
         if context.version >= FIRST_BATCHED_VERSION {
-            let results = request.transactions.iter().map(|transaction| {
+            for transaction in &request.transactions {
                 let topics = self.add_to_transaction(soft, env, transaction, ErrorCode::ProducerFenced, &mut records);
-                message!(AddPartitionsToTxnResult {
+                response.results_by_transaction.push(message!(AddPartitionsToTxnResult {
                     transactional_id: transaction.transactional_id.clone(),
                     topic_results: topics,
-                })
-            });
-            response.results_by_transaction = results.collect();
+                }));
+            }
         } else {
             let transaction = message!(AddPartitionsToTxnTransaction {
                 transactional_id: request.v3_and_below_transactional_id.clone(),
@@ -126,10 +125,11 @@ impl TransactionCoordinator {
         let mut partitions = BTreeSet::new();
         let mut is_any_unknown = false;
         for topic in &request.topics {
-            let lookups = topic.partitions.iter().map(|index| find_partition(&env.image, topic, *index));
-            for partition in lookups {
-                is_any_unknown |= partition.is_none();
-                partitions.extend(partition);
+            for index in &topic.partitions {
+                match find_partition(&env.image, topic, *index) {
+                    Some(partition) => drop(partitions.insert(partition)),
+                    None => is_any_unknown = true,
+                }
             }
         }
         if is_any_unknown {
@@ -138,6 +138,7 @@ impl TransactionCoordinator {
                 None => ErrorCode::UnknownTopicOrPartition,
             });
         }
+
         if request.transactional_id.is_empty() {
             return topic_results(&request.topics, |_, _| ErrorCode::InvalidRequest);
         }
@@ -148,14 +149,12 @@ impl TransactionCoordinator {
             Err(error) => return topic_results(&request.topics, |_, _| error),
         };
         if request.verify_only {
-            let is_added = |topic: &AddPartitionsToTxnTopic, index| {
-                find_partition(&env.image, topic, index)
-                    .is_some_and(|partition| self.contains_partition(txn, partition))
-            };
-            return topic_results(&request.topics, |topic, index| {
-                if is_added(topic, index) { ErrorCode::None } else { ErrorCode::TransactionAbortable }
+            return topic_results(&request.topics, |topic, index| match find_partition(&env.image, topic, index) {
+                Some(partition) if self.contains_partition(txn, partition) => ErrorCode::None,
+                _ => ErrorCode::TransactionAbortable,
             });
         }
+
         if records.len().saturating_add(partitions.len()) > ADDED_PARTITIONS_MAX {
             return topic_results(&request.topics, |_, _| ErrorCode::UnknownServerError);
         }
@@ -172,19 +171,20 @@ impl TransactionCoordinator {
         let request = &context.request;
         let id = TransactionalId::from(&*request.transactional_id);
         let producer = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
-        let txn = if id.is_empty() {
-            Err(ErrorCode::InvalidRequest)
-        } else {
-            self.validate_producer(&id, producer, fenced_error(context.version))
+        let respond = |error: ErrorCode| {
+            let response = message!(AddOffsetsToTxnResponse { error_code: error.code() });
+            Decision::<Self>::respond(context, response, self.lsn)
         };
-        let (records, error) = match txn {
-            Ok(txn) => {
-                (self.partition_records(soft, env, &id, txn, [offsets_partition(&request.group_id)]), ErrorCode::None)
-            }
-            Err(error) => (Vec::new(), error),
+        if id.is_empty() {
+            return respond(ErrorCode::InvalidRequest);
+        }
+        let txn = match self.validate_producer(&id, producer, fenced_error(context.version)) {
+            Ok(txn) => txn,
+            Err(error) => return respond(error),
         };
-        let response = message!(AddOffsetsToTxnResponse { error_code: error.code() });
-        Decision { records, ..Decision::respond(context, response, self.lsn) }
+
+        let records = self.partition_records(soft, env, &id, txn, [offsets_partition(&request.group_id)]);
+        Decision { records, ..respond(ErrorCode::None) }
     }
 
     /// Returns a transactional id's state after checking the producer id and epoch. An epoch mismatch fails with
@@ -195,9 +195,14 @@ impl TransactionCoordinator {
         producer: Producer,
         fenced_code: ErrorCode,
     ) -> Result<&TransactionalIdValue, ErrorCode> {
-        let txn = self.transactions.get(id).filter(|stored| stored.producer.id == producer.id);
-        let current = txn.ok_or(ErrorCode::InvalidProducerIdMapping)?;
-        if current.producer.epoch == producer.epoch { Ok(current) } else { Err(fenced_code) }
+        let txn = self.transactions.get(id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
+        if txn.producer.id != producer.id {
+            return Err(ErrorCode::InvalidProducerIdMapping);
+        }
+        if txn.producer.epoch != producer.epoch {
+            return Err(fenced_code);
+        }
+        Ok(txn)
     }
 
     fn contains_partition(&self, txn: &TransactionalIdValue, partition: TopicPartition) -> bool {
@@ -238,7 +243,10 @@ pub(super) fn fenced_error(version: i16) -> ErrorCode {
 }
 
 fn find_partition(image: &MetadataImage, topic: &AddPartitionsToTxnTopic, index: i32) -> Option<TopicPartition> {
-    let topic_image = image.topic(&topic.name).filter(|found| (0..found.partition_count).contains(&index))?;
+    let topic_image = image.topic(&topic.name)?;
+    if !(0..topic_image.partition_count).contains(&index) {
+        return None;
+    }
     Some(TopicPartition { topic_id: topic_image.id, partition: index })
 }
 
@@ -246,14 +254,18 @@ fn topic_results(
     topics: &[AddPartitionsToTxnTopic],
     error_of: impl Fn(&AddPartitionsToTxnTopic, i32) -> ErrorCode,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
-    let topic_result = |topic: &AddPartitionsToTxnTopic| {
+    let mut results = Vec::with_capacity(topics.len());
+    for topic in topics {
         let partitions = topic.partitions.iter().map(|index| {
             message!(AddPartitionsToTxnPartitionResult {
                 partition_index: *index,
                 partition_error_code: error_of(topic, *index).code(),
             })
         });
-        message!(AddPartitionsToTxnTopicResult { name: topic.name.clone(), results_by_partition: partitions.collect() })
-    };
-    topics.iter().map(topic_result).collect()
+        results.push(message!(AddPartitionsToTxnTopicResult {
+            name: topic.name.clone(),
+            results_by_partition: partitions.collect(),
+        }));
+    }
+    results
 }

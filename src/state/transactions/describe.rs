@@ -43,27 +43,35 @@ impl State {
 impl TransactionCoordinator {
     pub(super) fn describe(&self, env: &Env, context: &RequestContext<DescribeTransactionsRequest>) -> Decision<Self> {
         let mut meter = ResponseMeter::new(env.config.response_bytes_max());
-        let states = context.request.transactional_ids.iter().map(|id| {
-            let reject = |error: ErrorCode| {
-                message!(TransactionState { error_code: error.code(), transactional_id: id.clone() })
-            };
-            if id.is_empty() {
-                return reject(ErrorCode::InvalidRequest);
-            }
-            let Some(txn) = self.transactions.get(&**id) else { return reject(ErrorCode::TransactionalIdNotFound) };
-            let Ok(topics) = meter.add(|| self.topics(&env.image, txn)) else { return reject(TooLarge::CODE) };
-            message!(TransactionState {
-                transactional_id: id.clone(),
-                transaction_state: txn.state.name().into(),
-                transaction_timeout_ms: txn.timeout_ms,
-                transaction_start_time_ms: txn.started.0,
-                producer_id: txn.producer.id.0,
-                producer_epoch: txn.producer.epoch.0,
-                topics: topics,
-            })
-        });
+        let ids = &context.request.transactional_ids;
+        let states = ids.iter().map(|id| self.describe_transaction(&env.image, id, &mut meter));
         let response = message!(DescribeTransactionsResponse { transaction_states: states.collect() });
         Decision::respond(context, response, self.lsn.max(env.image.lsn))
+    }
+
+    fn describe_transaction(
+        &self,
+        image: &MetadataImage,
+        id: &StrBytes,
+        meter: &mut ResponseMeter,
+    ) -> TransactionState {
+        let reject =
+            |error: ErrorCode| message!(TransactionState { error_code: error.code(), transactional_id: id.clone() });
+        if id.is_empty() {
+            return reject(ErrorCode::InvalidRequest);
+        }
+        let Some(txn) = self.transactions.get(&**id) else { return reject(ErrorCode::TransactionalIdNotFound) };
+        let Ok(topics) = meter.add(|| self.topics(image, txn)) else { return reject(TooLarge::CODE) };
+
+        message!(TransactionState {
+            transactional_id: id.clone(),
+            transaction_state: txn.state.name().into(),
+            transaction_timeout_ms: txn.timeout_ms,
+            transaction_start_time_ms: txn.started.0,
+            producer_id: txn.producer.id.0,
+            producer_epoch: txn.producer.epoch.0,
+            topics: topics,
+        })
     }
 
     /// The partitions in the open transaction, grouped by topic.
@@ -98,15 +106,20 @@ impl TransactionCoordinator {
                 return Decision::respond(context, response, self.lsn);
             }
         };
+
         let producer_ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
         let states: BTreeSet<&str> = request.state_filters.iter().map(|state| &**state).collect();
         let is_listed = |(id, txn): &(&TransactionalId, &TransactionalIdValue)| {
             let elapsed_ms = env.wall().0.saturating_sub(txn.started.0);
-            (producer_ids.is_empty() || producer_ids.contains(&txn.producer.id.0))
-                && (states.is_empty() || states.contains(txn.state.name()))
-                && (request.duration_filter < 0 || elapsed_ms > request.duration_filter)
+            let has_producer = producer_ids.is_empty() || producer_ids.contains(&txn.producer.id.0);
+            let has_state = states.is_empty() || states.contains(txn.state.name());
+            let is_old_enough = request.duration_filter < 0 || elapsed_ms > request.duration_filter;
+            has_producer
+                && has_state
+                && is_old_enough
                 && pattern.as_ref().is_none_or(|pattern| pattern.is_match(id.as_bytes()))
         };
+
         let listed = self.transactions.iter().filter(is_listed).map(|(id, txn)| {
             message!(list_transactions_response::TransactionState {
                 transactional_id: StrBytes::from(&**id),
@@ -118,6 +131,7 @@ impl TransactionCoordinator {
             let response = message!(ListTransactionsResponse { error_code: TooLarge::CODE.code() });
             return Decision::respond(context, response, self.lsn);
         };
+
         let unknown_states =
             states.iter().filter(|state| !STATE_NAMES.contains(state)).map(|state| StrBytes::from(*state));
         let response = message!(ListTransactionsResponse {

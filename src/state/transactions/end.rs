@@ -51,32 +51,21 @@ impl TransactionCoordinator {
         let ending =
             Ending { is_commit: request.committed, bump_epoch: context.version >= FIRST_VERSION_WITH_EPOCH_BUMP };
 
-        let mut records = Vec::new();
-        let mut effects = Vec::new();
-        let outcome = match self.check_end(&id, producer, context.version, ending) {
-            Ok(EndAction::AlreadyEnded(producer)) => Ok(producer),
-            Ok(EndAction::Complete(txn)) => match self.complete(soft, env, txn, ending, &mut records) {
-                Ok((value, completed)) => {
-                    records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
-                    effects = vec![completed];
-                    soft.timers.cancel(&TimerKey::TransactionTimeout(id));
-                    Ok(value.producer)
-                }
-                Err(error) => Err(error),
-            },
-            Err(error) => Err(error),
+        let respond = |outcome| Decision::<Self>::respond(context, end_txn_response(outcome, ending), self.lsn);
+        let txn = match self.check_end(&id, producer, context.version, ending) {
+            Ok(EndAction::Complete(txn)) => txn,
+            Ok(EndAction::AlreadyEnded(producer)) => return respond(Ok(producer)),
+            Err(error) => return respond(Err(error)),
         };
 
-        let reported = match outcome {
-            Ok(producer) if ending.bump_epoch => producer,
-            _ => Producer::NONE,
+        let mut records = Vec::new();
+        let (value, completed) = match self.complete(soft, env, txn, ending, &mut records) {
+            Ok(completion) => completion,
+            Err(error) => return Decision { records, ..respond(Err(error)) },
         };
-        let response = message!(EndTxnResponse {
-            error_code: outcome.err().unwrap_or(ErrorCode::None).code(),
-            producer_id: reported.id.0,
-            producer_epoch: reported.epoch.0,
-        });
-        Decision { records, effects, ..Decision::respond(context, response, self.lsn) }
+        records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
+        soft.timers.cancel(&TimerKey::TransactionTimeout(id));
+        Decision { records, effects: vec![completed], ..respond(Ok(value.producer)) }
     }
 
     /// Validates an `EndTxn` request and detects a retry after a lost response.
@@ -90,6 +79,7 @@ impl TransactionCoordinator {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
+
         let Ending { is_commit, bump_epoch } = ending;
         let target_state = ending.state();
         let txn = self.transactions.get(id).ok_or(ErrorCode::InvalidProducerIdMapping)?;
@@ -102,6 +92,7 @@ impl TransactionCoordinator {
                 Err(ErrorCode::InvalidTxnState)
             };
         }
+
         let txn = self.validate_producer(id, producer, fenced_error(version))?;
         match txn.state {
             State::Ongoing => Ok(EndAction::Complete(txn)),
@@ -130,30 +121,31 @@ impl TransactionCoordinator {
             records.push(Record::NoPartitions { producer_id });
         }
         let partitions = added.into_iter().flatten().copied().collect();
+
         // The markers carry the old producer id, with the bumped epoch if there is a bump. They therefore fence that id
         // even if its epoch is exhausted and the producer gets a new id below.
         let producer_epoch = ProducerEpoch(epoch.0.saturating_add(i16::from(bump_epoch)));
-        let (producer, previous) = if bump_epoch {
-            (self.next_producer(soft, txn.producer, records)?, Some(txn.producer))
-        } else {
-            (txn.producer, txn.previous)
-        };
-        let value = TransactionalIdValue {
-            producer,
-            previous,
+
+        let mut value = TransactionalIdValue {
             state: ending.state(),
             started: if txn.state == State::Ongoing { txn.started } else { env.wall() },
             updated: env.wall(),
             ..*txn
         };
+        if bump_epoch {
+            value.producer = self.next_producer(soft, txn.producer, records)?;
+            value.previous = Some(txn.producer);
+        }
         Ok((value, CompletedTxn { producer_id, producer_epoch, is_commit, partitions }))
     }
 
     /// Aborts a transaction that has exceeded its timeout, and fences the producer.
     pub(super) fn abort_timed_out(&self, soft: &mut Soft, env: &Env, id: &TransactionalId) -> Decision<Self> {
-        let Some(txn) = self.transactions.get(id).filter(|value| value.state == State::Ongoing) else {
+        let Some(txn) = self.transactions.get(id) else { return Decision::empty() };
+        if txn.state != State::Ongoing {
             return Decision::empty();
-        };
+        }
+
         let mut records = Vec::new();
         let Ok((value, completed)) = self.complete(soft, env, txn, Ending::FORCED_ABORT, &mut records) else {
             // The producer cannot be fenced because producer ids are exhausted. Retry after another timeout.
@@ -163,6 +155,16 @@ impl TransactionCoordinator {
         records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
         Decision { records, effects: vec![completed], ..Decision::empty() }
     }
+}
+
+/// The response reports the producer only in the versions that bump its epoch.
+fn end_txn_response(outcome: Result<Producer, ErrorCode>, ending: Ending) -> EndTxnResponse {
+    let (error, reported) = match outcome {
+        Ok(producer) if ending.bump_epoch => (ErrorCode::None, producer),
+        Ok(_) => (ErrorCode::None, Producer::NONE),
+        Err(error) => (error, Producer::NONE),
+    };
+    message!(EndTxnResponse { error_code: error.code(), producer_id: reported.id.0, producer_epoch: reported.epoch.0 })
 }
 
 /// The action to take for a valid `EndTxn` request.

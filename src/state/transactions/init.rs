@@ -2,7 +2,7 @@
 
 use super::end::Ending;
 use super::records::{Producer, Record, State, TransactionalIdValue};
-use super::{CompletedTxn, Soft, TransactionCoordinator};
+use super::{Soft, TimerKey, TransactionCoordinator};
 use crate::protocol::message;
 use crate::protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use crate::state::{Decision, Env, RequestContext};
@@ -15,6 +15,13 @@ const FENCING_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX);
 /// The first `InitProducerId` version that supports `PRODUCER_FENCED`.
 const FIRST_VERSION_WITH_PRODUCER_FENCED: i16 = 4;
 
+/// The producer id and epoch that a transactional id gets.
+struct Assignment {
+    producer: Producer,
+    /// See [`TransactionalIdValue::previous`].
+    previous: Option<Producer>,
+}
+
 impl TransactionCoordinator {
     pub(super) fn init_producer_id(
         &self,
@@ -24,15 +31,19 @@ impl TransactionCoordinator {
     ) -> Decision<Self> {
         let request = &context.request;
         let reject = |error| Decision::respond(context, error_response(error), self.producer_ids.lsn.max(self.lsn));
-        if (request.producer_id == -1) != (request.producer_epoch == -1) {
+        let sent = Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) };
+        let has_id = sent.id != Producer::NONE.id;
+        let has_epoch = sent.epoch != Producer::NONE.epoch;
+        if has_id != has_epoch {
             return reject(ErrorCode::InvalidRequest);
         }
+
         let Some(id) = request.transactional_id.as_deref() else {
             // As observed on Kafka, a non-transactional producer gets a new id even if it sends its current one.
             let mut records = Vec::new();
-            return match self.producer_ids.allocate(&mut soft.next_producer_id, &mut records) {
-                Ok(id) => {
-                    let response = success_response(Producer { id, epoch: ProducerEpoch(0) });
+            return match self.new_producer(soft, &mut records) {
+                Ok(producer) => {
+                    let response = success_response(producer);
                     Decision { records, ..Decision::respond(context, response, self.producer_ids.lsn) }
                 }
                 Err(error) => reject(error),
@@ -44,10 +55,24 @@ impl TransactionCoordinator {
         if !(1..=env.config.transaction_max_timeout_ms).contains(&request.transaction_timeout_ms) {
             return reject(ErrorCode::InvalidTransactionTimeout);
         }
-        match self.init_transactional(soft, env, &TransactionalId::from(id), request) {
-            Ok((records, effects, producer)) => {
-                let replies = vec![context.reply(success_response(producer))];
-                Decision { records, replies, effects, required_lsn: self.producer_ids.lsn.max(self.lsn) }
+
+        let id = TransactionalId::from(id);
+        let request_producer = if has_id { Some(sent) } else { None };
+        let mut decision = Decision { required_lsn: self.producer_ids.lsn.max(self.lsn), ..Decision::empty() };
+        match self.init_transactional(soft, env, &id, request_producer, &mut decision) {
+            Ok(Assignment { producer, previous }) => {
+                let value = TransactionalIdValue {
+                    producer,
+                    previous,
+                    timeout_ms: request.transaction_timeout_ms,
+                    state: State::Empty,
+                    started: TimestampMs(-1),
+                    updated: env.wall(),
+                };
+                decision.records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
+                decision.replies.push(context.reply(success_response(producer)));
+                soft.timers.cancel(&TimerKey::TransactionTimeout(id));
+                decision
             }
             Err(ErrorCode::ProducerFenced) if context.version < FIRST_VERSION_WITH_PRODUCER_FENCED => {
                 reject(ErrorCode::InvalidProducerEpoch)
@@ -56,52 +81,40 @@ impl TransactionCoordinator {
         }
     }
 
+    /// Chooses the producer id and epoch for a transactional id. Aborts its open transaction as part of `decision`.
     fn init_transactional(
         &self,
         soft: &mut Soft,
         env: &Env,
         id: &TransactionalId,
-        request: &InitProducerIdRequest,
-    ) -> Result<(Vec<Record>, Vec<CompletedTxn>, Producer), ErrorCode> {
-        let request_producer = (request.producer_id != -1)
-            .then_some(Producer { id: ProducerId(request.producer_id), epoch: ProducerEpoch(request.producer_epoch) });
-        let mut records = Vec::new();
-        let mut effects = Vec::new();
-        let (producer, previous) = match self.transactions.get(id) {
-            None => (self.new_producer(soft, &mut records)?, None),
-            Some(stored) => {
-                let mut txn = *stored;
-                if request_producer.is_some_and(|sent| sent != txn.producer && !is_retry(&txn, sent)) {
-                    return Err(ErrorCode::ProducerFenced);
-                }
-                if txn.state == State::Ongoing {
-                    // Kafka starts an abort and returns `CONCURRENT_TRANSACTIONS`, so that the client retries. We abort
-                    // in this decision and return the response that Kafka would give to the retry.
-                    let (aborted, completed) = self.complete(soft, env, &txn, Ending::FORCED_ABORT, &mut records)?;
-                    txn = aborted;
-                    effects = vec![completed];
-                }
-                match request_producer {
-                    // The epoch was already bumped, either by the first attempt of this request or by the abort above.
-                    Some(sent) if sent != txn.producer => (txn.producer, txn.previous),
-                    _ => (
-                        self.next_producer(soft, txn.producer, &mut records)?,
-                        request_producer.and(Some(txn.producer)),
-                    ),
-                }
-            }
+        request_producer: Option<Producer>,
+        decision: &mut Decision<Self>,
+    ) -> Result<Assignment, ErrorCode> {
+        let Some(mut txn) = self.transactions.get(id).copied() else {
+            let producer = self.new_producer(soft, &mut decision.records)?;
+            return Ok(Assignment { producer, previous: None });
         };
-        let value = TransactionalIdValue {
-            producer,
-            previous,
-            timeout_ms: request.transaction_timeout_ms,
-            state: State::Empty,
-            started: TimestampMs(-1),
-            updated: env.wall(),
-        };
-        records.push(Record::TransactionalId { id: id.clone(), value: Some(value) });
-        soft.timers.cancel(&super::TimerKey::TransactionTimeout(id.clone()));
-        Ok((records, effects, producer))
+        if let Some(sent) = request_producer
+            && sent != txn.producer
+            && !is_retry(&txn, sent)
+        {
+            return Err(ErrorCode::ProducerFenced);
+        }
+
+        if txn.state == State::Ongoing {
+            // Kafka starts an abort and returns `CONCURRENT_TRANSACTIONS`, so that the client retries. We abort in this
+            // decision and return the response that Kafka would give to the retry.
+            let (aborted, completed) = self.complete(soft, env, &txn, Ending::FORCED_ABORT, &mut decision.records)?;
+            txn = aborted;
+            decision.effects.push(completed);
+        }
+
+        if request_producer.is_some_and(|sent| sent != txn.producer) {
+            // The epoch was already bumped, either by the first attempt of this request or by the abort above.
+            return Ok(Assignment { producer: txn.producer, previous: txn.previous });
+        }
+        let producer = self.next_producer(soft, txn.producer, &mut decision.records)?;
+        Ok(Assignment { producer, previous: request_producer })
     }
 
     /// Lost changes may have bumped an epoch any number of times, so another bump could match a running producer. This

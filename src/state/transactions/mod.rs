@@ -78,7 +78,8 @@ impl Soft {
     /// open transaction.
     pub(crate) fn expire_transaction(&mut self, id: &TransactionalId) -> Option<Input> {
         let key = TimerKey::TransactionTimeout(id.clone());
-        self.timers.cancel(&key).then_some(Input::Expired(key))
+        let was_armed = self.timers.cancel(&key);
+        was_armed.then_some(Input::Expired(key))
     }
 
     /// Ensures that no producer id less than `below` is allocated.
@@ -99,7 +100,8 @@ impl TransactionCoordinator {
 
     /// The transactional ids that have an open transaction.
     pub(crate) fn open_transactions(&self) -> Vec<TransactionalId> {
-        self.transactions.iter().filter(|(_, value)| value.state == State::Ongoing).map(|(id, _)| id.clone()).collect()
+        let open = self.transactions.iter().filter(|(_, txn)| txn.state == State::Ongoing);
+        open.map(|(id, _)| id.clone()).collect()
     }
 }
 
@@ -133,12 +135,9 @@ impl StateMachine for TransactionCoordinator {
     }
 
     fn replay(&mut self, lsn: Lsn, record: &Record) {
-        if let Record::ProducerIds { value } = record {
-            return self.producer_ids.replay(lsn, *value);
-        }
-        self.lsn = self.lsn.max(lsn);
         match record {
-            Record::ProducerIds { .. } => {}
+            // A reservation has its own LSN.
+            Record::ProducerIds { value } => return self.producer_ids.replay(lsn, *value),
             Record::TransactionalId { id, value: Some(value) } => drop(self.transactions.insert(id.clone(), *value)),
             Record::TransactionalId { id, value: None } => drop(self.transactions.remove(id)),
             Record::Partition { producer_id, partition } => {
@@ -146,6 +145,7 @@ impl StateMachine for TransactionCoordinator {
             }
             Record::NoPartitions { producer_id } => drop(self.partitions.remove(producer_id)),
         }
+        self.lsn = self.lsn.max(lsn);
     }
 
     fn on_loaded(&self, env: &mut Env) -> Soft {

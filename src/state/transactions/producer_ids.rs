@@ -39,7 +39,8 @@ impl ProducerIds {
     /// The new id is at least the time in microseconds, so that a second restore of the same backup skips the ids of
     /// the first. It stays below 2^53, the limit of JavaScript clients, until the year 2255.
     pub(super) fn skip(&self, next: &mut ProducerId, wall: TimestampMs) -> Record {
-        let skipped_to = self.reserved_below.0.saturating_add(SKIPPED_MIN).max(wall.0.saturating_mul(1000));
+        let wall_us = wall.0.saturating_mul(1000);
+        let skipped_to = self.reserved_below.0.saturating_add(SKIPPED_MIN).max(wall_us);
         // A successor may have skipped even further, past the ids of its predecessor.
         *next = ProducerId(skipped_to).max(*next);
         Record::ProducerIds { value: ProducerIdsValue { reserved_below: *next } }

@@ -35,6 +35,7 @@ impl TransactionCoordinator {
     /// Removes transactional ids that have been unused for `transactional.id.expiration.ms`, in bounded steps.
     pub(super) fn expire_ids(&self, soft: &mut Soft, env: &Env) -> Decision<Self> {
         arm_expiration(soft, env);
+
         let expiration_ms = i64::from(env.config.transactional_id_expiration_ms);
         let from = soft.expiry_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
         let mut rest = self.transactions.range((from, Bound::Unbounded));
@@ -47,6 +48,7 @@ impl TransactionCoordinator {
             }
             last = Some(id);
         }
+
         if rest.next().is_some() {
             soft.expiry_cursor = last.cloned();
             soft.timers.set(TimerKey::IdExpiration, env.now.plus_ms(STEP_INTERVAL_MS));

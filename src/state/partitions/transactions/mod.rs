@@ -4,7 +4,7 @@
 //! takes up one offset (Kafka's `ProducerAppendInfo.appendEndTxnMarker`). All offsets below the first open transaction
 //! are stable. Aborted transactions are indexed separately for `read_committed` consumers.
 
-use super::{AbortedTransactionValue, PartitionStates, Record, Reply, STORED_EPOCH, reject};
+use super::{AbortedTransactionValue, NO_OFFSET, PartitionStates, ProducerState, Record, Reply, STORED_EPOCH, reject};
 use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, NewRecord};
 use crate::state::{Decision, Env, ReplyTo};
 use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
@@ -24,12 +24,13 @@ pub(crate) struct TxnMarker {
 impl TxnMarker {
     /// Builds the control batch. Its key and value follow Kafka's `EndTransactionMarker`, version 0.
     pub(crate) fn batch(&self, now: TimestampMs, base_offset: Offset) -> Result<(BatchMeta, bytes::Bytes), BatchError> {
-        let [version_high, version_low] = 0i16.to_be_bytes();
-        let key = [version_high, version_low, 0, u8::from(self.is_commit)];
+        // The key is the version and the marker type, two bytes each.
+        let key = [0, 0, 0, u8::from(self.is_commit)];
+        // The value is the version in two bytes, and the coordinator epoch in four.
         let mut value = [0; 6];
-        if let Some(epoch_bytes) = value.last_chunk_mut::<4>() {
-            *epoch_bytes = self.coordinator_epoch.to_be_bytes();
-        }
+        let [_, _, epoch_bytes @ ..] = &mut value;
+        *epoch_bytes = self.coordinator_epoch.to_be_bytes();
+
         let record = NewRecord { timestamp: now, key: Some(&key), value: Some(&value), ..NewRecord::default() };
         let mut builder = BatchBuilder::new()
             .producer(self.producer_id, self.producer_epoch, -1)
@@ -38,7 +39,8 @@ impl TxnMarker {
             .at(base_offset, STORED_EPOCH);
         builder.push(&record)?;
         let batch = builder.build()?.freeze();
-        Ok((BatchMeta::from(&BatchHeader::parse(&batch)?), batch))
+        let meta = BatchMeta::from(&BatchHeader::parse(&batch)?);
+        Ok((meta, batch))
     }
 }
 
@@ -63,14 +65,16 @@ impl PartitionStates {
         if !env.image.has_partition(partition) {
             return Vec::new();
         }
+
         let base_offset = self.partition_state(partition).log_end_offset;
         let (meta, batch) = marker.batch(env.wall(), base_offset).expect("a marker has a small, fixed size");
         let mut records = self.maybe_start_epoch(env, partition);
+
         // The abort is recorded before the marker, because readers must know that the transaction was aborted before
         // its offsets become stable.
         let producer = self.producers.get(&(partition, marker.producer_id));
-        if let Some(first_offset) =
-            producer.and_then(super::ProducerState::txn_first_offset).filter(|_| !marker.is_commit)
+        if !marker.is_commit
+            && let Some(first_offset) = producer.and_then(ProducerState::txn_first_offset)
         {
             let next_offset = Offset(base_offset.0.saturating_add(1));
             let last_stable_offset =
@@ -90,14 +94,15 @@ impl PartitionStates {
         partition: TopicPartition,
         marker: &TxnMarker,
     ) -> Decision<Self> {
-        const NO_OFFSET: Offset = Offset(-1);
         if !env.image.has_partition(partition) {
             return reject(env, to, ErrorCode::UnknownTopicOrPartition, NO_OFFSET, Lsn(0));
         }
-        let producer = self.producers.get(&(partition, marker.producer_id));
-        if let Some(producer) = producer.filter(|producer| producer.epoch() > marker.producer_epoch) {
+        if let Some(producer) = self.producers.get(&(partition, marker.producer_id))
+            && producer.epoch() > marker.producer_epoch
+        {
             return reject(env, to, ErrorCode::InvalidProducerEpoch, NO_OFFSET, producer.lsn());
         }
+
         let state = self.partition_state(partition);
         let reply = Reply::Appended {
             base_offset: state.log_end_offset,
@@ -113,10 +118,10 @@ impl PartitionStates {
 
     /// Lists the producers that have state in a partition.
     pub(super) fn describe_producers(&self, env: &Env, to: ReplyTo, partition: TopicPartition) -> Decision<Self> {
-        let first = (partition, ProducerId(i64::MIN));
-        let producers = self.producers.range(first..=(partition, ProducerId(i64::MAX)));
+        let producers = self.producers.range((partition, ProducerId(i64::MIN))..=(partition, ProducerId(i64::MAX)));
         let descriptions = producers.map(|((_, producer_id), producer)| producer.describe(*producer_id)).collect();
-        Decision::reply(to, Reply::Producers(descriptions), self.partition_state(partition).lsn.max(env.image.lsn))
+        let required_lsn = self.partition_state(partition).lsn.max(env.image.lsn);
+        Decision::reply(to, Reply::Producers(descriptions), required_lsn)
     }
 
     /// The aborted transactions of all partitions, each with the offset of its marker.

@@ -32,8 +32,12 @@ fn plain(count: i32) -> BatchMeta {
 }
 
 fn marker(producer: i64, epoch: i16, is_commit: bool) -> TxnMarker {
-    let (producer_id, producer_epoch) = (ProducerId(producer), ProducerEpoch(epoch));
-    TxnMarker { producer_id, producer_epoch, is_commit, coordinator_epoch: 0 }
+    TxnMarker {
+        producer_id: ProducerId(producer),
+        producer_epoch: ProducerEpoch(epoch),
+        is_commit,
+        coordinator_epoch: 0,
+    }
 }
 
 impl Fixture {
@@ -205,6 +209,16 @@ fn any_step() -> impl Strategy<Value = Step> {
 /// The producer id and transaction number of a record, or `None` if the record is not transactional.
 type Origin = Option<(i64, usize)>;
 
+#[derive(Default)]
+struct ModelProducer {
+    epoch: i16,
+    /// The next sequence number.
+    sequence: i32,
+    /// The number of completed transactions.
+    txn_number: usize,
+    is_open: bool,
+}
+
 /// The offsets that a `read_committed` consumer sees. It skips a producer's records between the first offset and the
 /// marker of each aborted transaction.
 fn read_committed_offsets(fixture: &Fixture, log: &BTreeMap<i64, Origin>) -> Vec<i64> {
@@ -228,17 +242,17 @@ proptest! {
         let mut fixture = Fixture::new();
         let mut history: Vec<(Lsn, Record)> = Vec::new();
         let mut log: BTreeMap<i64, Origin> = BTreeMap::new();
-        // Per producer: epoch, next sequence, number of completed transactions, and whether one is open.
-        let mut producers: BTreeMap<i64, (i16, i32, usize, bool)> = BTreeMap::new();
+        let mut producers: BTreeMap<i64, ModelProducer> = BTreeMap::new();
         let mut aborted: Vec<(i64, usize)> = Vec::new();
         for step in steps {
             match step {
                 Step::Write { producer, count } => {
-                    let (epoch, sequence, txn_number, is_open) = producers.entry(producer).or_default();
+                    let ModelProducer { epoch, sequence, txn_number, is_open } = producers.entry(producer).or_default();
                     let decision = fixture.decide(append(P0, txn_batch(producer, *epoch, *sequence, count)));
                     let Reply::Appended { base_offset, .. } = only_reply(&decision) else { panic!("{decision:?}") };
                     log.extend((0..i64::from(count)).map(|delta| (base_offset.0 + delta, Some((producer, *txn_number)))));
-                    (*sequence, *is_open) = (*sequence + count, true);
+                    *sequence += count;
+                    *is_open = true;
                     history.extend(decision.records.into_iter().map(|record| (fixture.lsn, record)));
                 }
                 Step::WriteWithoutTransaction { count } => {
@@ -248,14 +262,16 @@ proptest! {
                     history.extend(decision.records.into_iter().map(|record| (fixture.lsn, record)));
                 }
                 Step::End { producer, is_commit, bump_epoch } => {
-                    let (epoch, sequence, txn_number, is_open) = producers.entry(producer).or_default();
+                    let ModelProducer { epoch, sequence, txn_number, is_open } = producers.entry(producer).or_default();
                     if bump_epoch {
-                        (*epoch, *sequence) = (*epoch + 1, 0);
+                        *epoch += 1;
+                        *sequence = 0;
                     }
                     if *is_open && !is_commit {
                         aborted.push((producer, *txn_number));
                     }
-                    (*txn_number, *is_open) = (*txn_number + 1, false);
+                    *txn_number += 1;
+                    *is_open = false;
                     let records = fixture.end_txn(marker(producer, *epoch, is_commit));
                     history.extend(records.into_iter().map(|record| (fixture.lsn, record)));
                 }
@@ -272,8 +288,8 @@ proptest! {
                     fixture = Fixture::loaded(states, fixture.lsn);
                 }
             }
-            let first_open = producers.iter().filter(|(_, producer)| producer.3).filter_map(|(id, producer)| {
-                log.iter().find(|(_, origin)| **origin == Some((*id, producer.2))).map(|(offset, _)| *offset)
+            let first_open = producers.iter().filter(|(_, producer)| producer.is_open).filter_map(|(id, producer)| {
+                log.iter().find(|(_, origin)| **origin == Some((*id, producer.txn_number))).map(|(offset, _)| *offset)
             });
             let state = fixture.states.partition_state(P0);
             let stable = first_open.min().unwrap_or(state.log_end_offset.0).max(state.log_start_offset.0);
