@@ -37,14 +37,19 @@ async fn run_round(gateway: &Process, address: &str, request: &Request, version:
     );
     let frame = request.encode(version, 1, None).expect("the request encodes");
     let cpu = || metric(gateway, "process_cpu_seconds_total");
-    let (mut latencies, mut bytes, cpu_before, started) = (Vec::new(), 0, cpu(), Instant::now());
+    let mut latencies = Vec::new();
+    let mut bytes = 0;
+    let cpu_before = cpu();
+    let started = Instant::now();
     while started.elapsed() < ROUND_DURATION {
         let sent = Instant::now();
         client.send_raw(&frame).await.expect("the request is sent");
         bytes += client.read_frame().await.expect("a response").len();
         latencies.push(sent.elapsed().as_secs_f64() * 1e3);
     }
-    let (seconds, cpu, count) = (started.elapsed().as_secs_f64(), cpu() - cpu_before, latencies.len());
+    let seconds = started.elapsed().as_secs_f64();
+    let cpu = cpu() - cpu_before;
+    let count = latencies.len();
     latencies.sort_by(f64::total_cmp);
     [
         latencies[count / 2],
@@ -109,8 +114,8 @@ async fn main() {
     assert_eq!(produce(&mut client, name, 0, 62_000).await, (0, 0));
     measure_overhead(name, &broker, &gateway).await;
 
-    let (groups, mut members): (Vec<_>, _) =
-        ((1..GROUPS).map(|number| format!("{name}-{number}")).collect(), Vec::new());
+    let groups: Vec<_> = (1..GROUPS).map(|number| format!("{name}-{number}")).collect();
+    let mut members = Vec::new();
     for groups in groups.chunks(56) {
         members
             .extend(join_all(groups.iter().map(|group| Member::join(gateway.bootstrap(), group, "anna", name))).await);
@@ -125,7 +130,8 @@ async fn main() {
         let started = Instant::now();
         gateway.signal(signal);
         next.until_active();
-        let (failover_time, activated) = (started.elapsed(), Instant::now());
+        let failover_time = started.elapsed();
+        let activated = Instant::now();
         while metric(&next, "streamkeeper_gateway_seats") < GROUPS as f64 {
             sleep(Duration::from_millis(100)).await;
         }

@@ -51,7 +51,8 @@ pub fn count_device_writes<T>(work: impl FnOnce() -> T) -> (T, Option<f64>) {
 
 /// The limit for writing once: appends `size` bytes per fsync to one growing file.
 pub fn write_once(size: usize, duration: Duration) -> Sample {
-    let (mut file, data) = (new_file(), random_bytes(size));
+    let mut file = new_file();
+    let data = random_bytes(size);
     let commit = |_| file.write_all(&data).and_then(|()| file.sync_data()).expect("the write succeeds");
     let (latencies, started) = repeat(duration, commit);
     vec![(THROUGHPUT, (latencies.len() * size) as f64 / 1e6 / started.elapsed().as_secs_f64())]
@@ -60,12 +61,14 @@ pub fn write_once(size: usize, duration: Duration) -> Sample {
 /// The limit for writing twice: `size` bytes per fsync to a recycled journal, and the same bytes spread over segments
 /// that are written back in steps of 1 MiB and fsynced at the end.
 pub fn write_twice(size: usize, duration: Duration) -> Sample {
-    let (journal, data) = (recycled_file(), random_bytes(size));
+    let journal = recycled_file();
+    let data = random_bytes(size);
     let segments: [File; SEGMENTS] = std::array::from_fn(|_| new_file());
     let part = &data[..size / SEGMENTS];
     let (latencies, started) = repeat(duration, |number| {
         overwrite(&journal, &data, number);
-        let (start, end) = (number * part.len() as u64, (number + 1) * part.len() as u64);
+        let start = number * part.len() as u64;
+        let end = (number + 1) * part.len() as u64;
         for segment in &segments {
             segment.write_all_at(part, start).expect("the write succeeds");
             if end / MIB > start / MIB {
@@ -81,7 +84,8 @@ pub fn write_twice(size: usize, duration: Duration) -> Sample {
 
 /// The tail latency of writing 8 KiB to a recycled journal and fsyncing it.
 pub fn small_fsync(duration: Duration) -> Sample {
-    let (journal, data) = (recycled_file(), random_bytes(8 << 10));
+    let journal = recycled_file();
+    let data = random_bytes(8 << 10);
     let (latencies, _) = repeat(duration, |number| {
         overwrite(&journal, &data, number);
         journal.sync_data().expect("the fsync succeeds");
@@ -91,7 +95,8 @@ pub fn small_fsync(duration: Duration) -> Sample {
 
 /// Returns a function that writes the next 4 KiB block of a recycled journal and fsyncs it.
 pub fn block_fsyncs() -> impl FnMut() {
-    let (journal, block) = (recycled_file(), random_bytes(4096));
+    let journal = recycled_file();
+    let block = random_bytes(4096);
     let mut number = 0;
     move || {
         overwrite(&journal, &block, number);
@@ -119,7 +124,8 @@ fn new_file() -> File {
 /// A file whose blocks have all been written, so that an fsync has no metadata to write.
 fn recycled_file() -> File {
     // Small writes keep the page cache's folios small. A large folio is written back as a whole.
-    let (file, block) = (new_file(), random_bytes(4096));
+    let file = new_file();
+    let block = random_bytes(4096);
     for number in 0..JOURNAL_BYTES / 4096 {
         overwrite(&file, &block, number);
     }

@@ -39,7 +39,8 @@ impl Schedule {
 /// Sends each tick's records when they are due. Like a real client, it sends larger batches when it has fallen behind.
 /// `frames[n]` has the records of `n + 1` ticks.
 fn send_on_schedule(mut connection: Connection, frames: &[Frame], schedule: Schedule) {
-    let (mut tick, mut outstanding) = (0, VecDeque::<&Frame>::new());
+    let mut tick = 0;
+    let mut outstanding = VecDeque::<&Frame>::new();
     while tick < schedule.ticks {
         if outstanding.len() == PIPELINE_DEPTH
             && let Some(frame) = outstanding.pop_front()
@@ -80,11 +81,13 @@ fn count_records(response: &[u8]) -> usize {
     let Ok((_, Response::Fetch(response))) = decoded else { panic!("not a fetch response: {decoded:?}") };
     let partition = &response.responses[0].partitions[0];
     assert_eq!(partition.error_code, 0, "the fetch failed");
-    let (mut batches, mut count) = (partition.records.as_deref().unwrap_or_default(), 0);
+    let mut batches = partition.records.as_deref().unwrap_or_default();
+    let mut count = 0;
     while let Ok(header) = BatchHeader::parse(batches)
         && let Some(rest) = batches.get(header.total_len()..)
     {
-        (batches, count) = (rest, count + header.record_count);
+        batches = rest;
+        count += header.record_count;
     }
     count.try_into().expect("the count is not negative")
 }
@@ -92,7 +95,8 @@ fn count_records(response: &[u8]) -> usize {
 fn round(address: &str, topic: &str, records_per_tick: usize, duration: Duration) -> Sample {
     let frame = |ticks| produce::frame(topic, 0, produce::batch(ticks * records_per_tick, 100));
     let frames: Vec<_> = (1..=MAX_TICKS_PER_BATCH).map(frame).collect();
-    let (producer, consumer) = (Connection::open(address), Connection::open(address));
+    let producer = Connection::open(address);
+    let consumer = Connection::open(address);
     disk::sync();
     let ticks = duration.as_millis().try_into().expect("the duration fits");
     // The delay lets the consumer's first fetch arrive before the first record.

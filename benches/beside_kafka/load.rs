@@ -77,8 +77,10 @@ impl Connection {
 
     /// Sends `frames` with at most `in_flight` outstanding. Returns the latencies in ms, and the bytes received.
     pub fn exchange<'a>(&mut self, frames: impl Iterator<Item = &'a Frame>, in_flight: usize) -> (Vec<f64>, usize) {
-        let (mut frames, mut outstanding) = (frames.fuse(), VecDeque::with_capacity(in_flight));
-        let (mut latencies, mut received) = (Vec::with_capacity(1 << 16), 0);
+        let mut frames = frames.fuse();
+        let mut outstanding = VecDeque::with_capacity(in_flight);
+        let mut latencies = Vec::with_capacity(1 << 16);
+        let mut received = 0;
         loop {
             while outstanding.len() < in_flight
                 && let Some(frame) = frames.next()
@@ -124,7 +126,8 @@ impl Totals {
 pub fn run(server: &Server, frames: &[Frame], in_flight: usize, duration: Duration) -> Totals {
     disk::sync();
     let connections: Vec<_> = (0..CONNECTIONS).map(|_| Connection::open(&server.address)).collect();
-    let (cpu_before, started) = (server.cpu_seconds(), Instant::now());
+    let cpu_before = server.cpu_seconds();
+    let started = Instant::now();
     let (latencies, received): (Vec<_>, Vec<_>) = thread::scope(|scope| {
         let mut threads = Vec::new();
         for (mut connection, share) in connections.into_iter().zip(frames.chunks(frames.len() / CONNECTIONS)) {
@@ -133,7 +136,8 @@ pub fn run(server: &Server, frames: &[Frame], in_flight: usize, duration: Durati
         }
         threads.into_iter().map(|thread| thread.join().expect("every request succeeds")).unzip()
     });
-    let (seconds, cpu_seconds) = (started.elapsed().as_secs_f64(), server.cpu_seconds() - cpu_before);
+    let seconds = started.elapsed().as_secs_f64();
+    let cpu_seconds = server.cpu_seconds() - cpu_before;
     let latencies = Latencies::new(latencies.concat());
     Totals { requests: latencies.0.len(), received_bytes: received.iter().sum(), seconds, cpu_seconds, latencies }
 }

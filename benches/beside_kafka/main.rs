@@ -124,7 +124,9 @@ fn main() -> ExitCode {
     if is_selected("librdkafka") {
         clients::build_librdkafka_client();
     }
-    let (mut bench, mut failed, started) = (Bench::new(options), Vec::new(), Instant::now());
+    let mut bench = Bench::new(options);
+    let mut failed = Vec::new();
+    let started = Instant::now();
     for (name, workload) in selected {
         eprintln!("{:.0} s: {name}", started.elapsed().as_secs_f64());
         if catch_unwind(AssertUnwindSafe(|| workload(&mut bench))).is_err() {

@@ -51,10 +51,12 @@ pub fn draw(rows: &[Row], baseline: Subject, baseline_title: &str) -> String {
     let mut elements =
         vec![text(12.0, 24.0, r#"font-size="16" font-weight="bold""#, &title), text(12.0, 44.0, "", legend)];
     elements.extend(TICKS.map(|tick| text(position(tick), TOP - 4.0, r#"text-anchor="middle""#, &format!("{tick}×"))));
-    let (mut y, mut workload) = (TOP, "");
+    let mut y = TOP;
+    let mut workload = "";
     for row in rows.iter().filter(|row| row.ratio_to(baseline).is_some()) {
         if row.workload != workload {
-            (y, workload) = (y + LINE_HEIGHT + 4.0, &row.workload);
+            y += LINE_HEIGHT + 4.0;
+            workload = &row.workload;
             elements.push(text(12.0, y, r#"font-weight="bold""#, workload));
         }
         y += LINE_HEIGHT;

@@ -28,7 +28,8 @@ const WEAR_WHEN_NEW: Metric = Metric::cost("The same in a new data directory");
 
 /// Builds a batch of `records` random values of `size` bytes.
 pub fn batch(records: usize, size: usize) -> Bytes {
-    let (mut batch, timestamp) = (BatchBuilder::new(), Clock::system().wall());
+    let mut batch = BatchBuilder::new();
+    let timestamp = Clock::system().wall();
     for value in load::random_bytes(records * size).chunks(size) {
         batch.push(&NewRecord { timestamp, value: Some(value), ..NewRecord::default() }).expect("the record fits");
     }
@@ -115,7 +116,8 @@ pub fn without_fsync(bench: &mut Bench) {
             }
             vec![(RELAXED, throughput(Durability::Relaxed)), (EPHEMERAL, throughput(Durability::Ephemeral))]
         });
-        let (kibibytes, seconds) = (size >> 10, duration.as_secs_f64());
+        let kibibytes = size >> 10;
+        let seconds = duration.as_secs_f64();
         let workload = format!("`relaxed`: {kibibytes} KiB requests, {} rounds of {seconds:.1} s", plan.rounds);
         bench.report(&workload, &results, &[(RELAXED, Aim::None), (EPHEMERAL, Aim::None)]);
     }

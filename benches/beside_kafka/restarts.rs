@@ -39,7 +39,8 @@ pub fn million_offsets(bench: &mut Bench) {
         let idle_memory = server.memory_mebibytes();
         server.create_topic("million", OFFSETS_PER_GROUP.into());
         block_on(join_all((0..CONNECTIONS).map(|first| commit_for_groups(&server.address, first))));
-        let (disk_usage, after_kill) = (server.disk_megabytes(), server.restart("KILL"));
+        let disk_usage = server.disk_megabytes();
+        let after_kill = server.restart("KILL");
         let memory = server.memory_mebibytes();
         let per_offset = (memory - idle_memory) * 1024.0 * 1024.0 / GROUPS as f64 / f64::from(OFFSETS_PER_GROUP);
         vec![

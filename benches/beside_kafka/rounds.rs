@@ -62,7 +62,8 @@ impl Results {
         let median = |subject: &Subject| {
             let mut values: Vec<f64> = self.0.iter().filter_map(|round| value(round, *subject, metric)).collect();
             values.sort_by(f64::total_cmp);
-            let (lower, upper) = (values.get(values.len().checked_sub(1)? / 2)?, values.get(values.len() / 2)?);
+            let lower = values.get(values.len().checked_sub(1)? / 2)?;
+            let upper = values.get(values.len() / 2)?;
             Some((*subject, lower.midpoint(*upper)))
         };
         Subject::ALL.iter().filter_map(median).collect()

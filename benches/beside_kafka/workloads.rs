@@ -87,7 +87,8 @@ async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
                 let response = client.call(&produce_16_kib(topic, number), 9).await.expect("a response");
                 assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
             }
-            let (partition, offset) = (number % USED_PARTITIONS, i64::from(number / USED_PARTITIONS * 1024));
+            let partition = number % USED_PARTITIONS;
+            let offset = i64::from(number / USED_PARTITIONS * 1024);
             let partitions = vec![message!(FetchPartition {
                 partition: partition,
                 fetch_offset: offset,

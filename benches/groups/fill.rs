@@ -10,7 +10,8 @@ use crate::{Measurements, per_connection};
 /// Commits an offset for every partition of a topic in each of `groups` groups, with one request per group.
 pub async fn offsets(broker: &str, name: &str, groups: i32, partitions: u16) -> Measurements {
     create_topic(&mut connect(broker).await, name, partitions.into()).await;
-    let (started, offsets) = (Instant::now(), &vec![7; partitions.into()]);
+    let started = Instant::now();
+    let offsets = &vec![7; partitions.into()];
     join_all(per_connection(groups).map(|groups| async move {
         let mut client = connect(broker).await;
         for group in groups {

@@ -21,7 +21,8 @@ impl Connection {
         for next in &mut self.1 {
             let response = self.0.call(next, 1).await.expect("a response");
             assert_eq!(response.error_code, 0);
-            (next.member_epoch, next.subscribed_topic_names) = (response.member_epoch, None);
+            next.member_epoch = response.member_epoch;
+            next.subscribed_topic_names = None;
             next.topic_partitions = response.assignment.map(|assignment| {
                 let topics = assignment.topic_partitions.into_iter();
                 topics
@@ -40,9 +41,11 @@ async fn heartbeat_all(connections: &mut [Connection]) -> f64 {
 }
 
 async fn heartbeat_rate(connections: &mut [Connection], members: i32) -> f64 {
-    let (mut heartbeats, mut seconds) = (0, 0.0);
+    let mut heartbeats = 0;
+    let mut seconds = 0.0;
     while seconds < RUN_TIME.as_secs_f64() {
-        (heartbeats, seconds) = (heartbeats + members, seconds + heartbeat_all(connections).await);
+        heartbeats += members;
+        seconds += heartbeat_all(connections).await;
     }
     f64::from(heartbeats) / seconds
 }

@@ -27,7 +27,8 @@ struct Worker {
 impl Worker {
     /// Joins the group. Returns once the member has an assignment and the share partitions have their start offsets.
     async fn join(broker: &str, name: &str, number: i32) -> Self {
-        let (mut client, member) = (connect(broker).await, format!("worker-{number}"));
+        let mut client = connect(broker).await;
+        let member = format!("worker-{number}");
         let mut heartbeat = message!(ShareGroupHeartbeatRequest {
             group_id: name.into(),
             member_id: member.as_str().into(),
@@ -95,7 +96,8 @@ impl Worker {
     async fn work(mut self, end: Instant) -> Vec<(i64, Instant)> {
         let mut accepted = Vec::new();
         while Instant::now() < end {
-            let (offsets, received) = (self.fetch().await, Instant::now());
+            let offsets = self.fetch().await;
+            let received = Instant::now();
             for offset in offsets.into_iter().take_while(|_| Instant::now() < end) {
                 self.accept(offset).await;
                 accepted.push((offset, received));
@@ -129,7 +131,8 @@ pub async fn acknowledge(broker: &str, name: &str, workers: i32) -> Measurements
 /// Measures delivery latency. The workers wait on one partition, which receives a record every 5 ms.
 pub async fn deliver(broker: &str, name: &str, workers: i32) -> Measurements {
     let (mut producer, workers) = set_up(broker, name, 1, workers).await;
-    let (end, mut sent) = (Instant::now() + RUN_TIME, Vec::new());
+    let end = Instant::now() + RUN_TIME;
+    let mut sent = Vec::new();
     let producing = async {
         while Instant::now() < end {
             sent.push(Instant::now());
@@ -152,7 +155,8 @@ pub async fn in_flight(broker: &str, name: &str, partitions: i32) -> Measurement
     for partition in (0..MAX_RECORD_LOCKS / BATCH_SIZE).flat_map(|_| 0..partitions) {
         assert_eq!(produce(&mut producer, name, partition, BATCH_SIZE.into()).await.0, 0);
     }
-    let (started, mut held) = (Instant::now(), 0);
+    let started = Instant::now();
+    let mut held = 0;
     while held < partitions * i32::from(MAX_RECORD_LOCKS) {
         held += i32::try_from(workers[0].fetch().await.len()).expect("the count fits in i32");
     }

@@ -72,7 +72,8 @@ impl Broker {
     async fn produce_at(&mut self, timestamp: TimestampMs, records: &[(&str, Option<&str>)]) -> i64 {
         let mut batch = BatchBuilder::new();
         for (key, value) in records {
-            let (key, value) = (Some(key.as_bytes()), value.map(str::as_bytes));
+            let key = Some(key.as_bytes());
+            let value = value.map(str::as_bytes);
             batch.push(&NewRecord { timestamp, key, value, ..NewRecord::default() }).expect("a valid batch");
         }
         let records = Some(batch.build().expect("a valid batch").freeze());
@@ -100,7 +101,9 @@ impl Broker {
             return Err(partition.error_code);
         }
         let bytes = partition.records.clone().unwrap_or_default();
-        let (mut batches, mut next, mut fetched) = (&bytes[..], offset, Vec::new());
+        let mut batches = &bytes[..];
+        let mut next = offset;
+        let mut fetched = Vec::new();
         while !batches.is_empty() {
             let header = BatchHeader::parse(batches).expect("a batch");
             let content = records(&header, batches, 1_000_000).expect("records");
@@ -119,7 +122,8 @@ impl Broker {
 
     /// Reads the whole partition, as Kafka Streams does to restore a state store.
     async fn read_all(&mut self) -> Vec<FetchedRecord> {
-        let (mut all_records, mut offset) = (Vec::new(), 0);
+        let mut all_records = Vec::new();
+        let mut offset = 0;
         loop {
             let (fetched, next) = self.fetch(offset).await.expect("the fetch succeeds");
             all_records.extend(fetched);

@@ -50,7 +50,8 @@ impl KafkaAssignor {
             let (member, tasks) = line.split_once(" active").expect("a member and its tasks");
             let (active, standby) = tasks.split_once(" standby").expect("both roles");
             let entry = assignment.entry(member.into()).or_default();
-            (entry.active, entry.standby) = (parse_tasks(active), parse_tasks(standby));
+            entry.active = parse_tasks(active);
+            entry.standby = parse_tasks(standby);
         }
         panic!("the assignor process exited");
     }
@@ -194,7 +195,8 @@ fn change(group: &mut GroupSpec, rng: &mut WorkloadRng) {
 fn apply_assignment(group: &mut GroupSpec, assignment: Assignment) {
     for (id, tasks) in assignment {
         let member = group.members.get_mut(&id).expect("only members have tasks");
-        (member.active, member.standby) = (tasks.active, tasks.standby);
+        member.active = tasks.active;
+        member.standby = tasks.standby;
     }
 }
 
@@ -205,14 +207,16 @@ fn sticky_assignor_is_never_worse_than_kafkas() {
     let seed = std::env::var("STREAMKEEPER_SEED").ok().and_then(|seed| seed.parse().ok()).unwrap_or(1);
     eprintln!("STREAMKEEPER_SEED={seed}");
     let mut rng = WorkloadRng::new(seed);
-    let (mut better, mut worse) = (0, Vec::new());
+    let mut better = 0;
+    let mut worse = Vec::new();
     for group_index in 0..GROUPS {
         let mut group = new_group(&mut rng);
         for _ in 0..CHANGES {
             change(&mut group, &mut rng);
-            let (our_assignment, kafka_assignment) =
-                (ours.assign(&group).expect("the group has members"), kafka.assign(&group));
-            let (our_score, kafka_score) = (Score::of(&group, &our_assignment), Score::of(&group, &kafka_assignment));
+            let our_assignment = ours.assign(&group).expect("the group has members");
+            let kafka_assignment = kafka.assign(&group);
+            let our_score = Score::of(&group, &our_assignment);
+            let kafka_score = Score::of(&group, &kafka_assignment);
             if our_score.is_worse_than(kafka_score) && kafka_always_wins(&mut kafka, &group, our_score) {
                 worse.push(format!("{our_score:?} against {kafka_score:?} in\n{}", format_group(&group)));
             }

@@ -14,7 +14,9 @@ const ONLY_ANN: &str = r"authorizer.class.name=StandardAuthorizer
 super.users=User:ann;User:CN=ann,1.2.840.113549.1.9.1=#1603614062,OU=a\\=b,O=Müller\\, Sons \\#1,DC=example";
 
 fn check_authentication(program: impl Fn() -> Command) {
-    let (secured, mut all_mechanisms, mut reauthentication) = (SecretsDir::new(), program(), program());
+    let secured = SecretsDir::new();
+    let mut all_mechanisms = program();
+    let mut reauthentication = program();
     let server = secured.start(ONLY_ANN);
     let [token, forged] = ["ann.jwt", "forged.jwt"].map(|name| secured.read(name));
     let secrets = [
@@ -70,7 +72,9 @@ fn kafkajs() {
 #[test]
 fn exactly_once_streams_application_needs_only_the_documented_acls() {
     let [grant, application] = ["streamkeeper.Grant", "streamkeeper.WordCount"].map(|class| java("4.4.0", class));
-    let (secured, mut grant, mut application) = (SecretsDir::new(), grant, application);
+    let secured = SecretsDir::new();
+    let mut grant = grant;
+    let mut application = application;
     let server = secured.start(
         "authorizer.class.name=StandardAuthorizer\nsuper.users=User:ANONYMOUS\ncreate.users=app:secret\nconnections.max.reauth.ms=3000",
     );

@@ -26,9 +26,11 @@ fn copy_dir(from: &Path, to: &Path) {
 async fn librdkafka_skips_no_records_after_a_restore_from_an_older_backup() {
     let mut program = python("reads_on.py");
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (data, backup) = (dir.path().join("data"), dir.path().join("backup"));
+    let data = dir.path().join("data");
+    let backup = dir.path().join("backup");
     let server = Launcher::on(&data).quiet().start();
-    let (bootstrap, port) = (server.bootstrap().to_owned(), server.port());
+    let bootstrap = server.bootstrap().to_owned();
+    let port = server.port();
     create_topic(&mut connect(&bootstrap).await, "orders", 1).await;
     let mut reader = program.args([&bootstrap, "orders"]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let reader = reader.as_mut().expect("the program starts");

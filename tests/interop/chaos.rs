@@ -131,7 +131,9 @@ impl Example {
         let check = |(broker, report): (&Process, Value)| {
             let (is_correct, output) = self.check_output(broker);
             let last_ms = report["events"].as_array().and_then(|events| events.last()).map(|event| &event["at_ms"]);
-            let (seed, injected, last_ms) = (&report["seed"], &report["injected"], last_ms.unwrap_or(&Value::Null));
+            let seed = &report["seed"];
+            let injected = &report["injected"];
+            let last_ms = last_ms.unwrap_or(&Value::Null);
             println!("{} bug={has_bug} seed={seed} correct={is_correct} last_fault_ms={last_ms} {injected}", self.file);
             Run { is_correct, details: format!("{output:?}\n{report}\n{}", log()) }
         };

@@ -44,7 +44,8 @@ struct Worker {
 impl Worker {
     fn start(dir: &Path, name: &str, bootstrap: &str) -> Self {
         let mut program = java("4.4.0", "org.apache.kafka.connect.cli.ConnectDistributed");
-        let (settings, log) = (dir.join(format!("{name}.properties")), dir.join(format!("{name}.log")));
+        let settings = dir.join(format!("{name}.properties"));
+        let log = dir.join(format!("{name}.log"));
         fs::write(&settings, format!("bootstrap.servers={bootstrap}{WORKER_CONFIG}")).expect("the config is written");
         program.arg(settings).stderr(File::create(&log).expect("the log file is created"));
         Self { process: program.spawn().expect("java starts"), log }

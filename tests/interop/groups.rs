@@ -47,7 +47,9 @@ const ALL_FEATURES: Features = Features { static_members: true, regex: true };
 /// Runs the scenario: three members join, one restarts, one crashes, and the other two leave.
 fn run_scenario(bootstrap: &str, client: &str, protocol: &str, features: Features, program: fn() -> Command) {
     let name = format!("{client}-{protocol}-{}", std::process::id());
-    let (orders, late, pattern) = (format!("{name}-orders"), format!("{name}-late"), format!("^{name}-.*"));
+    let orders = format!("{name}-orders");
+    let late = format!("{name}-late");
+    let pattern = format!("^{name}-.*");
     let instance = features.static_members.then_some("till");
     let mut group = GroupHarness::new(program, bootstrap, &name);
     group.create_topic(&orders, 6);

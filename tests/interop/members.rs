@@ -237,7 +237,8 @@ impl GroupHarness {
                 self.assigned.insert(name.to_owned(), words[2..].iter().map(|word| (*word).to_owned()).collect());
             }
             [name, "read", partition, offset, count] => {
-                let (offset, count): (i64, i64) = (offset.parse().expect(line), count.parse().expect(line));
+                let offset: i64 = offset.parse().expect(line);
+                let count: i64 = count.parse().expect(line);
                 let progress = self.partitions.get_mut(partition).expect(line);
                 assert!(offset >= progress.committed, "read again after it was committed: {line}, {progress:?}");
                 assert!(offset <= progress.read, "records were skipped: {line}, {progress:?}");

@@ -130,7 +130,8 @@ fn exactly_once_application_moves_to_kafka_as_the_guide_describes() {
     start_kafka.arg(dir.path().join("kafka")).args(["0", "1", &port.to_string()]);
     let _kafka = JavaProcess::start(&mut start_kafka);
     let server = Launcher::on(&dir.path().join("data")).argument("--dev").argument("--test-control").quiet().start();
-    let (source, target) = (server.bootstrap(), &format!("127.0.0.1:{port}"));
+    let source = server.bootstrap();
+    let target = &format!("127.0.0.1:{port}");
     let mut migration = Migration { dir: dir.path(), source, target, lines: 0 };
 
     // The first batch is counted and read downstream. Its start is deleted before the mirror can copy it.

@@ -39,7 +39,8 @@ impl Drop for Worker {
 
 /// Produces records until every worker has printed `prefix` for one of them. Returns the log end offset.
 async fn produce_until_seen(server: &Process, workers: &[Worker], prefix: &str) -> i64 {
-    let (mut client, mut first) = (connect(server.bootstrap()).await, None);
+    let mut client = connect(server.bootstrap()).await;
+    let mut first = None;
     for _ in 0..2_000 {
         let (code, offset) = produce(&mut client, "jobs", 0, 10).await;
         assert_eq!(code, 0);

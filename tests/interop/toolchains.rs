@@ -56,7 +56,8 @@ pub fn python_stream_app(program: &str) -> Command {
 
 /// Returns the command for a Python program in `dir`. Each directory has its own virtual environment.
 fn python_in_venv(dir: &str, is_built: &OnceLock<()>, program: &str) -> Command {
-    let (module, environment) = (source_dir(dir), target_dir().join(dir));
+    let module = source_dir(dir);
+    let environment = target_dir().join(dir);
     let build = || {
         if !environment.join("bin/python").exists() {
             run(Command::new("python3").args(["-m", "venv"]).arg(&environment));
@@ -138,6 +139,7 @@ fn set_up(tools: &[&str], build: impl FnOnce()) {
 /// Runs a setup step, and shows its output only if it fails.
 fn run(command: &mut Command) {
     let output = command.output().unwrap_or_else(|error| panic!("{command:?} failed to start: {error}"));
-    let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let stderr = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{command:?} failed: {}\n{stdout}{stderr}", output.status);
 }

@@ -105,7 +105,8 @@ impl TxnProducer {
 
     /// Produces the transaction's first batch for a partition (sequence number 0). Returns the error code.
     pub async fn write(&mut self, topic: &str, partition: i32, count: usize) -> i16 {
-        let (id, epoch) = (ProducerId(self.producer_id_and_epoch.0), ProducerEpoch(self.producer_id_and_epoch.1));
+        let id = ProducerId(self.producer_id_and_epoch.0);
+        let epoch = ProducerEpoch(self.producer_id_and_epoch.1);
         let batch = BatchBuilder::new().producer(id, epoch, 0).transactional();
         let mut request = produce_request_of(batch, topic, partition, count);
         request.transactional_id = Some(self.transactional_id.as_str().into());

@@ -191,8 +191,8 @@ impl ClusterState {
         }
         let coordinator = |key: &StrBytes| {
             let index = key.bytes().next().map_or(0, usize::from) % self.ports.len();
-            let (node_id, port) =
-                (FIRST_BROKER_ID + i32::try_from(index).expect("few brokers"), self.ports[index].into());
+            let node_id = FIRST_BROKER_ID + i32::try_from(index).expect("few brokers");
+            let port = self.ports[index].into();
             message!(Coordinator { key: key.clone(), node_id: node_id, host: host(), port: port })
         };
         message!(FindCoordinatorResponse { coordinators: keys.iter().map(coordinator).collect() }).into()

@@ -54,7 +54,8 @@ impl SecretsDir {
     /// Runs a command. Returns its stdout on success, and its stdout and stderr on failure.
     pub fn run(&self, command: &mut Command) -> Result<String, String> {
         let output = command.current_dir(self.path()).output().expect("the binary starts");
-        let (stdout, stderr) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         if output.status.success() { Ok(stdout.into_owned()) } else { Err(format!("{stdout}{stderr}")) }
     }
 

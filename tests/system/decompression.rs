@@ -36,7 +36,8 @@ async fn highly_compressed_batches_are_accepted_and_compacted_within_the_memory_
         .set("log.cleaner.backoff.ms", "100")
         .set("checkpoint.interval.ms", "100")
         .argument("--topic=table:1:cleanup.policy=compact,segment.ms=1000,min.cleanable.dirty.ratio=0");
-    let (broker, mut command) = (launcher.command(), Command::new("prlimit"));
+    let broker = launcher.command();
+    let mut command = Command::new("prlimit");
     command.args(["--data=134217728", "--core=0"]).arg(broker.get_program()).args(broker.get_args());
     // Limit the number of threads, since their stacks count towards the data segment limit.
     let server = Process::spawn(command.env("TOKIO_WORKER_THREADS", "4"));

@@ -38,7 +38,8 @@ pub(crate) fn in_namespace(script: &str, dir: &Path, launcher: &Launcher) -> Com
 #[test]
 fn startup_on_a_full_disk_reports_the_lack_of_space() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (existing, disk) = (dir.path().join("existing"), dir.path().join("disk"));
+    let existing = dir.path().join("existing");
+    let disk = dir.path().join("disk");
     fs::create_dir(&disk).expect("the directory is created");
     assert_eq!(Launcher::on(&existing).start().terminate(), Some(0));
     let fill = "cat /dev/zero >$DIR/filler 2>/dev/null || true";

@@ -57,7 +57,8 @@ async fn consume_all(bootstrap: &str) -> i64 {
         });
         let topic = message!(FetchTopic { topic: "t".into(), partitions: partitions.collect() });
         let request = message!(FetchRequest { max_bytes: 50 << 20, topics: vec![topic] });
-        let (response, before) = (call!(client, Fetch 12, request), offsets.clone());
+        let response = call!(client, Fetch 12, request);
+        let before = offsets.clone();
         for (data, offset) in response.responses[0].partitions.iter().zip(&mut offsets) {
             assert_eq!(data.error_code, 0);
             let records = data.records.as_deref().unwrap_or_default();

@@ -66,7 +66,8 @@ impl Fixture {
             let listeners = server.bootstraps().to_vec();
             (Some(server), listeners)
         };
-        let (admin, alice) = (connect(&listeners[0]).await, connect_as_alice(&listeners[1]).await);
+        let admin = connect(&listeners[0]).await;
+        let alice = connect_as_alice(&listeners[1]).await;
         let mut fixture = Self { embedded, listeners, admin, alice };
         fixture.await_coordinators().await;
         fixture

@@ -61,7 +61,8 @@ async fn acl_filters_match_by_pattern_type_and_invalid_acls_are_rejected() {
             )
             .await;
         let mut filter = any_acl();
-        (filter.resource_type_filter, filter.pattern_type_filter) = (2, pattern_type);
+        filter.resource_type_filter = 2;
+        filter.pattern_type_filter = pattern_type;
         filter.resource_name_filter = Some("ab".into());
         for (filter, count) in [(filter, count), (any_acl(), 6 - count)] {
             let deleted = call!(fixture.admin, DeleteAcls 3, message!(DeleteAclsRequest { filters: vec![filter] }));
@@ -78,7 +79,8 @@ async fn acl_filters_match_by_pattern_type_and_invalid_acls_are_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn listings_omit_unauthorized_resources() {
     let mut fixture = Fixture::start(&[]).await;
-    let (open, secret) = (fixture.topic("open").await, fixture.topic("secret").await);
+    let open = fixture.topic("open").await;
+    let secret = fixture.topic("secret").await;
     for name in ["open", "secret"] {
         assert_eq!(errors(&call!(fixture.admin, OffsetCommit 9, commit_request(name, &["open", "secret"]))), NO_ERRORS);
         let mut producer = TxnProducer::new(&fixture.listeners[0], name).await;
@@ -170,7 +172,8 @@ async fn revoked_permission_applies_to_an_existing_fetch_session() {
     fixture.topic("session").await;
     fixture.set_acls("Read Topic").await;
     let Request::Fetch(mut fetch) = samples::request(ApiKey::Fetch, 12) else { unreachable!() };
-    (fetch.session_epoch, fetch.topics[0].topic) = (0, "session".into());
+    fetch.session_epoch = 0;
+    fetch.topics[0].topic = "session".into();
     let session_id = call!(fixture.alice, Fetch 12, *fetch).session_id;
     fixture.set_acls("").await;
     produce(&mut fixture.admin, "session", 0, 1).await;
@@ -207,7 +210,8 @@ async fn auto_topic_creation_needs_create_permission() {
 #[tokio::test(flavor = "multi_thread")]
 async fn regex_subscription_matches_only_topics_the_member_may_describe() {
     let mut fixture = Fixture::start(&[]).await;
-    let (first, _) = (fixture.topic("events-1").await, fixture.topic("events-2").await);
+    let first = fixture.topic("events-1").await;
+    fixture.topic("events-2").await;
     fixture.set_acls("Read Group, Read Topic events-1").await;
     let mut heartbeat = message!(ConsumerGroupHeartbeatRequest {
         group_id: "by-pattern".into(),
@@ -246,17 +250,20 @@ async fn share_group_responses_hide_unauthorized_topics() {
     let Request::AlterShareGroupOffsets(mut alter_offsets) = samples::request(ApiKey::AlterShareGroupOffsets, 0) else {
         unreachable!()
     };
-    (alter_offsets.group_id, alter_offsets.topics[0].topic_name) = ("workers".into(), "jobs".into());
+    alter_offsets.group_id = "workers".into();
+    alter_offsets.topics[0].topic_name = "jobs".into();
     assert_eq!(errors(&call!(fixture.admin, AlterShareGroupOffsets 0, *alter_offsets)), NO_ERRORS);
     let Request::ShareGroupHeartbeat(mut join) = samples::request(ApiKey::ShareGroupHeartbeat, 1) else {
         unreachable!()
     };
-    (join.group_id, join.subscribed_topic_names) = ("workers".into(), Some(vec!["jobs".into()]));
+    join.group_id = "workers".into();
+    join.subscribed_topic_names = Some(vec!["jobs".into()]);
     call!(fixture.admin, ShareGroupHeartbeat 1, *join);
     let Request::DescribeShareGroupOffsets(mut offsets) = samples::request(ApiKey::DescribeShareGroupOffsets, 0) else {
         unreachable!()
     };
-    (offsets.groups[0].group_id, offsets.groups[0].topics) = ("workers".into(), None);
+    offsets.groups[0].group_id = "workers".into();
+    offsets.groups[0].topics = None;
     let describe = message!(crate::messages::ShareGroupDescribeRequest { group_ids: vec!["workers".into()] });
     for (acls, is_visible) in [("Describe Group, Describe Topic", true), ("Describe Group", false)] {
         fixture.set_acls(acls).await;

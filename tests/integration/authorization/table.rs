@@ -43,12 +43,15 @@ fn request(api: ApiKey, version: i16, topic: TopicId) -> Request {
         Request::JoinGroup(request) => request.group_id = unique_name.into(),
         Request::StreamsGroupHeartbeat(request) => **request = Member::join_request(&unique_name, "m1", "orders"),
         Request::ConsumerGroupHeartbeat(request) => {
-            (request.group_id, request.rebalance_timeout_ms) = (unique_name.into(), 10_000);
+            request.group_id = unique_name.into();
+            request.rebalance_timeout_ms = 10_000;
             request.topic_partitions = Some(Vec::new());
         }
         Request::ShareGroupHeartbeat(request) => request.group_id = unique_name.into(),
         Request::ShareFetch(request) => {
-            (request.group_id, request.share_session_epoch, request.batch_size) = (Some(SHARE_GROUP.into()), 0, 10);
+            request.group_id = Some(SHARE_GROUP.into());
+            request.share_session_epoch = 0;
+            request.batch_size = 10;
             request.topics[0].partitions[0].acknowledgement_batches.clear();
             request.forgotten_topics_data.clear();
         }
@@ -56,10 +59,12 @@ fn request(api: ApiKey, version: i16, topic: TopicId) -> Request {
         Request::DescribeShareGroupOffsets(request) => request.groups[0].group_id = SHARE_GROUP.into(),
         Request::DeleteShareGroupOffsets(request) => request.group_id = SHARE_GROUP.into(),
         Request::AlterShareGroupOffsets(request) => {
-            (request.group_id, request.topics[0].partitions[0].start_offset) = (SHARE_GROUP.into(), 0);
+            request.group_id = SHARE_GROUP.into();
+            request.topics[0].partitions[0].start_offset = 0;
         }
         Request::InitProducerId(request) => {
-            (request.transactional_id, request.transaction_timeout_ms) = (Some(unique_name.into()), 10_000);
+            request.transactional_id = Some(unique_name.into());
+            request.transaction_timeout_ms = 10_000;
         }
         Request::CreateTopics(request) => {
             request.timeout_ms = 10_000;
@@ -99,7 +104,8 @@ async fn send_with_acls(
 ) -> (Vec<Vec<i16>>, bool) {
     const ENTRIES: &str = "streamkeeper_journal_entries_total";
     fixture.set_acls(acls).await;
-    let (mut results, mut has_written) = (Vec::new(), false);
+    let mut results = Vec::new();
+    let mut has_written = false;
     for version in versions {
         let topic = fixture.topic("orders").await;
         for (api, version) in prerequisites(api) {

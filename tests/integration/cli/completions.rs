@@ -36,7 +36,8 @@ fn commands() -> Vec<String> {
 
 #[test]
 fn completions_and_man_page_have_every_option() {
-    let (fish, page) = (run("completions fish"), run("man"));
+    let fish = run("completions fish");
+    let page = run("man");
     assert!(page.is_ascii());
     let page = page.replace("\\-", "-");
     let commands = commands();

@@ -21,7 +21,8 @@ fn streamkeeper(arguments: &[&str]) -> Command {
 #[tokio::test]
 async fn container_is_configured_by_its_environment_and_reports_readiness() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (log, socket) = (dir.path().join("log"), dir.path().join("notify"));
+    let log = dir.path().join("log");
+    let socket = dir.path().join("notify");
     let systemd = UnixDatagram::bind(&socket).expect("the socket can be bound");
     let mut serve = streamkeeper(&["serve", "--env", "--dev", "--override", "node.id=7"]);
     serve

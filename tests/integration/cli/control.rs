@@ -117,7 +117,8 @@ async fn restart_keeps_acknowledged_records_and_the_port() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = start(dir.path());
     let clock = Clock::system();
-    let (bootstrap, http_address) = (server.bootstrap().to_owned(), server.http().to_owned());
+    let bootstrap = server.bootstrap().to_owned();
+    let http_address = server.http().to_owned();
     for (round, body) in [json!({}), json!({"crash": true}), json!({"crash": true, "down_ms": 300})].iter().enumerate()
     {
         let mut client = connect(&bootstrap).await;
@@ -125,10 +126,12 @@ async fn restart_keeps_acknowledged_records_and_the_port() {
         assert_eq!(produce(&mut client, "given", 0, 1).await, (0, offset));
 
         let restart = tokio::task::spawn_blocking({
-            let (address, body) = (http_address.clone(), body.clone());
+            let address = http_address.clone();
+            let body = body.clone();
             move || http::post(&address, "/test/v1/restart", &body)
         });
-        let (mut rejected, started) = (0, clock.now());
+        let mut rejected = 0;
+        let started = clock.now();
         while !restart.is_finished() {
             // The port stays open. While the server is down, connections are closed instead of left waiting.
             let mut probe = connect(&bootstrap).await;

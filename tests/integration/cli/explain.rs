@@ -101,7 +101,9 @@ async fn classic_group_shows_its_assignment_and_the_members_it_waits_for() {
         client.set_client_id(Some(name));
         client
     };
-    let (mut anna, mut bert, mut cleo) = (client("anna").await, client("bert").await, client("cleo").await);
+    let mut anna = client("anna").await;
+    let mut bert = client("bert").await;
+    let mut cleo = client("cleo").await;
     anna.submit(join_request("", "range"), 3).await.expect("the request is sent");
     let anna_join = receive_join(&mut anna).await;
     sync(&mut anna, &anna_join, &[(&anna_join.member_id, 0)]).await;
@@ -153,7 +155,8 @@ async fn classic_group_shows_its_assignment_and_the_members_it_waits_for() {
     .assert_eq(&explanation(server.http()));
 
     anna.submit(join_request(&anna_join.member_id, "range"), 3).await.expect("the request is sent");
-    let (anna_join, bert_join) = (receive_join(&mut anna).await, receive_join(&mut bert).await);
+    let anna_join = receive_join(&mut anna).await;
+    let bert_join = receive_join(&mut bert).await;
     sync(&mut anna, &anna_join, &[(&anna_join.member_id, 0), (&bert_join.member_id, 1)]).await;
     let timed_out = expect_failure(explain("billing", server.http()).args(["--wait", "stable", "--timeout", "50ms"]));
     assert!(timed_out.contains(" Waiting for bert"), "bert has not synced yet: {timed_out}");

@@ -11,7 +11,8 @@ use crate::support::kafka::{connect, create_topic, produce};
 /// Imports `text` as a file and returns the group's committed offsets.
 async fn import_offsets(text: &str, group: &str) -> Vec<i64> {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (server, file) = (Launcher::on(&dir.path().join("data")).start(), dir.path().join("offsets.csv"));
+    let server = Launcher::on(&dir.path().join("data")).start();
+    let file = dir.path().join("offsets.csv");
     let mut client = connect(server.bootstrap()).await;
     create_topic(&mut client, "orders", 2).await;
     assert_eq!([produce(&mut client, "orders", 0, 9).await, produce(&mut client, "orders", 1, 9).await], [(0, 0); 2]);

@@ -16,7 +16,8 @@ fn stdout_has_only_the_ready_line_and_signals_stop_the_server() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     for signal in ["TERM", "INT"] {
         let server = Launcher::on(dir.path()).start();
-        let (ready, pid) = (&server.ready, server.pid());
+        let ready = &server.ready;
+        let pid = server.pid();
         assert_eq!(
             server.ready_line,
             format!(

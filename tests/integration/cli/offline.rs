@@ -38,7 +38,9 @@ async fn topics(bootstrap: &str) -> Vec<String> {
 #[tokio::test]
 async fn a_directory_is_verified_dumped_restored_and_served_again() {
     let parent = tempfile::tempdir().expect("a temporary directory");
-    let (dir, copy, file) = (parent.path().join("data"), parent.path().join("copy"), parent.path().join("all.dump"));
+    let dir = parent.path().join("data");
+    let copy = parent.path().join("copy");
+    let file = parent.path().join("all.dump");
     let server = Launcher::on(&dir).quiet().start();
     create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
     let error = expect_failure(&mut streamkeeper(&["verify", path_str(&dir)]));
@@ -146,7 +148,8 @@ fn missing_data_directory_is_not_created() {
 #[test]
 fn killed_restore_never_leaves_a_usable_partial_directory() {
     let parent = tempfile::tempdir().expect("a temporary directory");
-    let (dir, file) = (parent.path().join("data"), parent.path().join("all.dump"));
+    let dir = parent.path().join("data");
+    let file = parent.path().join("all.dump");
     Launcher::on(&dir).quiet().start().kill();
     fs::write(&file, stdout_of(&["dump", path_str(&dir)])).expect("a file can be written");
     // Kill the restore as each of these paths appears. `LOCK` is left out: a directory with only that file counts as

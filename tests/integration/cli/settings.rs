@@ -71,7 +71,8 @@ async fn command_line_overrides_dev_and_dev_overrides_the_file() {
 #[test]
 fn addresses_and_data_directory_can_be_set_in_the_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (file, data) = (dir.path().join("server.properties"), dir.path().join("from-the-file"));
+    let file = dir.path().join("server.properties");
+    let data = dir.path().join("from-the-file");
     let text = format!(
         "listeners=PLAINTEXT://127.0.0.1:0\nadvertised.listeners=PLAINTEXT://broker.example:19092\n\
          http.listen=\nlog.dirs={}\n",
@@ -183,7 +184,8 @@ async fn disabled_rebalance_protocol_is_rejected() {
 #[tokio::test]
 async fn setting_without_effect_is_stored_and_described() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (server, key) = (Launcher::on(dir.path()).start(), "leader.replication.throttled.rate");
+    let server = Launcher::on(dir.path()).start();
+    let key = "leader.replication.throttled.rate";
     let configs = vec![message!(AlterableConfig { name: key.into(), value: Some("123".into()) })];
     let resources =
         vec![message!(AlterConfigsResource { resource_type: 4, resource_name: "1".into(), configs: configs })];

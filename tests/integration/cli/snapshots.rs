@@ -65,8 +65,10 @@ async fn check_repeated_restores(server: &Process) {
         all(admin.alter_offsets("billing", &offsets).await.expect("a response")).expect("the commit succeeds");
     };
     commit(2).await;
-    let (mut last_epoch, mut last_producer_id) = (-1, new_producer_id(&mut client).await);
-    let (surviving_producer_id, mut sequence) = (last_producer_id, 0);
+    let mut last_epoch = -1;
+    let mut last_producer_id = new_producer_id(&mut client).await;
+    let surviving_producer_id = last_producer_id;
+    let mut sequence = 0;
     assert_eq!(produce_next(&mut client, surviving_producer_id, &mut sequence).await, 0);
     control(server, "snapshots/base");
     assert_eq!(produce(&mut client, "orders", 1, 1).await, (0, 3), "a snapshot keeps connections open");

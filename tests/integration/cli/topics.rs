@@ -21,7 +21,8 @@ fn counts<const N: usize>(topics: [(&str, usize); N]) -> BTreeMap<String, usize>
 #[tokio::test]
 async fn declared_topics_are_created_at_startup_and_existing_ones_are_unchanged() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (file, log) = (dir.path().join("topics.txt"), dir.path().join("log"));
+    let file = dir.path().join("topics.txt");
+    let log = dir.path().join("log");
     let text = "\u{feff}# for the tests\r\n\r\norders:6 # as in production\r\npayments\r\n";
     fs::write(&file, text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<u8>>())
         .expect("the file is writable");

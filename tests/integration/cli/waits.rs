@@ -13,7 +13,8 @@ use crate::support::{Launcher, Process, expect_failure, http};
 
 /// Sends a wait request from another thread. Returns once that thread is running.
 async fn spawn_wait(server: &Process, path: &str) -> JoinHandle<(u16, Value)> {
-    let (address, path) = (server.http().to_owned(), path.to_owned());
+    let address = server.http().to_owned();
+    let path = path.to_owned();
     let (started, has_started) = tokio::sync::oneshot::channel();
     let pending_wait = tokio::task::spawn_blocking(move || {
         let _ = started.send(());
@@ -36,7 +37,8 @@ async fn wait_returns_when_the_group_is_stable_or_empty() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).argument("--dev").start();
     create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
-    let (stable, empty) = ("/groups/word%2Dcount/wait?for=stable", "/groups/word%2Dcount/wait?for=empty");
+    let stable = "/groups/word%2Dcount/wait?for=stable";
+    let empty = "/groups/word%2Dcount/wait?for=empty";
     assert_eq!(timeout_reason(&server, stable), "group word-count does not exist");
     let absent = json!({"reached": true, "group": "word-count", "state": "Dead", "members": 0});
     assert_eq!(http::json(server.http(), "GET", empty, ""), (200, absent));
@@ -89,7 +91,8 @@ async fn group_is_caught_up_when_no_readable_records_remain() {
         let offsets = [(TopicPartition::new("orders", partition), CommittedOffset::new(offset))].into();
         all(admin.alter_offsets("billing", &offsets).await.expect("a response")).expect("the commit succeeds");
     };
-    let (caught_up, records) = ("/groups/billing/wait?for=caught-up", "/topics/orders/wait?records=");
+    let caught_up = "/groups/billing/wait?for=caught-up";
+    let records = "/topics/orders/wait?records=";
 
     let pending_wait = spawn_wait(&server, &format!("{records}7")).await;
     assert_eq!(produce(&mut client, "orders", 0, 5).await, (0, 0));

@@ -42,7 +42,8 @@ async fn sasl_messages_without_request_headers_pass_after_handshake_version_0() 
 #[tokio::test]
 async fn connection_failures_are_logged_once() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (cluster, file) = (cluster(dir.path()).start(), dir.path().join("log"));
+    let cluster = cluster(dir.path()).start();
+    let file = dir.path().join("log");
     let gateway = active(command("g", cluster.bootstrap(), 0).stderr(File::create(&file).expect("a new file")));
     let count = |text: &str| fs::read_to_string(&file).expect("the log is text").matches(text).count();
     for _ in 0..3 {

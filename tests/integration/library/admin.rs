@@ -97,7 +97,8 @@ async fn offsets_are_read_altered_and_deleted_and_only_empty_groups_can_be_delet
 async fn topics_and_offsets_are_listed_and_topics_are_deleted() {
     let (server, mut admin) = start_server(&[]).await;
     assert_eq!(admin.list_topics().await.expect("a response")["orders"].partitions.len(), 2);
-    let (existing, missing) = (TopicPartition::new("orders", 0), TopicPartition::new("orders", 2));
+    let existing = TopicPartition::new("orders", 0);
+    let missing = TopicPartition::new("orders", 2);
     let specs = BTreeMap::from([(existing.clone(), OffsetSpec::Latest), (missing.clone(), OffsetSpec::Earliest)]);
     let listed = admin.list_offsets(&specs, Isolation::default()).await.expect("a response");
     assert_eq!(listed[&existing].as_ref().expect("the partition exists").found(), Some(0));
@@ -121,7 +122,8 @@ async fn ten_thousand_groups_are_described_in_one_call() {
     let ids: Vec<String> = (0..GROUPS).map(|index| format!("group-{index}")).collect();
     let mut commit_tasks = JoinSet::new();
     for ids in ids.chunks(GROUPS / CLIENTS) {
-        let (ids, mut client) = (ids.to_vec(), connect(server.bootstrap()).await);
+        let ids = ids.to_vec();
+        let mut client = connect(server.bootstrap()).await;
         commit_tasks.spawn(async move {
             for id in &ids {
                 let partition = message!(OffsetCommitRequestPartition { committed_offset: 1 });

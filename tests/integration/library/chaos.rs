@@ -70,7 +70,8 @@ async fn a_pause_stops_the_faults_and_keeps_the_place_in_the_schedule() {
 #[tokio::test]
 async fn a_write_is_applied_exactly_if_the_report_says_so() {
     let server = start(Chaos::new(0)).await;
-    let (mut written, mut rejected) = (0, 0);
+    let mut written = 0;
+    let mut rejected = 0;
     for seed in 0..20 {
         server.chaos().start(Chaos::new(seed).kinds([
             ChaosKind::Error,
@@ -84,7 +85,8 @@ async fn a_write_is_applied_exactly_if_the_report_says_so() {
         let events = server.chaos().report().events;
         assert_eq!(events.len(), failed);
         let unprocessed = events.iter().filter(|it| !it.detail.ends_with("after the request was processed")).count();
-        (written, rejected) = (written + 10 - unprocessed, rejected + unprocessed);
+        written += 10 - unprocessed;
+        rejected += unprocessed;
     }
     server.chaos().pause().await;
     let (_, offset) = produce(&mut connect(server.bootstrap()).await, "orders", 0, 1).await;

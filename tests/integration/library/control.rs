@@ -31,7 +31,8 @@ async fn topic_id_is_reused_after_a_reset_but_not_after_deletion() {
         create_topic(&mut connect(server.bootstrap()).await, "created", 1).await;
         topic_id_of(&server, "created").await
     };
-    let (declared, created) = (topic_id_of(&server, "declared").await, create().await);
+    let declared = topic_id_of(&server, "declared").await;
+    let created = create().await;
     for _ in 0..2 {
         server.reset().await.expect("the server restarts");
         assert_eq!(topic_id_of(&server, "declared").await, declared);
@@ -64,7 +65,8 @@ async fn records_offsets_and_transactional_ids_expire_regardless_of_clock_step_s
         }
         let builder = Server::builder().config(config).topic("short:1:retention.ms=60000".parse().expect("a topic"));
         let server = builder.start().await.expect("the server starts");
-        let (mut client, mut admin) = (connect(server.bootstrap()).await, admin(&server).await);
+        let mut client = connect(server.bootstrap()).await;
+        let mut admin = admin(&server).await;
         assert_eq!(produce(&mut client, "short", 0, 1).await, (0, 0));
         commit_offsets(&mut client, "billing", "short", &[1]).await;
         TxnProducer::new(server.bootstrap(), "idle").await;

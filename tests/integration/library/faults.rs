@@ -160,7 +160,8 @@ async fn a_disconnect_drops_the_requests_pipelined_after_it() {
 #[tokio::test]
 async fn a_wait_ends_with_the_hit_or_says_why_there_was_none() {
     let (server, mut client) = start().await;
-    let (faults, long) = (server.faults(), Duration::from_mins(5));
+    let faults = server.faults();
+    let long = Duration::from_mins(5);
     let id = add(&server, Fault::of(ApiKey::Produce).topic("orders").error(NotLeaderOrFollower));
     let timed_out = |cause: &str| Err(FaultError::TimedOut(format!("fault 1 has 0 of 1 hits: {cause}")));
     assert_eq!(faults.wait(id, 1, Duration::ZERO).await, timed_out("no further Produce request arrived"));

@@ -128,7 +128,8 @@ async fn offsets_include_assigned_partitions_and_ignore_trailing_markers() -> Re
 
     let caught_up = async || kafka.wait_for_group("billing", GroupWait::caught_up(), Duration::ZERO).await;
     assert_fails(caught_up().await, "has not fetched past these records");
-    let (mut client, mut at_end) = (connect(kafka.bootstrap()).await, fetch(1, 0));
+    let mut client = connect(kafka.bootstrap()).await;
+    let mut at_end = fetch(1, 0);
     at_end.topics[0].partitions[0].partition = 1;
     call!(client, Fetch 12, at_end);
     assert_fails(caught_up().await, "commit.interval.ms");
@@ -140,7 +141,8 @@ async fn consuming_needs_a_valid_fetch_that_no_other_group_can_account_for() -> 
     let kafka = start(&[]).await;
     kafka.create_topic("orders").await?;
     let check = async |wait| kafka.wait_for_group("billing", wait, Duration::ZERO).await;
-    let (mut first, mut second) = (connect(kafka.bootstrap()).await, connect(kafka.bootstrap()).await);
+    let mut first = connect(kafka.bootstrap()).await;
+    let mut second = connect(kafka.bootstrap()).await;
     call!(first, Fetch 12, fetch(0, 0));
     let _member = Member::join(kafka.bootstrap(), "billing", "m1", "orders").await;
     check(GroupWait::stable().members(1)).await?;

@@ -80,7 +80,8 @@ fn copy(from: &Path, to: &Path) {
 #[tokio::test(flavor = "multi_thread")]
 async fn consumer_detects_truncation_after_an_older_backup_is_restored() {
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let (data, backup) = (dir.path().join("data"), dir.path().join("backup"));
+    let data = dir.path().join("data");
+    let backup = dir.path().join("backup");
     let (server, mut client) = start(&data).await;
     create_topic(&mut client, TOPIC, 1).await;
     produce(&mut client, 2).await;

@@ -102,7 +102,8 @@ async fn two_servers_are_isolated() {
 #[tokio::test(flavor = "multi_thread")]
 async fn dropping_a_server_removes_its_data_and_closes_its_ports() {
     let server = Server::builder().ephemeral().http("127.0.0.1:0").start().await.expect("the server starts");
-    let (bootstrap, dir) = (server.bootstrap().to_owned(), server.data_dir());
+    let bootstrap = server.bootstrap().to_owned();
+    let dir = server.data_dir();
     let http_address = server.http_address().expect("an HTTP address").to_string();
     let mut client = connect(&bootstrap).await;
     drop(server);

@@ -135,7 +135,8 @@ async fn first_read_gets_the_current_state_and_later_reads_get_each_change() {
 
     call!(client, OffsetCommit 8, detailed_commit("billing"));
     let mut expiring = detailed_commit("billing");
-    (expiring.retention_time_ms, expiring.topics[0].partitions[0].committed_leader_epoch) = (5000, -1);
+    expiring.retention_time_ms = 5000;
+    expiring.topics[0].partitions[0].committed_leader_epoch = -1;
     call!(client, OffsetCommit 4, expiring);
     delete_offset(&mut client, "billing").await;
     delete_group(&mut client, "billing").await;
@@ -181,7 +182,8 @@ async fn offsets_of_a_streams_group_are_published_without_the_group() {
 #[tokio::test]
 async fn transactional_offsets_appear_only_once_committed() {
     let (server, mut client) = start(builder(&[])).await;
-    let (mut reader, mut producer) = (Reader::default(), TxnProducer::new(server.bootstrap(), "writer").await);
+    let mut reader = Reader::default();
+    let mut producer = TxnProducer::new(server.bootstrap(), "writer").await;
     for (offset, is_commit, expected) in [(1, false, &[][..]), (2, true, &["9 billing/orders/0 = 2"])] {
         assert_eq!(producer.commit_offset("billing", "orders", offset).await, 0);
         assert_eq!(reader.poll(&mut client).await, NOTHING);
@@ -245,7 +247,8 @@ async fn reader_that_survives_a_crash_gets_the_deletions_that_it_missed() {
     let after_crash = survivor.poll(&mut client).await;
     assert_eq!(view(&survivor), ["shipping/orders/0 = 4"]);
 
-    let (mut seen, mut stored) = ([before_crash, after_crash].concat(), Reader::default().poll(&mut client).await);
+    let mut seen = [before_crash, after_crash].concat();
+    let mut stored = Reader::default().poll(&mut client).await;
     for lines in [&mut seen, &mut stored] {
         lines.sort_by_key(|line| line.split(' ').next().map(str::to_owned));
     }
@@ -316,7 +319,8 @@ async fn end_offset_covers_the_current_state_and_a_waiting_fetch_gets_the_next_c
 #[tokio::test]
 async fn state_and_changes_larger_than_a_page_are_complete() {
     let (_server, mut client) = start(builder(&[])).await;
-    let (mut reader, group) = (Reader::default(), "g".repeat(10_000));
+    let mut reader = Reader::default();
+    let group = "g".repeat(10_000);
     create_topic(&mut client, "wide", 200).await;
     commit_offsets(&mut client, "z", "orders", &[1]).await;
     for offset in [1, 2] {

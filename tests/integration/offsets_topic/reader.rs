@@ -109,10 +109,12 @@ fn decode(mut key: &[u8], mut value: Option<&[u8]>) -> (String, Option<String>) 
 
 /// The offset, followed by the other fields that are set.
 fn offset(bytes: &mut &[u8]) -> String {
-    let (version, offset) = (bytes.get_i16(), bytes.get_i64());
+    let version = bytes.get_i16();
+    let offset = bytes.get_i64();
     assert!([1, 3].contains(&version), "{version}");
     let leader_epoch = if version == 3 { bytes.get_i32() } else { -1 };
-    let (metadata, commit_timestamp) = (string(bytes), timestamp(bytes));
+    let metadata = string(bytes);
+    let commit_timestamp = timestamp(bytes);
     let fields = [
         Some(offset.to_string()),
         (leader_epoch != -1).then(|| format!("epoch {leader_epoch}")),
@@ -124,7 +126,10 @@ fn offset(bytes: &mut &[u8]) -> String {
 
 fn group(bytes: &mut &[u8]) -> String {
     assert_eq!(bytes.get_i16(), 3);
-    let (protocol_type, generation, protocol, leader) = (string(bytes), bytes.get_i32(), string(bytes), string(bytes));
+    let protocol_type = string(bytes);
+    let generation = bytes.get_i32();
+    let protocol = string(bytes);
+    let leader = string(bytes);
     timestamp(bytes);
     let member = |bytes: &mut &[u8]| {
         let role = if string(bytes) == leader { "leader" } else { "follower" };

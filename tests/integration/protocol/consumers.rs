@@ -34,7 +34,8 @@ impl Member {
         // Later heartbeats carry only the field that changes: the owned partitions.
         self.request.member_epoch = response.member_epoch;
         self.request.rebalance_timeout_ms = -1;
-        (self.request.subscribed_topic_names, self.request.topic_partitions) = (None, None);
+        self.request.subscribed_topic_names = None;
+        self.request.topic_partitions = None;
         let topics = response.assignment.map(|assignment| assignment.topic_partitions);
         let partitions = topics.map(|topics| topics.into_iter().flat_map(|topic| topic.partitions).collect::<Vec<_>>());
         let count = partitions.as_ref().map(Vec::len);

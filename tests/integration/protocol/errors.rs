@@ -130,7 +130,9 @@ async fn a_request_for_all_offsets_gets_the_error_for_each_committed_partition()
 async fn partition_fault_ends_the_fetch_session_and_hits_the_next_full_fetch() {
     let (server, mut client) = start().await;
     let Request::Fetch(mut incremental) = samples::request(ApiKey::Fetch, 12) else { panic!() };
-    (incremental.session_id, incremental.session_epoch, incremental.topics) = (5, 1, Vec::new());
+    incremental.session_id = 5;
+    incremental.session_epoch = 1;
+    incremental.topics = Vec::new();
     let response = inject(&server, &mut client, Request::Fetch(incremental), 12, ErrorCode::NotLeaderOrFollower).await;
     assert_eq!(top_level_error(&response), ErrorCode::FetchSessionIdNotFound.code());
     let response = client.send(samples::request(ApiKey::Fetch, 12), 12).await.expect("a response");

@@ -118,7 +118,8 @@ async fn waiting_fetch_delays_only_later_requests_on_its_connection() {
     let broker = Broker::start().await;
     let name = broker.name("orders");
     let id = broker.topic(&name, 1).await;
-    let (mut reader, mut writer) = (broker.connect().await, broker.connect().await);
+    let mut reader = broker.connect().await;
+    let mut writer = broker.connect().await;
     reader.submit(fetch_request(16, &name, id, 0, 30_000), 16).await.expect("the request is sent");
     reader
         .submit(produce_request(NEWEST_PRODUCE, &name, id, "second", FIRST_MS), NEWEST_PRODUCE)

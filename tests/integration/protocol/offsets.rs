@@ -69,7 +69,8 @@ async fn fetch_offset(client: &mut Client, version: i16, group: &str, topic: &To
 #[tokio::test(flavor = "multi_thread")]
 async fn offset_committed_in_any_version_can_be_fetched_in_every_version() {
     let broker = Broker::start().await;
-    let (name, group) = (broker.name("orders"), broker.name("counting"));
+    let name = broker.name("orders");
+    let group = broker.name("counting");
     let topic = Topic { id: broker.topic(&name, 1).await, name };
     broker.await_group(&group).await;
     let mut client = broker.connect().await;
@@ -86,7 +87,8 @@ async fn offset_committed_in_any_version_can_be_fetched_in_every_version() {
 #[tokio::test(flavor = "multi_thread")]
 async fn streams_member_needs_its_current_epoch_and_version_9_to_commit() {
     let broker = Broker::start().await;
-    let (name, group) = (broker.name("orders"), broker.name("counting"));
+    let name = broker.name("orders");
+    let group = broker.name("counting");
     let topic = Topic { id: broker.topic(&name, 1).await, name };
     broker.await_group(&group).await;
     let member = Member::join(broker.bootstrap(), &group, "m1", &topic.name).await;
@@ -107,7 +109,8 @@ async fn streams_member_needs_its_current_epoch_and_version_9_to_commit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn recreated_topic_has_no_committed_offsets() {
     let broker = Broker::start().await;
-    let (name, group) = (broker.name("orders"), broker.name("counting"));
+    let name = broker.name("orders");
+    let group = broker.name("counting");
     let old_topic = Topic { id: broker.topic(&name, 1).await, name: name.clone() };
     broker.await_group(&group).await;
     let mut client = broker.connect().await;

@@ -150,7 +150,8 @@ async fn waiting_fetch_gets_produced_released_and_abandoned_records() {
     let broker = Broker::start().await;
     for version in versions(ApiKey::ShareFetch) {
         let queue = Queue { version, ..Queue::new(&broker, &format!("jobs-{version}"), &[EARLIEST]).await };
-        let (mut first, mut second) = (queue.join("first").await, queue.join("second").await);
+        let mut first = queue.join("first").await;
+        let mut second = queue.join("second").await;
         assert_eq!(tokio::join!(first.fetch(), queue.produce_to_each_partition(4)).0, [(0, 3, 1)]);
         assert_eq!(tokio::join!(second.fetch(), first.acknowledge(0, 2, &[1, 2, 3])), (vec![(1, 1, 2)], 0));
         assert_eq!(first.acknowledge(1, 1, &[1]).await, 121, "the second member holds the record now");
@@ -215,7 +216,8 @@ async fn offsets_can_be_altered_only_while_empty_and_are_deleted_with_the_group(
         AlterShareGroupOffsetsRequestPartition as Partition, AlterShareGroupOffsetsRequestTopic as Topic,
     };
     let broker = Broker::start().await;
-    let (queue, mut admin) = (Queue::new(&broker, "reset", &[]).await, broker.connect().await);
+    let queue = Queue::new(&broker, "reset", &[]).await;
+    let mut admin = broker.connect().await;
     let name = || queue.name.as_str().into();
     let topics =
         vec![message!(Topic { topic_name: name(), partitions: vec![message!(Partition { start_offset: 3 })] })];

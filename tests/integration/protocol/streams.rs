@@ -26,7 +26,8 @@ async fn second_member_gets_tasks_after_the_first_revokes_them() {
         broker.topic(&topic, 4).await;
         broker.await_group(&group).await;
         let join = |member| Member::new(broker.bootstrap(), version, Member::join_request(&group, member, &topic));
-        let (mut first, mut second) = (join("first").await, join("second").await);
+        let mut first = join("first").await;
+        let mut second = join("second").await;
 
         assert_eq!(epoch_and_task_count(&first.heartbeat().await), (2, Some(4)));
         assert_eq!(
@@ -55,8 +56,10 @@ async fn second_member_gets_tasks_after_the_first_revokes_them() {
 #[tokio::test(flavor = "multi_thread")]
 async fn internal_topics_are_created_as_the_topology_specifies() {
     let broker = Broker::start().await;
-    let (orders, group) = (broker.name("orders"), broker.name("joining"));
-    let (repartition, changelog) = (format!("{group}-by-key-repartition"), format!("{group}-store-changelog"));
+    let orders = broker.name("orders");
+    let group = broker.name("joining");
+    let repartition = format!("{group}-by-key-repartition");
+    let changelog = format!("{group}-store-changelog");
     broker.topic(&orders, 3).await;
     broker.await_group(&group).await;
     let compact = message!(KeyValue { key: "cleanup.policy".into(), value: "compact".into() });
@@ -100,7 +103,8 @@ async fn rejected_heartbeat_has_an_error_message() {
         ("only active tasks", |request| request.active_tasks = Some(Vec::new())),
     ];
     let broker = Broker::start().await;
-    let (orders, group) = (broker.name("orders"), broker.name("counting"));
+    let orders = broker.name("orders");
+    let group = broker.name("counting");
     broker.topic(&orders, 1).await;
     broker.await_group(&group).await;
     let member = Member::join(broker.bootstrap(), &group, "m1", &orders).await;

@@ -76,7 +76,8 @@ fn each_compatibility_level_checks_its_directions_and_versions() {
 fn normalization_ignores_the_order_of_keys() {
     let registry = Registry::start();
     let schema = |text: &str| json!({"schemaType": "JSON", "schema": text});
-    let (first, second) = (schema(r#"{"type":"string","title":"t"}"#), schema(r#"{"title":"t","type":"string"}"#));
+    let first = schema(r#"{"type":"string","title":"t"}"#);
+    let second = schema(r#"{"title":"t","type":"string"}"#);
     assert_eq!(registry.register("s", &first), (1, 1));
     registry.fails("POST /subjects/s", &second, 40403);
     assert_eq!(registry.ok("POST /subjects/s?normalize=true", &second)["id"], 1);

@@ -112,7 +112,8 @@ fn import_stores_a_schema_that_only_the_source_can_parse() {
 
 #[test]
 fn copy_reproduces_a_registry_and_catches_up() {
-    let (source, target) = (Registry::importing(), Registry::start());
+    let source = Registry::importing();
+    let target = Registry::start();
     // The reference has the higher id and the later name.
     source.register("z%2Fline.proto", &with(proto("message Line {}"), &with(at(20, 3), &json!({"guid": GUID}))));
     let references = json!({"references": [{"name": "line.proto", "subject": "z/line.proto", "version": 3}]});
@@ -151,7 +152,8 @@ fn copy_reproduces_a_registry_and_catches_up() {
 
 #[test]
 fn copy_deletes_only_with_prune_and_reports_each_conflict() {
-    let (source, target) = (Registry::start(), Registry::start());
+    let source = Registry::start();
+    let target = Registry::start();
     source.register("s", &order(&["a"]));
     source.register("t", &order(&["b"]));
     target.register("own", &proto("message Own {}"));
@@ -178,7 +180,8 @@ fn copy_deletes_only_with_prune_and_reports_each_conflict() {
 
 #[test]
 fn copy_with_swapped_arguments_does_not_empty_a_registry() {
-    let (empty, full) = (Registry::start(), Registry::start());
+    let empty = Registry::start();
+    let full = Registry::start();
     full.register("s", &order(&["a"]));
     full.ok("PUT /config", &json!({"compatibility": "FULL"}));
     let before = full.everything();
@@ -189,7 +192,8 @@ fn copy_with_swapped_arguments_does_not_empty_a_registry() {
 
 #[test]
 fn copy_never_lets_an_id_or_a_reference_name_another_schema() {
-    let (source, target) = (Registry::start(), Registry::start());
+    let source = Registry::start();
+    let target = Registry::start();
     let references = json!({"references": [{"name": "base.proto", "subject": "base", "version": 1}]});
     source.register("base", &proto("message Base {}"));
     source.register("user", &with(proto("import \"base.proto\"; message User { Base base = 1; }"), &references));
@@ -214,7 +218,9 @@ fn copy_never_lets_an_id_or_a_reference_name_another_schema() {
 
 /// A random request. Many are rejected, which changes nothing.
 fn random_change(rng: &mut WorkloadRng) -> (String, Value) {
-    let (subject, other, version) = (rng.below(4), rng.below(4), 1 + rng.below(3));
+    let subject = rng.below(4);
+    let other = rng.below(4);
+    let version = 1 + rng.below(3);
     let schema = proto(&format!("import \"other.proto\"; message M{subject} {{ int32 f{} = 1; }}", rng.below(3)));
     let register = format!("POST /subjects/{subject}/versions");
     match rng.below(12) {
@@ -237,7 +243,8 @@ fn random_change(rng: &mut WorkloadRng) -> (String, Value) {
 #[test]
 fn repeated_copy_follows_a_random_history() {
     let mut rng = WorkloadRng::new(crate::crash::seed_or(1));
-    let (source, target) = (Registry::start(), Registry::start());
+    let source = Registry::start();
+    let target = Registry::start();
     // An empty source would be rejected.
     source.register("kept", &order(&[]));
     let mut accepted = 0;

@@ -49,7 +49,8 @@ fn contents_survive_a_kill_a_backup_and_a_dump() {
     registry.process.kill();
 
     std::fs::write(registry.dir.path().join("dump"), run(&registry.dir, "dump data")).unwrap();
-    let (mut dir, mut ids) = (registry.dir, vec![3]);
+    let mut dir = registry.dir;
+    let mut ids = vec![3];
     for (name, source) in [("w", "dump"), ("x", "dump"), ("y", "backup"), ("z", "backup")] {
         run(&dir, &format!("restore {source} {name}"));
         let registry = Registry::start_in(dir, name, &[]);

@@ -17,8 +17,8 @@ impl Registry {
 #[test]
 fn lookup_ignores_where_a_map_stands_but_registration_does_not() {
     let registry = Registry::start();
-    let (nested_first, map_first) =
-        (proto(&format!("message Item {{ {SIZE} {MAP} }}")), proto(&format!("message Item {{ {MAP} {SIZE} }}")));
+    let nested_first = proto(&format!("message Item {{ {SIZE} {MAP} }}"));
+    let map_first = proto(&format!("message Item {{ {MAP} {SIZE} }}"));
     assert_eq!(registry.register("s", &nested_first), (1, 1));
     assert_eq!(registry.ok("POST /subjects/s", &map_first)["id"], 1);
     // The index of `Size`, by which records name it, differs between the two files.

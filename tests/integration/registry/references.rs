@@ -23,8 +23,8 @@ fn references_must_be_registered_and_are_returned_with_the_schema() {
         ("JSON", (r#"{"type":"integer"}"#, "money.json"), r#"{"properties":{"total":{"$ref":"money.json"}}}"#),
     ];
     for (schema_type, (money, name), order) in cases {
-        let (request, body) =
-            (format!("POST /subjects/{schema_type}/versions"), referring(schema_type, order, name, name));
+        let request = format!("POST /subjects/{schema_type}/versions");
+        let body = referring(schema_type, order, name, name);
         registry.fails(&request, &json!({"schemaType": schema_type, "schema": order}), 42201);
         assert!(registry.fails(&request, &body, 42201).contains("register it first"));
 

@@ -104,7 +104,8 @@ fn roles_expand_to_their_operations() {
 #[test]
 fn created_user_authenticates_and_is_subject_to_acls() {
     let broker = Broker::with_authorizer();
-    let (old, new) = (" s3crët=,[x] ", "battery staple");
+    let old = " s3crët=,[x] ";
+    let new = "battery staple";
     let created = broker.call_with_input("streamkeeper users create ann", format!("{old}\r\n").as_bytes());
     assert_eq!(created, "out| Created user ann (SCRAM-SHA-256, SCRAM-SHA-512).\nexit code 0");
     assert!(broker.accepts("SCRAM-SHA-512", old));

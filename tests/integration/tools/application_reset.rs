@@ -63,7 +63,8 @@ async fn mistyped_application_id_gets_a_warning() {
 
 #[tokio::test]
 async fn each_target_commits_its_offset() {
-    let (broker, dir) = (start().await, tempfile::tempdir().expect("a temporary directory"));
+    let broker = start().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let mut producer = TxnProducer::new(broker.server.bootstrap(), "open").await;
     assert_eq!(producer.write("tour-in", 1, 4).await, 0);
     let file = |name, text| write_file(dir.path(), name, text);
@@ -88,7 +89,8 @@ async fn each_target_commits_its_offset() {
 
 #[tokio::test]
 async fn invalid_reset_changes_nothing() {
-    let (broker, dir) = (start().await, tempfile::tempdir().expect("a temporary directory"));
+    let broker = start().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let _member = Member::join(broker.server.bootstrap(), "app", "m1", "tour-in").await;
     let short = write_file(dir.path(), "short.csv", "tour-in,0,1\n");
     let long = write_file(dir.path(), "long.csv", "tour-in,0,1\ntour-in,1,0\napp-output,0,0\n");

@@ -122,7 +122,8 @@ async fn properties_file_may_be_a_pipe() {
 #[tokio::test]
 async fn address_may_have_a_scheme_or_come_from_the_file() {
     let broker = Broker::start().await;
-    let (address, dir) = (broker.server.bootstrap(), tempfile::tempdir().expect("a temporary directory"));
+    let address = broker.server.bootstrap();
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let config = write_file(dir.path(), "client.properties", &format!("bootstrap.servers=PLAINTEXT://{address}\n"));
     for line in [
         format!("kafka-topics --list --bootstrap-server PLAINTEXT://{address},INTERNAL://{address}"),

@@ -66,7 +66,8 @@ fn offsets_json(entries: &[(&str, i32, i64)]) -> String {
 
 #[tokio::test]
 async fn delete_records_advances_the_log_start_offset() {
-    let (broker, dir) = (Broker::start().await, tempfile::tempdir().expect("a temporary directory"));
+    let broker = Broker::start().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
     for (command, offset, start) in [
         ("kafka-delete-records --offset-json-file", 4, 4),
         ("kafka-delete-records.sh --offset-json-file", 2, 4),
@@ -85,7 +86,8 @@ async fn delete_records_advances_the_log_start_offset() {
 
 #[tokio::test]
 async fn one_invalid_partition_prevents_all_deletions() {
-    let (broker, dir) = (Broker::start().await, tempfile::tempdir().expect("a temporary directory"));
+    let broker = Broker::start().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
     broker.call("streamkeeper topics create prices:1:cleanup.policy=compact");
     for ((topic, partition, offset), exception, hint) in [
         (("tour-in", 1, 1), "OffsetOutOfRange", "tour-in-1: offset 1 is out of range; use 0 to 0"),
@@ -105,7 +107,8 @@ async fn one_invalid_partition_prevents_all_deletions() {
 
 #[tokio::test]
 async fn invalid_offset_file_is_rejected_with_a_location() {
-    let (broker, dir) = (Broker::start().await, tempfile::tempdir().expect("a temporary directory"));
+    let broker = Broker::start().await;
+    let dir = tempfile::tempdir().expect("a temporary directory");
     let duplicates = offsets_json(&[("tour-in", 0, 1), ("tour-in", 0, 2)]);
     let first = ", entry 1 of \"partitions\"";
     for (text, message, location) in [

@@ -221,7 +221,8 @@ async fn target_has_its_own_client_properties() {
         let file = write_file(dir.path(), "target.properties", &text);
         source.call(&format!("streamkeeper groups copy-offsets --from a --target-command-config {file}"))
     };
-    let (accepted, rejected) = (copy("secret"), copy("wrong"));
+    let accepted = copy("secret");
+    let rejected = copy("wrong");
     assert!(accepted.ends_with("exact\nexit code 0"), "{accepted}");
     assert!(rejected.contains("failed due to target cluster: ") && rejected.ends_with("exit code 1"), "{rejected}");
 }

@@ -121,7 +121,8 @@ pub async fn upstream_acls_are_enforced(cluster: &Cluster) {
     })
     .await;
 
-    let (mut ann, mut bob) = (GroupClient(ann, NAME), GroupClient(connect_as(gateway.bootstrap(), "bob").await, NAME));
+    let mut ann = GroupClient(ann, NAME);
+    let mut bob = GroupClient(connect_as(gateway.bootstrap(), "bob").await, NAME);
     let member = (epoch, "anna".into(), None);
     assert_eq!([ann.commit(&member, 1).await, bob.commit(&member, 2).await], [0, 30]);
     assert_eq!([describe(&mut ann.0).await, describe(&mut bob.0).await], [(0, 1), (30, 0)]);

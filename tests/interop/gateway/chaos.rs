@@ -62,7 +62,8 @@ async fn each_word_is_counted_exactly_once_while_gateways_and_brokers_fail() {
     let mut java = java("4.4.0", "streamkeeper.WordCount");
     let mut cluster = Cluster::kafka("3.9.1", 3);
     cluster.wait_until_healthy().await;
-    let (upstream, ports) = (cluster.bootstrap(), [cluster.first_port + 10, cluster.first_port + 14]);
+    let upstream = cluster.bootstrap();
+    let ports = [cluster.first_port + 10, cluster.first_port + 14];
     let start = |index: usize| Process::spawn(&mut command("chaos", &upstream, ports[index]));
     let mut gateways = vec![start(0), start(1)];
     let settings = cluster.dir().join("application.properties");

@@ -80,8 +80,8 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
         [&first, &second].map(|gateway| http::get(gateway.http(), "/readyz").expect("an HTTP response").0),
         [200, 503]
     );
-    let (mut tool, mut cluster) =
-        (GroupClient(connect(first.bootstrap()).await, GROUP), GroupClient(connect(upstream).await, GROUP));
+    let mut tool = GroupClient(connect(first.bootstrap()).await, GROUP);
+    let mut cluster = GroupClient(connect(upstream).await, GROUP);
 
     let consumer = cluster.join_static("consumer", "range").await.expect("the group id is unused");
     let mut anna = Member::new(first.bootstrap(), 1, join_request(GROUP)).await;

@@ -78,7 +78,8 @@ impl Proxy {
             listener.set_nonblocking(true).expect("the socket is valid");
             let port = listener.local_addr().expect("the socket is bound").port();
             let listener = TcpListener::from_std(listener).expect("the socket is valid");
-            let (proxy, broker) = (self.clone(), broker.to_owned());
+            let proxy = self.clone();
+            let broker = broker.to_owned();
             tokio::spawn(async move {
                 loop {
                     if let Ok((client, _)) = listener.accept().await {
@@ -94,7 +95,8 @@ impl Proxy {
         let broker = TcpStream::connect(&address).await?;
         client.set_nodelay(true)?;
         broker.set_nodelay(true)?;
-        let ((from_client, to_client), (from_broker, mut to_broker)) = (client.into_split(), broker.into_split());
+        let (from_client, to_client) = client.into_split();
+        let (from_broker, mut to_broker) = broker.into_split();
         let (sender, in_flight) = mpsc::channel(IN_FLIGHT_MAX);
         let closing = CancellationToken::new();
         let responses = self.forward_responses(from_broker, to_client, in_flight, &closing);
@@ -132,7 +134,8 @@ impl Proxy {
         closing: &CancellationToken,
     ) -> io::Result<()> {
         while let Some(request) = in_flight.recv().await {
-            let (api, frame) = (request.api, read_frame(&mut broker).await?);
+            let api = request.api;
+            let frame = read_frame(&mut broker).await?;
             let frame = self.inspect_response(request, frame).inspect_err(|error| {
                 self.recorder.record(&Event::Stalled { reason: format!("invalid response to {api:?}: {error}") });
             })?;
@@ -168,7 +171,8 @@ impl Proxy {
             }
             _ => return None,
         };
-        let (group, member) = (group.strip_prefix(self.group_prefix.as_str())?.to_owned(), member.to_string());
+        let group = group.strip_prefix(self.group_prefix.as_str())?.to_owned();
+        let member = member.to_string();
         let sent_after = self.recorder.time();
         Some(Heartbeat { group, member, sent_after, epoch, owned, is_accepted: false, assigned: None })
     }

@@ -48,13 +48,16 @@ impl<'a> Runner<'a> {
     async fn start(options: &'a Options, dir: &Path, recorder: &Recorder) -> Result<Self, String> {
         // The names do not depend on the seed, so that a run can be repeated against a broker that keeps running.
         let name = format!("history-{:016x}", RandomState::new().hash_one(0));
-        let (prefix, mut rng) = (format!("{name}-"), WorkloadRng::new(options.seed));
+        let prefix = format!("{name}-");
+        let mut rng = WorkloadRng::new(options.seed);
         let servers = Servers::start(options, &name, dir).await?;
         let proxy = Proxy::new(recorder.clone(), prefix.clone(), rng.split());
         let addresses: Vec<&str> = servers.bootstrap.split(',').collect();
         let proxied: Vec<_> =
             addresses.iter().map(|address| format!("127.0.0.1:{}", proxy.port_for(address))).collect();
-        let (recorder, bootstrap, dir) = (recorder.clone(), proxied.join(","), dir.to_owned());
+        let recorder = recorder.clone();
+        let bootstrap = proxied.join(",");
+        let dir = dir.to_owned();
         let workload = Arc::new(Workload { recorder, bootstrap, prefix, dir, interval: options.interval });
 
         let topics =
@@ -140,7 +143,8 @@ impl<'a> Runner<'a> {
         let target = if is_for_worker { format!("worker {worker}") } else { String::new() };
         self.workload.recorder.record(&Event::Fault { name: fault.name().to_owned(), target });
         // A server resumes before requests time out. A worker may outlast its session and its transaction.
-        let (server_pause, worker_pause) = (self.random_duration(200, 3000), self.random_duration(3000, 12_000));
+        let server_pause = self.random_duration(200, 3000);
+        let worker_pause = self.random_duration(3000, 12_000);
         let is_for_gateway = matches!(fault, Fault::KillGateway | Fault::PauseGateway);
         let server = if is_for_gateway { self.servers.gateway.as_mut() } else { self.servers.broker.as_mut() };
         let server = server.ok_or("the run does not control the server");

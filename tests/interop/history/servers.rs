@@ -36,7 +36,8 @@ pub fn kafka_command(version: &str) -> String {
     let start = crate::toolchains::kafka(version);
     let variables =
         start.get_envs().map(|(name, value)| format!("{}={}", name.display(), quote(value.unwrap_or_default())));
-    let (variables, script) = (variables.collect::<Vec<_>>().join(" "), quote(start.get_program()));
+    let variables = variables.collect::<Vec<_>>().join(" ");
+    let script = quote(start.get_program());
     let settings = [STREAMS_SETTINGS, CONSUMER_SETTINGS].concat().join(" ");
     // The script uses the subdirectory `data`, which is `DATA_DIR`.
     let dir = "\"$(dirname \"$DATA_DIR\")\"";
@@ -44,7 +45,8 @@ pub fn kafka_command(version: &str) -> String {
 }
 
 fn own_command(options: &Options, arguments: &str, settings: &[&str]) -> String {
-    let (binary, settings) = (quote(options.binary.as_os_str()), settings.join(" --override "));
+    let binary = quote(options.binary.as_os_str());
+    let settings = settings.join(" --override ");
     format!("exec {binary} {arguments} --listen 127.0.0.1:$PORT --http 127.0.0.1:0 --override {settings}")
 }
 

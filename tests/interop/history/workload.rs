@@ -73,7 +73,9 @@ impl Workload {
             let pid = worker.process.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?)).expect("a process id");
             let work = async {
                 let Some(group) = group_protocol(&name) else { return format!("{:?}", worker.process.wait().await) };
-                let (worker, rng, offsets) = (&mut worker, &mut rng, &mut offsets);
+                let worker = &mut worker;
+                let rng = &mut rng;
+                let offsets = &mut offsets;
                 let Err(message) = Session { workload: &self, id, group, worker, rng, offsets }.run().await;
                 message
             };
@@ -169,7 +171,8 @@ impl Session<'_> {
 
     /// Sends up to five values, which often share a partition.
     async fn send(&mut self, command: &str) -> Result<(), String> {
-        let (mut writes, mut partition) = (Vec::new(), 0);
+        let mut writes = Vec::new();
+        let mut partition = 0;
         for index in 0..=self.rng.below(5) {
             if index == 0 || self.rng.one_in(2) {
                 partition = self.rng.below(PARTITIONS.into()).try_into().expect("a partition number");

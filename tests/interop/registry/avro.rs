@@ -20,7 +20,8 @@ const OUTCOMES: &[&str] = &[
 #[test]
 fn printed_schemas_and_verdicts_equal_those_of_javas_avro() {
     let setting = |name, default: &str| std::env::var(name).unwrap_or_else(|_| default.to_owned());
-    let (seed, pairs) = (setting("STREAMKEEPER_SEED", "1"), setting("STREAMKEEPER_SCHEMA_PAIRS", "500"));
+    let seed = setting("STREAMKEEPER_SEED", "1");
+    let pairs = setting("STREAMKEEPER_SCHEMA_PAIRS", "500");
     eprintln!("STREAMKEEPER_SEED={seed}");
     let mut program = java("4.4.0", "streamkeeper.AvroPairs");
     let registry = super::start();

@@ -14,7 +14,8 @@ fn franz_go() {
 #[test]
 fn python_serializers_exchange_records_with_produce_and_consume() {
     let registry = start();
-    let (server, languages) = (&registry.server, ["avro", "protobuf", "json"]);
+    let server = &registry.server;
+    let languages = ["avro", "protobuf", "json"];
     let run_python = |action| {
         assert_checks(python("with_serializers.py").args([action, server.bootstrap(), &registry.url()]), &languages);
     };

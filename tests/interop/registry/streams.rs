@@ -15,7 +15,8 @@ use crate::toolchains::avro_streams;
 fn write_orders(server: &Process, extra_fields: &str) {
     let fields = format!(r#"{{"name":"customer","type":"string"}},{{"name":"cents","type":"long"}}{extra_fields}"#);
     let schema = format!(r#"{{"type":"record","name":"Order","namespace":"shop","fields":[{fields}]}}"#);
-    let (address, body) = (server.schema_registry(), json!({ "schema": schema }).to_string());
+    let address = server.schema_registry();
+    let body = json!({ "schema": schema }).to_string();
     let headers = [("Host", address), ("Content-Type", "application/json")];
     let response = http::send(address, "POST", "/subjects/orders-value/versions", &headers, &body);
     assert_eq!(response.expect("the registry responds").0, 200);

@@ -46,8 +46,10 @@ fn token_is_accepted_only_while_its_key_is_in_the_jwks_file() {
 #[test]
 fn tool_fetches_its_token_from_the_token_endpoint() {
     let secrets = SecretsDir::new();
-    let (server, issuer) = (secrets.start(""), TcpListener::bind("127.0.0.1:0").unwrap());
-    let (url, jwt) = (format!("http://{}/token", issuer.local_addr().unwrap()), secrets.read("ann.jwt"));
+    let server = secrets.start("");
+    let issuer = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}/token", issuer.local_addr().unwrap());
+    let jwt = secrets.read("ann.jwt");
     std::thread::spawn(move || {
         for mut stream in issuer.incoming().map(Result::unwrap) {
             // Read up to the `Z` of the scope, which is the last byte of the request.

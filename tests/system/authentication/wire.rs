@@ -112,7 +112,8 @@ async fn connection_limit_evicts_only_unauthenticated_connections() {
     let secrets = SecretsDir::new();
     for limit in ["max.connections.before.login=2", "max.connections=4"] {
         let server = secrets.start(&format!("{limit}\nconnections.max.login.ms=600000"));
-        let (mut authenticated, mut idle) = (new_client(&server).await, Vec::new());
+        let mut authenticated = new_client(&server).await;
+        let mut idle = Vec::new();
         authenticate_plain(&mut authenticated, BOB_PLAIN).await;
         assert!(is_served(&mut authenticated).await);
         for _ in 0..8 {

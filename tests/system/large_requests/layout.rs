@@ -193,7 +193,8 @@ fn write(nodes: &[Node], enlargement: &Enlargement, mut number: Option<u32>, out
                     write(content, enlargement, None, out);
                     continue;
                 };
-                let (times, inner) = (target_len / count, Enlargement { padding: 0, ..enlargement.clone() });
+                let times = target_len / count;
+                let inner = Enlargement { padding: 0, ..enlargement.clone() };
                 prefix.write(times * count, out);
                 if enlargement.is_distinct {
                     (0..).take(times).for_each(|number| write(content, &inner, Some(number), out));

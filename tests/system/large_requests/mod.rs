@@ -235,7 +235,8 @@ impl Scenario {
     /// Runs the scenario for every API. Returns the number of responses.
     async fn run(self) -> usize {
         let (mut broker, mut topic_id) = self.start().await;
-        let (mut responses, mut failures) = (0, Vec::new());
+        let mut responses = 0;
+        let mut failures = Vec::new();
         for api in ApiKey::ALL {
             let (oldest, newest) = api.served();
             for version in BTreeSet::from([if self == Self::MaximalList { newest } else { oldest }, newest]) {

@@ -125,7 +125,8 @@ async fn prometheus_tracks_group_counts_across_a_broker_crash() {
     wait_for("not_ready 1, stable 1".to_owned(), || prometheus.group_counts()).await;
 
     let start_time = prometheus.values("process_start_time_seconds", "job");
-    let (port, address) = (server.port(), server.http().to_owned());
+    let port = server.port();
+    let address = server.http().to_owned();
     server.kill();
     let server = launcher.port(port).http(&address).start();
     let (_, first_scrape) = http::get(server.http(), "/metrics").expect("metrics are served");

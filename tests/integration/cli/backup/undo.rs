@@ -48,7 +48,8 @@ async fn deleted_topic_comes_back_with_its_configs_and_offsets_and_other_topics_
     );
     assert_eq!(producer.end(false).await, 0);
     let describe = "at configs describe topic sales";
-    let (before, configs) = (records(&host, &broker, "sales"), host.run_at(&broker, describe));
+    let before = records(&host, &broker, "sales");
+    let configs = host.run_at(&broker, describe);
 
     host.assert_fails(&with_address(&broker, "at restore copies --topic sales"), "has not been deleted");
     host.run_at(&broker, "at topics delete sales; echo newer | at produce orders; sk backup copies");

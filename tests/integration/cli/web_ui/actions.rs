@@ -12,8 +12,10 @@ const JSON: (&str, &str) = ("Content-Type", "application/json");
 #[test]
 fn actions_accept_only_the_own_web_ui_and_test_control_accepts_no_page() {
     let broker = Broker::start(1);
-    let (own_host, own_origin) = (("Host", "localhost:1"), ("Origin", "http://localhost:1"));
-    let (other_origin, same_origin) = (("Origin", "http://localhost:2"), ("Sec-Fetch-Site", "same-origin"));
+    let own_host = ("Host", "localhost:1");
+    let own_origin = ("Origin", "http://localhost:1");
+    let other_origin = ("Origin", "http://localhost:2");
+    let same_origin = ("Sec-Fetch-Site", "same-origin");
     for (path, headers, status) in [
         (CREATE_PATH, &[JSON, own_host, other_origin][..], 403),
         (CREATE_PATH, &[JSON, own_host, ("Origin", "null")], 403),

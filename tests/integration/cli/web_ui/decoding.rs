@@ -72,7 +72,8 @@ fn formats_are_detected_and_can_be_chosen() {
 fn windows_and_timestamps_of_kafka_streams_are_split_off() {
     let broker = Broker::start(1);
     broker.register("t-key", ORDER_SCHEMA);
-    let (start, end) = (&START_MS.to_be_bytes()[..], &(START_MS + 5).to_be_bytes()[..]);
+    let start = &START_MS.to_be_bytes()[..];
+    let end = &(START_MS + 5).to_be_bytes()[..];
     let summary = |field: &Value| {
         let window = &field["window"];
         json!([field["text"], window["layout"], window["start_ms"], window["end_ms"], window["sequence"]])
@@ -146,7 +147,8 @@ fn subjects_show_versions_references_and_compatibility() {
         broker.get("subject?name=t-value"),
         json!({ "summary": summary, "has_own_compatibility": true, "mode": "READWRITE", "topic": "t", "versions": versions })
     );
-    let (order, list) = (broker.get("schema?id=1"), broker.get("schema?id=2"));
+    let order = broker.get("schema?id=1");
+    let list = broker.get("schema?id=2");
     assert_eq!([&order["referenced_by"], &list["used_by"]], [&json!([{ "subject": "t-value", "version": 1 }]); 2]);
     assert_eq!(json!([order["text"], list["references"][0]["subject"]]), json!([ORDER_SCHEMA, "order"]));
     assert_eq!(broker.try_get("schema?id=9"), (404, json!({ "error": "schema 9 does not exist" })));

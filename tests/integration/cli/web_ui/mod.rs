@@ -36,7 +36,8 @@ fn web_ui_requires_an_allowed_host_but_metrics_do_not() {
 fn web_ui_sends_security_headers_and_closes_the_connection() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::ephemeral(dir.path()).start();
-    let (mut stream, mut response) = (TcpStream::connect(server.http()).expect("the server listens"), String::new());
+    let mut stream = TcpStream::connect(server.http()).expect("the server listens");
+    let mut response = String::new();
     stream.write_all(b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").expect("the request is sent");
     stream.read_to_string(&mut response).expect("a response");
     for part in ["default-src 'none'; script-src 'self';", "frame-ancestors 'none'", "nosniff", "connection: close"] {
@@ -90,7 +91,8 @@ async fn paging_returns_each_record_once_and_marks_aborted_and_unstable_ones() {
     server.terminate();
     let server = Launcher::on(dir.path()).start();
 
-    let (mut offsets_and_marks, mut before) = (Vec::new(), json!(i64::MAX));
+    let mut offsets_and_marks = Vec::new();
+    let mut before = json!(i64::MAX);
     for count in [20, 20, 8] {
         let (_, page) = http::json(server.http(), "GET", &format!("{RECORDS_PATH}&before={before}"), "");
         let records = page["records"].as_array().expect("there are records");

@@ -13,7 +13,8 @@ fn at(partition: i64, timestamp_ms: i64) -> Value {
 
 /// Appends one compressed batch to partition 0.
 async fn append_batch(broker: &Broker, values: impl Iterator<Item = Vec<u8>>) {
-    let (mut batch, timestamp) = (BatchBuilder::new().compression(Compression::Zstd), Clock::system().wall());
+    let mut batch = BatchBuilder::new().compression(Compression::Zstd);
+    let timestamp = Clock::system().wall();
     for value in values {
         batch.push(&NewRecord { timestamp, value: Some(&value), ..NewRecord::default() }).expect("a valid record");
     }
@@ -107,7 +108,8 @@ async fn huge_record_is_truncated_and_a_search_reports_that() {
     let broker = Broker::start(1);
     append_batch(&broker, std::iter::once(format!("a{}", "é".repeat(1_500_000)).into_bytes())).await;
     let page = broker.get("browse?topic=t&q=a");
-    let (listed, full) = (&page["records"][0]["value"], &broker.get("record?topic=t&partition=0&offset=0")["value"]);
+    let listed = &page["records"][0]["value"];
+    let full = &broker.get("record?topic=t&partition=0&offset=0")["value"];
     assert_eq!(page["has_skipped_bytes"], true);
     // Each limit falls inside a character.
     assert_eq!([listed, full].map(|field| text(&field["text"]).len()), [(16 << 10) - 1, (2 << 20) - 1]);
@@ -144,7 +146,8 @@ fn invalid_parameters_are_rejected_with_a_reason() {
         assert_eq!(broker.try_get(&format!("browse?{parameters}")), (status, json!({ "error": error })));
     }
     broker.append([at(0, 1), at(1, 2)]);
-    let (min, max) = (i64::MIN, i64::MAX);
+    let min = i64::MIN;
+    let max = i64::MAX;
     for (direction, offsets) in [("older", 1), ("newer", 0)] {
         let page = broker.get(&format!("browse?topic=t&direction={direction}&cursor={min}_{max}.{max}_{min}"));
         assert_eq!(column(&[page], "partition"), [offsets]);

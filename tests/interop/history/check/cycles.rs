@@ -22,7 +22,8 @@ impl Dependencies {
     /// as long as the history.
     pub fn check(mut self, report: &mut Report) {
         while let Some(&root) = self.0.keys().next() {
-            let (mut path, mut depths) = (vec![root], BTreeMap::from([(root, 0)]));
+            let mut path = vec![root];
+            let mut depths = BTreeMap::from([(root, 0)]);
             while let Some(&writer) = path.last() {
                 let Some(reader) = self.0.get_mut(&writer).and_then(BTreeSet::pop_first) else {
                     self.0.remove(&writer);

@@ -96,7 +96,9 @@ impl Display for Report {
 /// Checks the history that each call of `events` returns.
 pub fn check<I: Iterator<Item = Event>>(events: impl Fn() -> I) -> Report {
     let mut report = Report::default();
-    let (mut index, mut ownership, mut progress) = (Index::default(), Ownership::default(), Progress::default());
+    let mut index = Index::default();
+    let mut ownership = Ownership::default();
+    let mut progress = Progress::default();
     let mut faults = BTreeMap::<String, usize>::new();
     for (event, time) in events().zip(1..) {
         progress.observe(&event);

@@ -80,7 +80,8 @@ impl Progress {
                 shortfalls.push(format!("{} has {count} successful {}, fewer than {SUCCESSES_MIN}", key.0, key.1));
             }
         }
-        let (joined, instances) = (self.streams_members.len(), self.streams_instances());
+        let joined = self.streams_members.len();
+        let instances = self.streams_instances();
         if joined < instances {
             shortfalls.push(format!("{joined} of {instances} Streams instances are in their group"));
         }

@@ -21,7 +21,8 @@ impl History {
     /// A history in which enough has succeeded. It uses partition 3, and leaves the others to the tests.
     fn new() -> Self {
         let mut events = vec![Event::Run { seed: 0, workers: vec!["java/classic".to_owned()] }];
-        let (worker, mut log) = (0, Vec::new());
+        let worker = 0;
+        let mut log = Vec::new();
         for (value, offset) in [(100, 0), (101, 1), (102, 2)] {
             let records = vec![Record(3, value, offset)];
             log.extend(&records);
@@ -92,8 +93,11 @@ impl History {
     /// An accepted heartbeat. `owned` and `assigned` say whether the sets contain partition 0.
     fn heartbeat(self, member: &str, epoch: i32, owned: Option<bool>, assigned: Option<bool>) -> Self {
         let set = |has_partition: bool| has_partition.then_some(0).into_iter().collect();
-        let (group, member, sent_after) = ("consumer".to_owned(), member.to_owned(), self.0.len());
-        let (owned, assigned) = (owned.map(set), assigned.map(set));
+        let group = "consumer".to_owned();
+        let member = member.to_owned();
+        let sent_after = self.0.len();
+        let owned = owned.map(set);
+        let assigned = assigned.map(set);
         self.add(Event::Heartbeat(Heartbeat { group, member, sent_after, epoch, owned, is_accepted: true, assigned }))
     }
 
@@ -192,7 +196,8 @@ fn value_that_was_not_sent_to_the_partition_is_found() {
 
 #[test]
 fn aborted_and_uncommitted_reads_are_found() {
-    let (open, log) = (|| History::new().begin(1).write(1, &[(1, 0)]), &[(1, 0)]);
+    let open = || History::new().begin(1).write(1, &[(1, 0)]);
+    let log = &[(1, 0)];
     open().abort(1).expect(&[], &[]);
     open().abort(1).poll(2, log).expect(&[], &[AbortedRead]);
     open().restart(1, 0).expect(log, &[AbortedRead]);

@@ -84,7 +84,8 @@ fn check_groups(index: &Index, report: &mut Report) {
 /// The copy must be a prefix of the input. It is complete once it has the input's last value, so gaps show every loss.
 fn check_copy(index: &Index, partition: Partition, report: &mut Report) {
     let input: BTreeMap<Value, Offset> = index.input.partition(partition).map(|(at, value)| (value, at)).collect();
-    let (mut copied, mut end) = (BTreeSet::new(), 0);
+    let mut copied = BTreeSet::new();
+    let mut end = 0;
     for (_, value) in index.copy.partition(partition) {
         let copy = || format!("Streams copied value {value} of partition {partition}");
         match input.get(&value) {
