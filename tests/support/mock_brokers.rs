@@ -2,10 +2,11 @@
 //! close the connection.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use kafka_wire_core::{ApiVersion, Encoder, KafkaEncode};
+use parking_lot::Mutex;
 use streamkeeper::protocol::apis::Header;
 use streamkeeper::protocol::messages::{
     ApiVersionsResponse, FindCoordinatorResponse, MetadataResponse, api_versions_response, find_coordinator_response,
@@ -108,7 +109,7 @@ pub struct MockCluster {
 impl MockCluster {
     /// The version of each request received for an API, in order.
     pub fn versions(&self, key: i16) -> Vec<i16> {
-        let requests = self.cluster.requests.lock().expect("no broker has panicked");
+        let requests = self.cluster.requests.lock();
         requests.iter().filter(|(api_key, _)| *api_key == key).map(|(_, version)| *version).collect()
     }
 }
@@ -129,7 +130,7 @@ impl ClusterState {
             let (header, body) =
                 Header::decode(&Bytes::from(frame), Numbering::default()).expect("the frame has a header");
             let earlier_count = {
-                let mut requests = self.requests.lock().expect("no broker has panicked");
+                let mut requests = self.requests.lock();
                 requests.push((header.api_key, header.version));
                 requests.iter().filter(|(api_key, _)| *api_key == header.api_key).count() - 1
             };

@@ -55,7 +55,8 @@ mod windows {
     use std::fs;
     use std::path::Path;
     use std::process::Stdio;
-    use std::sync::Mutex;
+
+    use parking_lot::Mutex;
 
     use super::{Child, Command};
 
@@ -66,7 +67,7 @@ mod windows {
         static LINKED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
         let name = name.rsplit('/').next().unwrap_or(name);
         let link = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}.exe"));
-        let mut linked = LINKED.lock().expect("no test panicked while linking");
+        let mut linked = LINKED.lock();
         if linked.insert(name.to_owned()) {
             let _ = fs::remove_file(&link);
             fs::hard_link(env!("CARGO_BIN_EXE_streamkeeper"), &link).expect("the binary can be linked");

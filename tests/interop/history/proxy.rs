@@ -7,9 +7,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::Arc;
 
 use bytes::Bytes;
+use parking_lot::Mutex;
 use streamkeeper::protocol::apis::Header;
 use streamkeeper::protocol::{ApiKey, Numbering, Request, Response, StrBytes};
 use streamkeeper::torture::WorkloadRng;
@@ -63,17 +64,13 @@ impl Proxy {
         Self { recorder, group_prefix, state: Arc::new(Mutex::new(state)) }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().expect("no task of the proxy has panicked")
-    }
-
     pub fn set_loss_percent(&self, percent: u64) {
-        self.state().loss_percent = percent;
+        self.state.lock().loss_percent = percent;
     }
 
     /// Returns the loopback port that forwards to `broker`, and opens it on first use.
     pub fn port_for(&self, broker: &str) -> u16 {
-        *self.state().ports.entry(broker.to_owned()).or_insert_with(|| {
+        *self.state.lock().ports.entry(broker.to_owned()).or_insert_with(|| {
             let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
             listener.set_nonblocking(true).expect("the socket is valid");
             let port = listener.local_addr().expect("the socket is bound").port();
@@ -147,7 +144,7 @@ impl Proxy {
     }
 
     fn should_lose(&self, api: Option<ApiKey>) -> bool {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let percent = state.loss_percent;
         let is_lost = state.rng.percent(percent);
         if is_lost {

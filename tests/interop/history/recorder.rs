@@ -3,7 +3,9 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::Path;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
 
 use super::check::Progress;
 use super::event::{Event, Time, Value};
@@ -24,13 +26,9 @@ impl Recorder {
         Self(Arc::new(Mutex::new(State { file, time: 0, last_value: 0, progress: Progress::default() })))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub fn record(&self, event: &Event) {
         let line = serde_json::to_string(event).expect("an event is valid JSON") + "\n";
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.file.write_all(line.as_bytes()).expect("the history file is written");
         state.time += 1;
         state.progress.observe(event);
@@ -38,23 +36,23 @@ impl Recorder {
 
     /// The time of the last event.
     pub fn time(&self) -> Time {
-        self.state().time
+        self.0.lock().time
     }
 
     /// A value that has not been sent yet.
     pub fn new_value(&self) -> Value {
-        let mut state = self.state();
+        let mut state = self.0.lock();
         state.last_value += 1;
         state.last_value
     }
 
     /// Starts counting successful operations from zero.
     pub fn reset_progress(&self) {
-        self.state().progress.reset();
+        self.0.lock().progress.reset();
     }
 
     /// What has not succeeded often enough since the last reset.
     pub fn shortfalls(&self) -> Vec<String> {
-        self.state().progress.shortfalls()
+        self.0.lock().progress.shortfalls()
     }
 }
