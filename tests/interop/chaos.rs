@@ -87,7 +87,10 @@ impl Example {
         let targets =
             protocols.zip(brokers).map(|(protocol, broker)| ["--group-protocol", protocol, broker.bootstrap()]);
         let spawn = |mut command: Command, targets: Vec<&str>| {
-            command.args(has_bug.then_some("--bug")).args(targets).stderr(log.try_clone().expect("the log is open"));
+            if has_bug {
+                command.arg("--bug");
+            }
+            command.args(targets).stderr(log.try_clone().expect("the log is open"));
             Application(command.spawn().expect("the application starts"))
         };
         if self.is_streams() {
@@ -106,9 +109,9 @@ impl Example {
         let brokers: Vec<Process> = seeds.iter().map(|seed| start_broker(dir.path(), *seed)).collect();
         let mut applications = self.start(&brokers, seeds, has_bug, dir.path());
         let finish = |broker: &Process| {
-            let mut waits = self.waits.iter().map(|wait| format!("{wait}&timeout_ms=600000"));
-            let stall =
-                waits.find_map(|wait| Some(http::json(broker.http(), "GET", &wait, "")).filter(|it| it.0 != 200));
+            let waits = self.waits.iter().map(|wait| format!("{wait}&timeout_ms=600000"));
+            let mut responses = waits.map(|wait| http::json(broker.http(), "GET", &wait, ""));
+            let stall = responses.find(|(status, _)| *status != 200);
             let (_, report) = http::post(broker.http(), "/test/v1/chaos/pause", &json!({}));
             assert!(stall.is_none(), "{} stalled: {stall:?}\n{report}\n{}", self.file, log());
             report

@@ -88,7 +88,10 @@ fn busy_workers(worker: &str, task_count: usize) -> Option<BTreeSet<String>> {
     let tasks = connectors.values().filter_map(|connector| connector.pointer("/status/tasks")?.as_array()).flatten();
     let running = tasks.filter(|task| task["state"] == "RUNNING");
     let workers: Vec<String> = running.filter_map(|task| Some(task["worker_id"].as_str()?.to_owned())).collect();
-    (workers.len() == task_count).then(|| workers.into_iter().collect())
+    if workers.len() != task_count {
+        return None;
+    }
+    Some(workers.into_iter().collect())
 }
 
 /// The source connector's input files, the sink connector's output file, and the lines written so far.

@@ -10,9 +10,12 @@ const PORTS: u16 = 20;
 pub fn claim_ports(from: u16) -> (u16, TcpListener) {
     let bind = |port| TcpListener::bind(("127.0.0.1", port)).ok();
     // Stay below the ephemeral port range, so that a killed broker's ports are still free when it restarts.
-    let free = (from..30_000).step_by(PORTS.into()).find_map(|first| {
-        let claim = bind(first + PORTS - 1)?;
-        (first..first + PORTS - 1).all(|port| bind(port).is_some()).then_some((first, claim))
-    });
-    free.expect("there are free ports")
+    for first in (from..30_000).step_by(PORTS.into()) {
+        let last = first + PORTS - 1;
+        let Some(claim) = bind(last) else { continue };
+        if (first..last).all(|port| bind(port).is_some()) {
+            return (first, claim);
+        }
+    }
+    panic!("there are no free ports");
 }

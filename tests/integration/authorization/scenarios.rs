@@ -42,7 +42,9 @@ async fn patterns_hosts_denials_and_implied_operations_combine() {
     ] {
         fixture.set_acls(acls).await;
         let topic = call!(fixture.alice, Metadata 12, metadata_request("rules", false)).topics.remove(0);
-        assert_eq!((topic.error_code != 29).then_some(topic.topic_authorized_operations), expected, "{acls}");
+        let is_denied = topic.error_code == 29;
+        let operations = if is_denied { None } else { Some(topic.topic_authorized_operations) };
+        assert_eq!(operations, expected, "{acls}");
     }
     for (acls, expected) in [("Create Cluster", 0), ("Alter Cluster", 1 << 7 | describe)] {
         fixture.set_acls(acls).await;

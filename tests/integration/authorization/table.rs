@@ -115,7 +115,9 @@ async fn send_with_acls(
         let before = watches_writes.then(|| fixture.metric(ENTRIES));
         let response = fixture.alice.send(request(api, *version, topic), *version).await;
         results.push(errors(&response.unwrap_or_else(|error| panic!("{api:?} {version} with {acls}: {error}"))));
-        has_written |= before.is_some_and(|before| fixture.metric(ENTRIES) > before);
+        if let Some(before) = before {
+            has_written |= fixture.metric(ENTRIES) > before;
+        }
     }
     (results, has_written)
 }

@@ -23,8 +23,16 @@ fn mode(path: &Path) -> u32 {
 
 /// Everything below `dir` that the group or others can access.
 fn exposed_paths(dir: &Path) -> Vec<PathBuf> {
-    let paths = fs::read_dir(dir).into_iter().flatten().map(|entry| entry.expect("the directory is readable").path());
-    paths.flat_map(|path| exposed_paths(&path).into_iter().chain((mode(&path) & 0o077 != 0).then_some(path))).collect()
+    let Ok(entries) = fs::read_dir(dir) else { return Vec::new() };
+    let mut exposed = Vec::new();
+    for entry in entries {
+        let path = entry.expect("the directory is readable").path();
+        exposed.extend(exposed_paths(&path));
+        if mode(&path) & 0o077 != 0 {
+            exposed.push(path);
+        }
+    }
+    exposed
 }
 
 #[tokio::test]

@@ -246,7 +246,8 @@ async fn caught_up_skips_faust_and_quix_changelogs_but_not_similarly_named_topic
             assert_eq!(produce(&mut client, topic, 0, 1).await, (0, 0));
         }
         let member = join_classic(&mut client, group, assignor, &["orders", topic], &["orders", topic]).await;
-        let topics = ["orders"].into_iter().chain(is_committed.then_some(topic)).map(|name| {
+        let committed_topics = if is_committed { vec!["orders", topic] } else { vec!["orders"] };
+        let topics = committed_topics.into_iter().map(|name| {
             message!(OffsetCommitRequestTopic {
                 name: name.into(),
                 partitions: vec![OffsetCommitRequestPartition::default()]

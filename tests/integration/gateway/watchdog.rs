@@ -89,7 +89,8 @@ async fn a_watchdog_that_dies_is_replaced() {
     let first = watchdog_of(&gateway).await;
     send_signal(first, "KILL");
     eventually("another watchdog starts", || {
-        matches!(children(gateway.pid())[..], [pid] if pid != first).then_some(())
+        let is_replaced = matches!(children(gateway.pid())[..], [pid] if pid != first);
+        is_replaced.then_some(())
     })
     .await;
     assert_eq!(gateway.terminate(), Some(0));

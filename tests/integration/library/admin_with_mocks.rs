@@ -76,7 +76,10 @@ async fn group_missing_from_the_response_fails_without_a_retry() {
 #[tokio::test]
 async fn client_reconnects_after_a_dropped_connection() {
     let broker = MockSpec::new(&[(ApiKey::ListGroups, 4)], |_, _, attempt| {
-        (attempt > 0).then(|| ListGroupsResponse::default().into())
+        if attempt == 0 {
+            return None;
+        }
+        Some(ListGroupsResponse::default().into())
     });
     let broker = broker.start().await;
     let mut client = admin(&broker, 10_000).await;

@@ -51,11 +51,17 @@ async fn an_error_fails_only_the_selected_partition_by_name_or_id() {
     let topics = call!(client, Metadata 12, message!(MetadataRequest { topics: None })).topics;
     for (version, offset) in [(9, 0), (13, 1)] {
         let mut request = produce_to_all();
-        for topic in request.topic_data.iter_mut().filter(|_| version == 13) {
-            let name = Some(std::mem::take(&mut topic.name));
-            topic.topic_id = topics.iter().find(|known| known.name == name).expect("the topic exists").topic_id;
+        if version == 13 {
+            for topic in &mut request.topic_data {
+                let name = Some(std::mem::take(&mut topic.name));
+                topic.topic_id = topics.iter().find(|known| known.name == name).expect("the topic exists").topic_id;
+            }
         }
-        let results: Vec<Vec<_>> = (call!(client, Produce version, request).responses.iter())
+
+        let response = call!(client, Produce version, request);
+        let results: Vec<Vec<_>> = response
+            .responses
+            .iter()
             .map(|topic| topic.partition_responses.iter().map(|it| (it.index, it.error_code, it.base_offset)).collect())
             .collect();
         assert_eq!(results, [vec![(0, 0, offset), (1, NotLeaderOrFollower.code(), -1)], vec![(0, 0, offset + 1)]]);

@@ -115,13 +115,18 @@ fn offset(bytes: &mut &[u8]) -> String {
     let leader_epoch = if version == 3 { bytes.get_i32() } else { -1 };
     let metadata = string(bytes);
     let commit_timestamp = timestamp(bytes);
-    let fields = [
-        Some(offset.to_string()),
-        (leader_epoch != -1).then(|| format!("epoch {leader_epoch}")),
-        (!metadata.is_empty()).then_some(metadata),
-        (version == 1).then(|| format!("expires after {}", timestamp(bytes) - commit_timestamp)),
-    ];
-    fields.into_iter().flatten().collect::<Vec<_>>().join(", ")
+
+    let mut fields = vec![offset.to_string()];
+    if leader_epoch != -1 {
+        fields.push(format!("epoch {leader_epoch}"));
+    }
+    if !metadata.is_empty() {
+        fields.push(metadata);
+    }
+    if version == 1 {
+        fields.push(format!("expires after {}", timestamp(bytes) - commit_timestamp));
+    }
+    fields.join(", ")
 }
 
 fn group(bytes: &mut &[u8]) -> String {

@@ -117,7 +117,10 @@ pub async fn upstream_acls_are_enforced(cluster: &Cluster) {
     allow(admin, "ann", &[CREATE], TOPIC, NAME).await;
     let epoch = eventually("ann has a task", async || {
         let response = call!(ann, StreamsGroupHeartbeat 1, join_request(NAME));
-        response.active_tasks?.first().map(|_| response.member_epoch)
+        if response.active_tasks?.is_empty() {
+            return None;
+        }
+        Some(response.member_epoch)
     })
     .await;
 

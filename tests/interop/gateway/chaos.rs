@@ -46,10 +46,12 @@ async fn wait_for_catch_up(cluster: &Cluster, event: &str) {
     .await;
     eventually(event, async || {
         let committed = admin.committed_offsets(&[GROUP], None).await.ok()?.remove(GROUP)?.ok()?;
-        end_offsets
-            .iter()
-            .all(|(partition, end)| committed.get(partition).is_some_and(|position| position.offset >= end.offset))
-            .then_some(())
+        for (partition, end) in &end_offsets {
+            if committed.get(partition)?.offset < end.offset {
+                return None;
+            }
+        }
+        Some(())
     })
     .await;
     eprintln!("chaos: {event}: caught up after {:.0?}", started.elapsed());
@@ -85,7 +87,8 @@ async fn each_word_is_counted_exactly_once_while_gateways_and_brokers_fail() {
         gateways[index].signal(signal);
         wait_for_catch_up(&cluster, &format!("SIG{signal} for the gateway")).await;
         // A stopped gateway is killed by its watchdog.
-        assert_eq!(gateways.remove(index).wait(), (signal == "TERM").then_some(0));
+        let exit_code = if signal == "TERM" { Some(0) } else { None };
+        assert_eq!(gateways.remove(index).wait(), exit_code);
         gateways.insert(index, start(index));
 
         let brokers: Vec<&str> = upstream.split(',').collect();

@@ -117,8 +117,11 @@ impl Cluster {
                 let topics = admin.list_topics().await.ok()?;
                 let mut partitions = topics.values().flat_map(|topic| topic.partitions.values());
                 let count = usize::from(self.broker_count);
-                (admin.nodes().len() == count && partitions.all(|partition| partition.in_sync_replicas.len() == count))
-                    .then_some(())?;
+                let has_all_brokers = admin.nodes().len() == count;
+                let is_in_sync = partitions.all(|partition| partition.in_sync_replicas.len() == count);
+                if !has_all_brokers || !is_in_sync {
+                    return None;
+                }
             }
             Some(())
         })

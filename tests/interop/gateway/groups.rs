@@ -96,7 +96,8 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     create_topic(&mut cluster.0, GROUP, 2).await;
     let epoch = eventually("the source topic is found and the changelog is created", async || {
         let response = anna.heartbeat().await;
-        (response.active_tasks?.first()?.partitions == [0, 1]).then_some(response.member_epoch)
+        let has_both_tasks = response.active_tasks?.first()?.partitions == [0, 1];
+        has_both_tasks.then_some(response.member_epoch)
     })
     .await;
     check_group_with_member(&mut tool, &mut cluster, epoch).await;
@@ -125,7 +126,8 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
 
     anna.leave().await;
     eventually("the gateway leaves the upstream group", async || {
-        (list_group(&mut cluster.0, GROUP, &[]).await == "classic Empty").then_some(())
+        let is_empty = list_group(&mut cluster.0, GROUP, &[]).await == "classic Empty";
+        is_empty.then_some(())
     })
     .await;
     assert_eq!(

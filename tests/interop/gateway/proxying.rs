@@ -28,7 +28,8 @@ pub async fn requests_keep_their_order_and_addresses_are_rewritten(upstream: &st
 
     create_topic(&mut client, "passing", 1).await;
     eventually("the topic has a leader", async || {
-        (produce(&mut client, "passing", 0, 1).await == (0, 0)).then_some(())
+        let is_written = produce(&mut client, "passing", 0, 1).await == (0, 0);
+        is_written.then_some(())
     })
     .await;
     client.set_client_id(Some(&"long ".repeat(1_000)));

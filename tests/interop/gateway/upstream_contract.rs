@@ -39,7 +39,11 @@ impl GroupClient {
     async fn call<R: Exchange>(&mut self, request: R, version: i16, code: fn(&R::Answer) -> i16) -> (i16, R::Answer) {
         eventually(R::NAME, async || {
             let response = self.0.call(&request, version).await.expect(R::NAME);
-            (!RETRIABLE_ERRORS.contains(&code(&response))).then(|| (code(&response), response))
+            let error_code = code(&response);
+            if RETRIABLE_ERRORS.contains(&error_code) {
+                return None;
+            }
+            Some((error_code, response))
         })
         .await
     }

@@ -121,7 +121,10 @@ impl Workload {
         let records = worker.call(command, &writes).await?;
         let is_complete = records.len() == writes.len();
         self.recorder.record(&Event::Acknowledged { worker: id, records });
-        is_complete.then_some(()).ok_or_else(|| "a write was not acknowledged".to_owned())
+        if !is_complete {
+            return Err("a write was not acknowledged".to_owned());
+        }
+        Ok(())
     }
 }
 

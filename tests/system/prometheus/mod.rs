@@ -178,7 +178,7 @@ fn promtool_errors(arguments: &[&str], input: &str) -> Option<String> {
     promtool.stdin.take().expect("stdin is piped").write_all(input.as_bytes()).expect("promtool reads stdin");
     let output = promtool.wait_with_output().expect("promtool exits");
     let text = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
-    (!output.status.success()).then_some(text)
+    if output.status.success() { None } else { Some(text) }
 }
 
 #[tokio::test]

@@ -76,7 +76,8 @@ fn is_fully_assigned(group: &Group) -> bool {
 fn downgraded_from<'a>(case: &Case<'a>) -> Option<&'a Group> {
     let is_same_generation = |group: &&Group| group.protocol == Some(Classic) && group.state != COMPLETING_REBALANCE;
     let origin = case.earlier_groups().find(|group| !is_same_generation(group))?;
-    (origin.protocol == Some(Consumer) && origin.members.values().any(|member| !member.is_classic)).then_some(origin)
+    let has_consumer_member = origin.members.values().any(|member| !member.is_classic);
+    if origin.protocol == Some(Consumer) && has_consumer_member { Some(origin) } else { None }
 }
 
 pub fn generation_stays_valid(case: &Case<'_>) -> bool {

@@ -68,7 +68,9 @@ impl Progress {
             let Some(protocol) = group_protocol(name) else { continue };
             required.extend(["sends", "polls", "commits"].map(|kind| (format!("worker {id}"), kind)));
             required.insert((format!("group {protocol}"), "offset commits"));
-            required.extend((protocol == "consumer").then(|| (format!("group {protocol}"), "heartbeats")));
+            if protocol == "consumer" {
+                required.insert((format!("group {protocol}"), "heartbeats"));
+            }
         }
         let mut shortfalls = Vec::new();
         if required.is_empty() {

@@ -92,7 +92,7 @@ impl History {
 
     /// An accepted heartbeat. `owned` and `assigned` say whether the sets contain partition 0.
     fn heartbeat(self, member: &str, epoch: i32, owned: Option<bool>, assigned: Option<bool>) -> Self {
-        let set = |has_partition: bool| has_partition.then_some(0).into_iter().collect();
+        let set = |has_partition: bool| if has_partition { [0].into() } else { [].into() };
         let group = "consumer".to_owned();
         let member = member.to_owned();
         let sent_after = self.0.len();

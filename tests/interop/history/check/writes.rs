@@ -46,8 +46,16 @@ fn find_reordered(index: &Index, report: &mut Report) {
         for &(partition, offset, value, write) in partition {
             let (time, position) = write.sent;
             let last = last_of_send.entry(time).or_insert((position, value));
-            let same_send = (last.0 > position).then_some(last.1);
-            if let Some(later) = same_send.or((write.acknowledged_at < Some(latest.0)).then_some(latest.1)) {
+            let (last_position, last_value) = *last;
+            let (latest_time, latest_value) = latest;
+            let sent_later = if last_position > position {
+                Some(last_value)
+            } else if write.acknowledged_at < Some(latest_time) {
+                Some(latest_value)
+            } else {
+                None
+            };
+            if let Some(later) = sent_later {
                 let place = format!("value {value} at offset {offset} of partition {partition}");
                 report.add(Anomaly::ReorderedWrite, format!("{place} follows value {later}, which was sent after it"));
             }
@@ -69,8 +77,12 @@ fn check_groups(index: &Index, report: &mut Report) {
             }
         }
     }
+
     // Only a complete final read reveals the outcome of every indeterminate transaction.
-    for ((group, partition), consumed) in groups.iter().filter(|_| index.input.is_complete) {
+    if !index.input.is_complete {
+        return;
+    }
+    for ((group, partition), consumed) in &groups {
         let end = consumed.keys().next_back().copied().unwrap_or(0);
         for (offset, value) in index.input.partition(*partition).take_while(|(offset, _)| *offset < end) {
             if !consumed.contains_key(&offset) {
