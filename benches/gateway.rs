@@ -28,13 +28,23 @@ const GROUPS: usize = 1_000;
 const SESSION_SETTINGS: [&str; 2] =
     ["--override=group.streams.max.session.timeout.ms=600000", "--override=group.streams.session.timeout.ms=600000"];
 
-/// Returns the p50 and p99 latency in ms, the response throughput in MB/s, and the gateway's CPU usage in µs per
-/// request and in cores.
-async fn run_round(gateway: &Process, address: &str, request: &Request, version: i16) -> [f64; 5] {
+/// The measurements of one round.
+struct Round {
+    p50_ms: f64,
+    p99_ms: f64,
+    /// The throughput of the responses.
+    megabytes_per_second: f64,
+    /// The gateway's CPU time per request.
+    cpu_us: f64,
+    /// The gateway's CPU usage.
+    cores: f64,
+}
+
+async fn run_round(gateway: &Process, address: &str, request: &Request, version: i16) -> Round {
     let mut client = connect(address).await;
-    assert!(
-        part_errors(&client.send(request.clone(), version).await.expect("a response")).iter().all(|code| *code == 0)
-    );
+    let response = client.send(request.clone(), version).await.expect("a response");
+    assert!(part_errors(&response).iter().all(|code| *code == 0));
+
     let frame = request.encode(version, 1, None).expect("the request encodes");
     let cpu = || metric(gateway, "process_cpu_seconds_total");
     let mut latencies = Vec::new();
@@ -49,30 +59,38 @@ async fn run_round(gateway: &Process, address: &str, request: &Request, version:
     }
     let seconds = started.elapsed().as_secs_f64();
     let cpu = cpu() - cpu_before;
+
     let count = latencies.len();
     latencies.sort_by(f64::total_cmp);
-    [
-        latencies[count / 2],
-        latencies[count * 99 / 100],
-        bytes as f64 / 1e6 / seconds,
-        cpu * 1e6 / count as f64,
-        cpu / seconds,
-    ]
+    Round {
+        p50_ms: latencies[count / 2],
+        p99_ms: latencies[count * 99 / 100],
+        megabytes_per_second: bytes as f64 / 1e6 / seconds,
+        cpu_us: cpu * 1e6 / count as f64,
+        cores: cpu / seconds,
+    }
+}
+
+fn median(rounds: &[Round], measurement: fn(&Round) -> f64) -> f64 {
+    let mut values: Vec<f64> = rounds.iter().map(measurement).collect();
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
 }
 
 async fn compare(label: &str, broker: &str, gateway: &Process, [direct, proxied]: [Request; 2], version: i16) {
-    let mut rounds = Vec::new();
+    let mut direct_rounds = Vec::new();
+    let mut proxied_rounds = Vec::new();
     for _ in 0..ROUNDS {
-        rounds.push([
-            run_round(gateway, broker, &direct, version).await,
-            run_round(gateway, gateway.bootstrap(), &proxied, version).await,
-        ]);
+        direct_rounds.push(run_round(gateway, broker, &direct, version).await);
+        proxied_rounds.push(run_round(gateway, gateway.bootstrap(), &proxied, version).await);
     }
-    for (side, route) in ["direct", "gateway"].into_iter().enumerate() {
-        let [p50, p99, megabytes, cpu, cores] = std::array::from_fn(|column| {
-            rounds.sort_by(|left, right| left[side][column].total_cmp(&right[side][column]));
-            rounds[ROUNDS / 2][side][column]
-        });
+
+    for (route, rounds) in [("direct", direct_rounds), ("gateway", proxied_rounds)] {
+        let p50 = median(&rounds, |round| round.p50_ms);
+        let p99 = median(&rounds, |round| round.p99_ms);
+        let megabytes = median(&rounds, |round| round.megabytes_per_second);
+        let cpu = median(&rounds, |round| round.cpu_us);
+        let cores = median(&rounds, |round| round.cores);
         println!(
             "{label}, {route}: p50 {p50:.2} ms, p99 {p99:.2} ms, {megabytes:.0} MB/s; gateway {cpu:.0} µs per request, {cores:.2} cores"
         );
@@ -82,11 +100,12 @@ async fn compare(label: &str, broker: &str, gateway: &Process, [direct, proxied]
 async fn measure_overhead(name: &str, broker: &str, gateway: &Process) {
     let small: Request = produce_request(name, 1, 70).into();
     compare("produce 1 KB", broker, gateway, [small.clone(), small], 11).await;
+
     let partitions = vec![message!(FetchPartition { partition_max_bytes: 1 << 20 })];
-    let fetch: Request =
-        message!(FetchRequest { topics: vec![message!(FetchTopic { topic: name.into(), partitions: partitions })] })
-            .into();
+    let topics = vec![message!(FetchTopic { topic: name.into(), partitions: partitions })];
+    let fetch: Request = message!(FetchRequest { topics: topics }).into();
     compare("fetch 1 MB", broker, gateway, [fetch.clone(), fetch], 12).await;
+
     let topics = vec![message!(OffsetCommitRequestTopic {
         name: name.into(),
         partitions: vec![OffsetCommitRequestPartition::default()]
@@ -117,13 +136,14 @@ async fn main() {
     let groups: Vec<_> = (1..GROUPS).map(|number| format!("{name}-{number}")).collect();
     let mut members = Vec::new();
     for groups in groups.chunks(56) {
-        members
-            .extend(join_all(groups.iter().map(|group| Member::join(gateway.bootstrap(), group, "anna", name))).await);
+        let joins = groups.iter().map(|group| Member::join(gateway.bootstrap(), group, "anna", name));
+        members.extend(join_all(joins).await);
     }
     println!(
         "{GROUPS} groups, each with a connection: {:.0} MiB",
         metric(&gateway, "process_resident_memory_bytes") / 1_048_576.0
     );
+
     let epoch = members[0].heartbeat().await.member_epoch;
     for signal in ["TERM", "KILL", "TERM", "KILL", "TERM", "KILL"] {
         let mut next = Process::spawn(command(name, &broker, 0).args(SESSION_SETTINGS));

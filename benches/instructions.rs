@@ -50,6 +50,7 @@ async fn instructions_per_request(program: &str, workload: &str) -> usize {
             .env("STREAMKEEPER_LOG", "error")
             .env("TOKIO_WORKER_THREADS", "2"),
     );
+
     let requests = workloads::prepare(workload, server.bootstrap()).await;
     let mut minimum = usize::MAX;
     for round in 1..=ROUNDS {
@@ -57,8 +58,8 @@ async fn instructions_per_request(program: &str, workload: &str) -> usize {
         send_all(&server, &requests).await;
         valgrind_command(&server, "dump");
         let dump = std::fs::read_to_string(format!("{profile}.{round}")).expect("callgrind wrote the dump");
-        minimum = minimum
-            .min(dump.lines().find_map(|line| line.strip_prefix("totals: ")?.parse().ok()).expect("a totals line"));
+        let total = dump.lines().find_map(|line| line.strip_prefix("totals: ")?.parse().ok());
+        minimum = minimum.min(total.expect("a totals line"));
     }
     assert_eq!(server.terminate(), Some(0));
     minimum / requests.len()
@@ -72,7 +73,9 @@ async fn main() {
     for (workload, limit) in workloads::ALL.iter().zip(LIMITS) {
         let instructions = instructions_per_request(program, workload).await;
         println!("{workload}: {instructions} instructions per request, limit {limit}");
-        exceeded.extend((instructions > limit).then_some(*workload));
+        if instructions > limit {
+            exceeded.push(workload);
+        }
     }
     assert!(exceeded.is_empty(), "workloads over their instruction limit: {exceeded:?}");
 }

@@ -52,10 +52,13 @@ fn fill(server: &Server, batch: &Bytes) {
 pub fn from_the_start(bench: &mut Bench) {
     let batch = produce::batch(RECORDS_PER_BATCH, RECORD_BYTES);
     let fetch_bytes = batch.len() * BATCHES_PER_FETCH;
-    let fetches = |partition| {
-        (0..FETCHES_PER_PARTITION).map(move |number| frame(TOPIC, partition, number * RECORDS_PER_FETCH, fetch_bytes))
-    };
-    let frames: Vec<_> = (0..PARTITIONS).flat_map(fetches).collect();
+    let mut frames = Vec::new();
+    for partition in 0..PARTITIONS {
+        for number in 0..FETCHES_PER_PARTITION {
+            frames.push(frame(TOPIC, partition, number * RECORDS_PER_FETCH, fetch_bytes));
+        }
+    }
+
     let mut filled = BTreeSet::new();
     let results = bench.alternate(bench.plan(Subject::DEFAULT_BROKERS, 2), |bench, subject, duration| {
         let server = bench.server(subject);
@@ -66,6 +69,7 @@ pub fn from_the_start(bench: &mut Bench) {
         assert!(totals.received_bytes >= totals.requests * fetch_bytes, "{subject:?} sent short responses");
         totals.sample(RECORDS_PER_FETCH * RECORD_BYTES)
     });
+
     let rows = [(THROUGHPUT, Aim::None)];
     bench.report("`consume`: 512 MiB from the start, 1 MiB per response", &results, &rows);
     bench.report("`consume`: the round with the lowest ratio", &results.worst_round(THROUGHPUT), &rows);

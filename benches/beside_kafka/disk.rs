@@ -41,12 +41,17 @@ pub fn count_device_writes<T>(work: impl FnOnce() -> T) -> (T, Option<f64>) {
     let device = fs::metadata(temp_dir()).expect("the temporary directory exists").dev();
     let written = || {
         sync();
-        let statistics = fs::read_to_string(format!("/sys/dev/block/{}:{}/stat", major(device), minor(device)));
-        statistics.ok().map(|statistics| number_at(&statistics, 6) * 512.0)
+        let path = format!("/sys/dev/block/{}:{}/stat", major(device), minor(device));
+        let statistics = fs::read_to_string(path).ok()?;
+        let sectors_written = number_at(&statistics, 6);
+        Some(sectors_written * 512.0)
     };
+
     let before = written();
     let result = work();
-    (result, written().zip(before).map(|(after, before)| after - before))
+    let after = written();
+    let growth = after.zip(before).map(|(after, before)| after - before);
+    (result, growth)
 }
 
 /// The limit for writing once: appends `size` bytes per fsync to one growing file.
@@ -55,7 +60,7 @@ pub fn write_once(size: usize, duration: Duration) -> Sample {
     let data = random_bytes(size);
     let commit = |_| file.write_all(&data).and_then(|()| file.sync_data()).expect("the write succeeds");
     let (latencies, started) = repeat(duration, commit);
-    vec![(THROUGHPUT, (latencies.len() * size) as f64 / 1e6 / started.elapsed().as_secs_f64())]
+    throughput(latencies.len() * size, started)
 }
 
 /// The limit for writing twice: `size` bytes per fsync to a recycled journal, and the same bytes spread over segments
@@ -79,7 +84,12 @@ pub fn write_twice(size: usize, duration: Duration) -> Sample {
         journal.sync_data().expect("the fsync succeeds");
     });
     segments.iter().try_for_each(File::sync_data).expect("the fsync succeeds");
-    vec![(THROUGHPUT, (latencies.len() * size) as f64 / 1e6 / started.elapsed().as_secs_f64())]
+    throughput(latencies.len() * size, started)
+}
+
+fn throughput(bytes: usize, started: Instant) -> Sample {
+    let megabytes = bytes as f64 / 1e6;
+    vec![(THROUGHPUT, megabytes / started.elapsed().as_secs_f64())]
 }
 
 /// The tail latency of writing 8 KiB to a recycled journal and fsyncing it.
@@ -109,12 +119,14 @@ pub fn block_fsyncs() -> impl FnMut() {
 fn repeat(duration: Duration, mut commit: impl FnMut(u64)) -> (Vec<f64>, Instant) {
     sync();
     let started = Instant::now();
-    let timed = |number| {
+    let mut latencies = Vec::new();
+    while started.elapsed() < duration {
+        let number = latencies.len() as u64;
         let before = Instant::now();
         commit(number);
-        milliseconds_since(before)
-    };
-    ((0..u64::MAX).take_while(|_| started.elapsed() < duration).map(timed).collect(), started)
+        latencies.push(milliseconds_since(before));
+    }
+    (latencies, started)
 }
 
 fn new_file() -> File {
@@ -134,5 +146,6 @@ fn recycled_file() -> File {
 
 fn overwrite(journal: &File, data: &[u8], number: u64) {
     let size = data.len() as u64;
-    journal.write_all_at(data, number % (JOURNAL_BYTES / size) * size).expect("the write succeeds");
+    let slot = number % (JOURNAL_BYTES / size);
+    journal.write_all_at(data, slot * size).expect("the write succeeds");
 }

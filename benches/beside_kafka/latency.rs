@@ -47,10 +47,11 @@ fn send_on_schedule(mut connection: Connection, frames: &[Frame], schedule: Sche
         {
             frame.check(connection.receive());
         }
+
         sleep_until(schedule.due(tick));
         let now = Instant::now();
-        let overdue = (tick + 1..schedule.ticks).take(frames.len() - 1).take_while(|next| schedule.due(*next) <= now);
-        let extra_ticks = overdue.count();
+        let candidates = (tick + 1..schedule.ticks).take(frames.len() - 1);
+        let extra_ticks = candidates.take_while(|next| schedule.due(*next) <= now).count();
         connection.send(&frames[extra_ticks]);
         outstanding.push_back(&frames[extra_ticks]);
         tick += 1 + extra_ticks;
@@ -81,6 +82,7 @@ fn count_records(response: &[u8]) -> usize {
     let Ok((_, Response::Fetch(response))) = decoded else { panic!("not a fetch response: {decoded:?}") };
     let partition = &response.responses[0].partitions[0];
     assert_eq!(partition.error_code, 0, "the fetch failed");
+
     let mut batches = partition.records.as_deref().unwrap_or_default();
     let mut count = 0;
     while let Ok(header) = BatchHeader::parse(batches)
@@ -98,13 +100,16 @@ fn round(address: &str, topic: &str, records_per_tick: usize, duration: Duration
     let producer = Connection::open(address);
     let consumer = Connection::open(address);
     disk::sync();
+
     let ticks = duration.as_millis().try_into().expect("the duration fits");
     // The delay lets the consumer's first fetch arrive before the first record.
     let schedule = Schedule { start: Instant::now() + Duration::from_millis(50), ticks, records_per_tick };
-    let latencies = Latencies::new(thread::scope(|scope| {
+    let latencies = thread::scope(|scope| {
         scope.spawn(|| send_on_schedule(producer, &frames, schedule));
         receive_all(consumer, topic, schedule)
-    }));
+    });
+
+    let latencies = Latencies::new(latencies);
     vec![(P50, latencies.per_mille(500)), (P99, latencies.per_mille(990)), (P999, latencies.per_mille(999))]
 }
 

@@ -88,6 +88,7 @@ impl Connection {
                 outstanding.push_back((frame, Instant::now()));
                 self.send(frame);
             }
+
             let Some((frame, sent)) = outstanding.pop_front() else { return (latencies, received) };
             let response = self.receive();
             latencies.push(milliseconds_since(sent));
@@ -126,11 +127,13 @@ impl Totals {
 pub fn run(server: &Server, frames: &[Frame], in_flight: usize, duration: Duration) -> Totals {
     disk::sync();
     let connections: Vec<_> = (0..CONNECTIONS).map(|_| Connection::open(&server.address)).collect();
+
     let cpu_before = server.cpu_seconds();
     let started = Instant::now();
     let (latencies, received): (Vec<_>, Vec<_>) = thread::scope(|scope| {
         let mut threads = Vec::new();
-        for (mut connection, share) in connections.into_iter().zip(frames.chunks(frames.len() / CONNECTIONS)) {
+        let shares = frames.chunks(frames.len() / CONNECTIONS);
+        for (mut connection, share) in connections.into_iter().zip(shares) {
             let frames = share.iter().cycle().take_while(move |_| started.elapsed() < duration);
             threads.push(scope.spawn(move || connection.exchange(frames, in_flight)));
         }
@@ -138,6 +141,7 @@ pub fn run(server: &Server, frames: &[Frame], in_flight: usize, duration: Durati
     });
     let seconds = started.elapsed().as_secs_f64();
     let cpu_seconds = server.cpu_seconds() - cpu_before;
+
     let latencies = Latencies::new(latencies.concat());
     Totals { requests: latencies.0.len(), received_bytes: received.iter().sum(), seconds, cpu_seconds, latencies }
 }

@@ -113,6 +113,7 @@ fn main() -> ExitCode {
     let options = Options::parse();
     let is_selected = |name: &str| options.workloads.is_empty() || options.workloads.iter().any(|word| word == name);
     let selected: Vec<_> = WORKLOADS.into_iter().filter(|(name, _)| is_selected(name)).collect();
+
     // Find missing prerequisites now, not after ten minutes.
     disk::require_free_space();
     for binary in options.other.iter().chain([&options.binary]) {
@@ -124,6 +125,7 @@ fn main() -> ExitCode {
     if is_selected("librdkafka") {
         clients::build_librdkafka_client();
     }
+
     let mut bench = Bench::new(options);
     let mut failed = Vec::new();
     let started = Instant::now();
@@ -135,6 +137,7 @@ fn main() -> ExitCode {
         }
     }
     eprintln!("{:.0} s: wrote the results to {}", started.elapsed().as_secs_f64(), bench.options.output.display());
+
     if failed.is_empty() {
         return ExitCode::SUCCESS;
     }

@@ -34,13 +34,17 @@ fn bar(row: &Row, baseline: f64, y: f64) -> Vec<String> {
         Some(_) if row.misses_aim() => "#e08a1e",
         Some(_) => "#2b7bba",
     };
+
     let end = position(factor);
     let mut elements = vec![
         text(28.0, y, "", row.metric.name),
         rectangle(end.min(AXIS), y - 10.0, (end - AXIS).abs().max(1.0), 12.0, color),
         text(WIDTH - 12.0, y, r#"text-anchor="end""#, &format!("{}×", format_number(factor))),
     ];
-    elements.extend(row.bound().map(|bound| rectangle(position(factor_of(bound)) - 1.0, y - 12.0, 2.0, 16.0, "black")));
+    if let Some(bound) = row.bound() {
+        let aim = position(factor_of(bound));
+        elements.push(rectangle(aim - 1.0, y - 12.0, 2.0, 16.0, "black"));
+    }
     elements
 }
 
@@ -51,6 +55,7 @@ pub fn draw(rows: &[Row], baseline: Subject, baseline_title: &str) -> String {
     let mut elements =
         vec![text(12.0, 24.0, r#"font-size="16" font-weight="bold""#, &title), text(12.0, 44.0, "", legend)];
     elements.extend(TICKS.map(|tick| text(position(tick), TOP - 4.0, r#"text-anchor="middle""#, &format!("{tick}×"))));
+
     let mut y = TOP;
     let mut workload = "";
     for row in rows.iter().filter(|row| row.ratio_to(baseline).is_some()) {
@@ -63,6 +68,7 @@ pub fn draw(rows: &[Row], baseline: Subject, baseline_title: &str) -> String {
         elements.extend(TICKS.map(|tick| rectangle(position(tick), y - 13.0, 1.0, LINE_HEIGHT, "#d5d9de")));
         elements.extend(bar(row, row.values[&baseline], y));
     }
+
     let height = y + LINE_HEIGHT;
     format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{WIDTH}\" height=\"{height}\" font-family=\"sans-serif\" \

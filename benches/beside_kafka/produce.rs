@@ -10,7 +10,7 @@ use streamkeeper::protocol::batch::{BatchBuilder, NewRecord};
 use crate::disk;
 use crate::load::{self, CONNECTIONS, CPU, Connection, Frame, MAX_LATENCY, P999, THROUGHPUT, Totals};
 use crate::report::{Aim, Metric};
-use crate::rounds::{Bench, Plan, Sample, Subject};
+use crate::rounds::{Bench, Plan, Sample, Subject, value_in};
 use crate::servers::{Durability, Server};
 use crate::support::kafka::produce_request;
 
@@ -87,7 +87,10 @@ pub fn sustained(bench: &mut Bench) {
             disk::count_device_writes(|| send(server, topic, SIZE, 1, duration))
         });
         let mut sample = totals.sample(SIZE);
-        sample.extend(written.map(|bytes| (AMPLIFICATION, bytes / (totals.requests * SIZE) as f64)));
+        if let Some(device_bytes) = written {
+            let payload_bytes = totals.requests * SIZE;
+            sample.push((AMPLIFICATION, device_bytes / payload_bytes as f64));
+        }
         sample
     });
     let rows = [
@@ -108,7 +111,7 @@ pub fn without_fsync(bench: &mut Bench) {
         let results = bench.alternate(plan, |bench, subject, duration| {
             let mut throughput = |durability| {
                 let sample = round(bench.server_with(subject, durability), size, 1, duration);
-                sample.into_iter().find(|(metric, _)| *metric == THROUGHPUT).expect("the sample has a throughput").1
+                value_in(&sample, THROUGHPUT).expect("the sample has a throughput")
             };
             if subject.is_kafka() {
                 let throughput = throughput(Durability::Default);
@@ -130,30 +133,47 @@ pub fn flash_wear(bench: &mut Bench) {
     let seconds = bench.options.sustained_seconds.as_secs().div_ceil(2);
     let subjects = &[Subject::Kafka, Subject::Disk, Subject::Other, Subject::Streamkeeper];
     let results = bench.alternate(Plan { rounds: 1, ..bench.plan(subjects, 0) }, |bench, subject, _| {
-        if subject == Subject::Disk {
-            let wear = megabytes_per_hour(seconds, disk::block_fsyncs());
-            return wear.into_iter().flat_map(|wear| [(WEAR, wear), (WEAR_WHEN_NEW, wear)]).collect();
-        }
-        let server = Server::start(&bench.options, subject, Durability::Default);
-        server.create_topic("wear", 1);
-        let mut connection = Connection::open(&server.address);
-        let record = frame("wear", 0, batch(1, 100));
-        let mut measure = |metric| {
-            let mut produce = || {
-                connection.send(&record);
-                record.check(connection.receive());
-            };
-            // The checkpoint that stores the earlier changes is not part of the steady state.
-            each_second(CHECKPOINT_SECONDS + 2, &mut produce);
-            megabytes_per_hour(seconds, produce).map(|wear| (metric, wear))
-        };
-        let when_new = if subject.is_kafka() { None } else { measure(WEAR_WHEN_NEW) };
-        // Enough for Streamkeeper to reuse journal files, as it does after two and a half hours of this workload.
-        Connection::open(&server.address).exchange(repeat_n(&frame("wear", 0, batch(64, RECORD_BYTES)), 3_000), 1);
-        measure(WEAR).into_iter().chain(when_new).collect()
+        if subject == Subject::Disk { disk_wear(seconds) } else { broker_wear(bench, subject, seconds) }
     });
     let workload = format!("`wear`: one 100-byte record per second, extrapolated from {seconds} s");
     bench.report(&workload, &results, &[WEAR, WEAR_WHEN_NEW].map(|metric| (metric, Aim::TimesDisk(1.1))));
+}
+
+fn disk_wear(seconds: u64) -> Sample {
+    let Some(wear) = megabytes_per_hour(seconds, disk::block_fsyncs()) else { return Vec::new() };
+    vec![(WEAR, wear), (WEAR_WHEN_NEW, wear)]
+}
+
+fn broker_wear(bench: &Bench, subject: Subject, seconds: u64) -> Sample {
+    let server = Server::start(&bench.options, subject, Durability::Default);
+    server.create_topic("wear", 1);
+    let mut connection = Connection::open(&server.address);
+    let record = frame("wear", 0, batch(1, 100));
+    let when_new = if subject.is_kafka() { None } else { steady_wear(&mut connection, &record, seconds) };
+
+    // Enough for Streamkeeper to reuse journal files, as it does after two and a half hours of this workload.
+    let filler = frame("wear", 0, batch(64, RECORD_BYTES));
+    Connection::open(&server.address).exchange(repeat_n(&filler, 3_000), 1);
+
+    let mut sample = Vec::new();
+    if let Some(wear) = steady_wear(&mut connection, &record, seconds) {
+        sample.push((WEAR, wear));
+    }
+    if let Some(wear) = when_new {
+        sample.push((WEAR_WHEN_NEW, wear));
+    }
+    sample
+}
+
+/// The device writes of producing `record` once a second, in the steady state.
+fn steady_wear(connection: &mut Connection, record: &Frame, seconds: u64) -> Option<f64> {
+    let mut produce = || {
+        connection.send(record);
+        record.check(connection.receive());
+    };
+    // The checkpoint that stores the earlier changes is not part of the steady state.
+    each_second(CHECKPOINT_SECONDS + 2, &mut produce);
+    megabytes_per_hour(seconds, produce)
 }
 
 /// The device writes of calling `write` once a second. `None` if they cannot be counted.

@@ -60,9 +60,9 @@ impl Row {
     }
 
     pub fn misses_aim(&self) -> bool {
-        let compared = self.values.get(&Subject::Streamkeeper).zip(self.bound());
-        compared
-            .is_some_and(|(value, bound)| if self.metric.is_higher_better { *value < bound } else { *value > bound })
+        let Some(&value) = self.values.get(&Subject::Streamkeeper) else { return false };
+        let Some(bound) = self.bound() else { return false };
+        if self.metric.is_higher_better { value < bound } else { value > bound }
     }
 
     fn aim_cell(&self) -> String {
@@ -94,6 +94,7 @@ impl Report {
         let columns: Vec<_> = Subject::ALL.iter().copied().filter(|subject| subject.is_enabled(options)).collect();
         let baseline = [Subject::Kafka, Subject::Other].into_iter().find(|subject| columns.contains(subject));
         let baseline = baseline.unwrap_or(Subject::Disk);
+
         let titles: Vec<_> = columns.iter().map(|subject| title(*subject)).collect();
         let markdown = format!(
             "Medians of {} alternating rounds of {} s, unless a row states otherwise. Ratios, including those in \
@@ -111,13 +112,17 @@ impl Report {
 
     pub fn add(&mut self, row: Row) {
         let is_continued = self.rows.last().is_some_and(|last| last.workload == row.workload);
-        let mut cells = vec![if is_continued { String::new() } else { row.workload.clone() }, row.metric.name.into()];
+        let workload = if is_continued { String::new() } else { row.workload.clone() };
+        let ratio = row.ratio_to(self.baseline).map(format_number).unwrap_or_default();
+        let mut cells = vec![workload, row.metric.name.into()];
         cells.extend(self.columns.iter().map(|subject| self.value_cell(&row, *subject)));
-        cells.extend([row.ratio_to(self.baseline).map(format_number).unwrap_or_default(), row.aim_cell()]);
+        cells.extend([ratio, row.aim_cell()]);
+
         let line = format!("| {} |\n", cells.join(" | "));
         print!("{line}");
         self.markdown.push_str(&line);
         self.rows.push(row);
+
         let svg = plot::draw(&self.rows, self.baseline, title(self.baseline));
         fs::write(self.directory.join("results.md"), &self.markdown).expect("the table can be written");
         fs::write(self.directory.join("results.svg"), svg).expect("the plot can be written");
@@ -125,7 +130,10 @@ impl Report {
 
     fn value_cell(&self, row: &Row, subject: Subject) -> String {
         let value = row.values.get(&subject).copied().map(format_number).unwrap_or_default();
-        match row.ratio_to(subject).filter(|_| ![self.baseline, Subject::Streamkeeper].contains(&subject)) {
+        if subject == self.baseline || subject == Subject::Streamkeeper {
+            return value;
+        }
+        match row.ratio_to(subject) {
             Some(ratio) => format!("{value} ({})", format_number(ratio)),
             None => value,
         }

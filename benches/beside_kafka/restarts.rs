@@ -32,20 +32,27 @@ pub fn empty(bench: &mut Bench) {
 pub fn million_offsets(bench: &mut Bench) {
     let mut has_kafka_run = false;
     let results = bench.alternate(bench.plan(Subject::DEFAULT_BROKERS, 0), |bench, subject, _| {
-        if subject.is_kafka() && std::mem::replace(&mut has_kafka_run, true) {
-            return Vec::new();
+        if subject.is_kafka() {
+            if has_kafka_run {
+                return Vec::new();
+            }
+            has_kafka_run = true;
         }
+
         let mut server = Server::start(&bench.options, subject, Durability::Default);
         let idle_memory = server.memory_mebibytes();
         server.create_topic("million", OFFSETS_PER_GROUP.into());
         block_on(join_all((0..CONNECTIONS).map(|first| commit_for_groups(&server.address, first))));
+
         let disk_usage = server.disk_megabytes();
         let after_kill = server.restart("KILL");
         let memory = server.memory_mebibytes();
-        let per_offset = (memory - idle_memory) * 1024.0 * 1024.0 / GROUPS as f64 / f64::from(OFFSETS_PER_GROUP);
+        let bytes_above_idle = (memory - idle_memory) * 1024.0 * 1024.0;
+        let per_offset = bytes_above_idle / GROUPS as f64 / f64::from(OFFSETS_PER_GROUP);
+        let after_stop = server.restart("TERM");
         vec![
             (AFTER_KILL, after_kill),
-            (AFTER_STOP, server.restart("TERM")),
+            (AFTER_STOP, after_stop),
             (MEMORY, memory),
             (MEMORY_PER_OFFSET, per_offset),
             (DISK_USAGE, disk_usage),

@@ -29,7 +29,11 @@ impl Subject {
     }
 
     pub fn is_enabled(self, options: &Options) -> bool {
-        if self.is_kafka() { !options.no_kafka } else { self != Self::Other || options.other.is_some() }
+        match self {
+            Self::Kafka | Self::KafkaWithFsync => !options.no_kafka,
+            Self::Other => options.other.is_some(),
+            Self::Disk | Self::Streamkeeper => true,
+        }
     }
 }
 
@@ -59,28 +63,38 @@ pub struct Results(Vec<BTreeMap<Subject, Sample>>);
 
 impl Results {
     fn medians(&self, metric: Metric) -> BTreeMap<Subject, f64> {
-        let median = |subject: &Subject| {
-            let mut values: Vec<f64> = self.0.iter().filter_map(|round| value(round, *subject, metric)).collect();
+        let mut medians = BTreeMap::new();
+        for &subject in Subject::ALL {
+            let mut values: Vec<f64> = self.0.iter().filter_map(|round| value(round, subject, metric)).collect();
+            if values.is_empty() {
+                continue;
+            }
             values.sort_by(f64::total_cmp);
-            let lower = values.get(values.len().checked_sub(1)? / 2)?;
-            let upper = values.get(values.len() / 2)?;
-            Some((*subject, lower.midpoint(*upper)))
-        };
-        Subject::ALL.iter().filter_map(median).collect()
+            let lower = values[(values.len() - 1) / 2];
+            let upper = values[values.len() / 2];
+            medians.insert(subject, lower.midpoint(upper));
+        }
+        medians
     }
 
     /// Keeps only the round in which Streamkeeper's `metric` was lowest, relative to Kafka's if Kafka took part.
     pub fn worst_round(self, metric: Metric) -> Self {
         let ratio = |round: &BTreeMap<Subject, Sample>| {
-            let [ours, kafka] = [Subject::Streamkeeper, Subject::Kafka].map(|subject| value(round, subject, metric));
-            ours.unwrap_or(0.0) / kafka.unwrap_or(1.0)
+            let ours = value(round, Subject::Streamkeeper, metric).unwrap_or(0.0);
+            let kafka = value(round, Subject::Kafka, metric).unwrap_or(1.0);
+            ours / kafka
         };
-        Self(self.0.into_iter().min_by(|a, b| ratio(a).total_cmp(&ratio(b))).into_iter().collect())
+        let worst = self.0.into_iter().min_by(|left, right| ratio(left).total_cmp(&ratio(right)));
+        Self(worst.into_iter().collect())
     }
 }
 
 fn value(round: &BTreeMap<Subject, Sample>, subject: Subject, metric: Metric) -> Option<f64> {
-    round.get(&subject)?.iter().find(|(other, _)| *other == metric).map(|(_, value)| *value)
+    value_in(round.get(&subject)?, metric)
+}
+
+pub fn value_in(sample: &[(Metric, f64)], metric: Metric) -> Option<f64> {
+    sample.iter().find(|(other, _)| *other == metric).map(|(_, value)| *value)
 }
 
 /// The state of a run.
@@ -122,9 +136,12 @@ impl Bench {
     ) -> Results {
         let mut subjects = plan.subjects.to_vec();
         subjects.retain(|subject| subject.is_enabled(&self.options));
-        for subject in subjects.iter().filter(|subject| **subject != Subject::Disk && !plan.warm_up.is_zero()) {
-            measure(self, *subject, plan.warm_up);
+        if !plan.warm_up.is_zero() {
+            for subject in subjects.iter().filter(|subject| **subject != Subject::Disk) {
+                measure(self, *subject, plan.warm_up);
+            }
         }
+
         let mut rounds = Vec::new();
         for _ in 0..plan.rounds {
             let mut samples = BTreeMap::new();

@@ -55,7 +55,9 @@ fn kafka_command(subject: Subject, dir: &Path, port: u16) -> Command {
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interop/kafka/start"));
     command.arg(KAFKA_VERSION).arg(dir).args(["0", "1", &port.to_string()]).env("KAFKA_JVM", JVM_OPTIONS);
     command.args([KAFKA_DEFAULTS, SESSION_SETTINGS, RETENTION_SETTINGS, KAFKA_DELETION_SETTINGS].concat());
-    command.args((subject == Subject::KafkaWithFsync).then_some("log.flush.interval.messages=1"));
+    if subject == Subject::KafkaWithFsync {
+        command.arg("log.flush.interval.messages=1");
+    }
     command
 }
 
@@ -115,6 +117,7 @@ impl Server {
         let usage_before = self.disk_megabytes();
         self.create_topic(&topic, partitions);
         let result = work(self, &topic);
+
         let request = message!(DeleteTopicsRequest { topic_names: vec![topic.as_str().into()], timeout_ms: 30_000 });
         let response = block_on(async { connect(&self.address).await.call(&request, 5).await });
         assert_eq!(response.expect("a response").responses[0].error_code, 0, "{topic} was not deleted");
@@ -133,29 +136,36 @@ impl Server {
         let groups =
             (0..500).map(|number| message!(OffsetFetchRequestGroup { group_id: format!("group-{number}").into() }));
         let request = message!(OffsetFetchRequest { groups: groups.collect() });
-        let is_ready = async || {
-            let mut client = Client::connect(&self.address).await.ok()?;
-            client.call(&message!(FindCoordinatorRequest { key: "any".into() }), 3).await.ok()?;
-            Some(client.call(&request, 9).await.ok()?.groups.iter().all(|group| group.error_code == 0))
-        };
+
         let started = Instant::now();
-        while is_ready().await != Some(true) {
-            assert!(
-                matches!(self.child.try_wait(), Ok(None)) && started.elapsed().as_secs() < 600,
-                "{:?} did not become ready",
-                self.command
-            );
+        while !self.serves_offsets(&request).await {
+            let is_running = matches!(self.child.try_wait(), Ok(None));
+            assert!(is_running && started.elapsed().as_secs() < 600, "{:?} did not become ready", self.command);
             sleep(Duration::from_millis(1) + started.elapsed() / 50).await;
         }
     }
 
+    async fn serves_offsets(&self, request: &OffsetFetchRequest) -> bool {
+        let Ok(mut client) = Client::connect(&self.address).await else { return false };
+        let find_coordinator = message!(FindCoordinatorRequest { key: "any".into() });
+        if client.call(&find_coordinator, 3).await.is_err() {
+            return false;
+        }
+        let Ok(response) = client.call(request, 9).await else { return false };
+        response.groups.iter().all(|group| group.error_code == 0)
+    }
+
     pub fn cpu_seconds(&self) -> f64 {
         let stat = self.read_proc("stat");
-        (number_at(&stat, 13) + number_at(&stat, 14)) / 100.0
+        let user_ticks = number_at(&stat, 13);
+        let system_ticks = number_at(&stat, 14);
+        (user_ticks + system_ticks) / 100.0
     }
 
     pub fn memory_mebibytes(&self) -> f64 {
-        number_at(self.read_proc("status").split_once("VmRSS:").expect("the status has VmRSS").1, 0) / 1024.0
+        let status = self.read_proc("status");
+        let (_, resident) = status.split_once("VmRSS:").expect("the status has VmRSS");
+        number_at(resident, 0) / 1024.0
     }
 
     pub fn disk_megabytes(&self) -> f64 {

@@ -61,15 +61,12 @@ async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
     match topic {
         "heartbeats" => {
             let epoch = join(address, group, topic).await;
-            (
-                message!(StreamsGroupHeartbeatRequest {
-                    group_id: group.into(),
-                    member_id: "one".into(),
-                    member_epoch: epoch
-                })
-                .into(),
-                1,
-            )
+            let request = message!(StreamsGroupHeartbeatRequest {
+                group_id: group.into(),
+                member_id: "one".into(),
+                member_epoch: epoch
+            });
+            (request.into(), 1)
         }
         "fetch-offsets" => {
             commit_offsets(&mut connect(address).await, group, topic, &[7; PARTITIONS as usize]).await;
@@ -79,7 +76,10 @@ async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
             (message!(OffsetFetchRequest { groups: vec![group] }).into(), 9)
         }
         "commit-admin" => (commit_request(group, topic, "", -1), 9),
-        "commit-member" => (commit_request(group, topic, "one", join(address, group, topic).await), 9),
+        "commit-member" => {
+            let epoch = join(address, group, topic).await;
+            (commit_request(group, topic, "one", epoch), 9)
+        }
         "produce" => (produce_16_kib(topic, number).into(), 9),
         _ => {
             let mut client = connect(address).await;
@@ -87,6 +87,7 @@ async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
                 let response = client.call(&produce_16_kib(topic, number), 9).await.expect("a response");
                 assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
             }
+
             let partition = number % USED_PARTITIONS;
             let offset = i64::from(number / USED_PARTITIONS * 1024);
             let partitions = vec![message!(FetchPartition {
@@ -94,13 +95,8 @@ async fn request(topic: &str, address: &str, number: i32) -> (Request, i16) {
                 fetch_offset: offset,
                 partition_max_bytes: 1 << 20
             })];
-            (
-                message!(FetchRequest {
-                    topics: vec![message!(FetchTopic { topic: topic.into(), partitions: partitions })]
-                })
-                .into(),
-                12,
-            )
+            let topics = vec![message!(FetchTopic { topic: topic.into(), partitions: partitions })];
+            (message!(FetchRequest { topics: topics }).into(), 12)
         }
     }
 }
@@ -130,9 +126,8 @@ fn commit_request(group: &str, topic: &str, member: &str, epoch: i32) -> Request
 fn produce_16_kib(topic: &str, number: i32) -> ProduceRequest {
     let mut batch = BatchBuilder::new();
     for _ in 0..16 {
-        batch
-            .push(&NewRecord { timestamp: Clock::system().wall(), value: Some(&[7; 1024]), ..NewRecord::default() })
-            .expect("the record fits");
+        let record = NewRecord { timestamp: Clock::system().wall(), value: Some(&[7; 1024]), ..NewRecord::default() };
+        batch.push(&record).expect("the record fits");
     }
     let mut request = produce_request(topic, number % USED_PARTITIONS, 1);
     request.topic_data[0].partition_data[0].records = Some(batch.build().expect("the batch builds").freeze());

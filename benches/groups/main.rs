@@ -39,7 +39,10 @@ async fn run_round(workload: &str, size: i32, broker: &str) -> Measurements {
         "deliver" => share_groups::deliver(broker, &name, size).await,
         "in-flight" => share_groups::in_flight(broker, &name, size).await,
         "heartbeats" => members::join_heartbeat_and_leave(broker, &name, size).await,
-        "members" => vec![("filled in ms", members::join(broker, &name, size).await.1 * 1e3)],
+        "members" => {
+            let (_, seconds) = members::join(broker, &name, size).await;
+            vec![("filled in ms", seconds * 1e3)]
+        }
         "groups" => fill::offsets(broker, &name, size, 1).await,
         "offsets" => fill::offsets(broker, &name, size / 100, 100).await,
         "partitions" => fill::partitions(broker, &name, size).await,

@@ -14,12 +14,15 @@ use crate::{Measurements, RUN_TIME, per_connection};
 const LEAVE_EPOCH: i32 = -1;
 
 /// A connection, and the next heartbeat of each member that uses it.
-pub struct Connection(Client, Vec<Heartbeat>);
+pub struct Connection {
+    client: Client,
+    next_heartbeats: Vec<Heartbeat>,
+}
 
 impl Connection {
     async fn heartbeat(&mut self) {
-        for next in &mut self.1 {
-            let response = self.0.call(next, 1).await.expect("a response");
+        for next in &mut self.next_heartbeats {
+            let response = self.client.call(next, 1).await.expect("a response");
             assert_eq!(response.error_code, 0);
             next.member_epoch = response.member_epoch;
             next.subscribed_topic_names = None;
@@ -64,7 +67,8 @@ pub async fn join(broker: &str, name: &str, members: i32) -> (Vec<Connection>, f
     };
     let mut connections = Vec::new();
     for members in per_connection(members) {
-        connections.push(Connection(connect(broker).await, members.map(join_request).collect()));
+        let client = connect(broker).await;
+        connections.push(Connection { client, next_heartbeats: members.map(join_request).collect() });
     }
     let seconds = heartbeat_all(&mut connections).await;
     (connections, seconds)
@@ -73,10 +77,16 @@ pub async fn join(broker: &str, name: &str, members: i32) -> (Vec<Connection>, f
 pub async fn join_heartbeat_and_leave(broker: &str, name: &str, members: i32) -> Measurements {
     let (mut connections, seconds) = join(broker, name, members).await;
     let joins = f64::from(members) / seconds;
+
     // Discard the first measurement, during which the group is still rebalancing.
     heartbeat_rate(&mut connections, members).await;
     let heartbeats = heartbeat_rate(&mut connections, members).await;
-    connections.iter_mut().flat_map(|connection| &mut connection.1).for_each(|next| next.member_epoch = LEAVE_EPOCH);
+
+    for connection in &mut connections {
+        for next in &mut connection.next_heartbeats {
+            next.member_epoch = LEAVE_EPOCH;
+        }
+    }
     let leaves = f64::from(members) / heartbeat_all(&mut connections).await;
     vec![("joins per s", joins), ("heartbeats per s", heartbeats), ("leaves per s", leaves)]
 }

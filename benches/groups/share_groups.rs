@@ -43,6 +43,7 @@ impl Worker {
                 None => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         };
+
         let partitions = assigned.partitions.iter().map(|index| message!(FetchPartition { partition_index: *index }));
         let next_fetch = message!(ShareFetchRequest {
             group_id: Some(name.into()),
@@ -110,7 +111,8 @@ impl Worker {
 async fn set_up(broker: &str, name: &str, partitions: i32, workers: i32) -> (Client, Vec<Worker>) {
     let mut producer = connect(broker).await;
     create_topic(&mut producer, name, partitions).await;
-    (producer, join_all((0..workers).map(|number| Worker::join(broker, name, number))).await)
+    let joins = (0..workers).map(|number| Worker::join(broker, name, number));
+    (producer, join_all(joins).await)
 }
 
 async fn run_workers(workers: Vec<Worker>, end: Instant) -> Vec<(i64, Instant)> {
@@ -123,8 +125,9 @@ pub async fn acknowledge(broker: &str, name: &str, workers: i32) -> Measurements
     for _ in 0..3000 {
         assert_eq!(produce(&mut producer, name, 0, BATCH_SIZE.into()).await.0, 0);
     }
-    let accepted =
-        u32::try_from(run_workers(workers, Instant::now() + RUN_TIME).await.len()).expect("the count fits in u32");
+
+    let accepted = run_workers(workers, Instant::now() + RUN_TIME).await.len();
+    let accepted = u32::try_from(accepted).expect("the count fits in u32");
     vec![("acknowledged per s", f64::from(accepted) / RUN_TIME.as_secs_f64())]
 }
 
@@ -141,6 +144,7 @@ pub async fn deliver(broker: &str, name: &str, workers: i32) -> Measurements {
         }
     };
     let (mut accepted, ()) = tokio::join!(run_workers(workers, end + Duration::from_secs(1)), producing);
+
     accepted.sort_unstable();
     assert_eq!(accepted.len(), sent.len());
     let mut latencies: Vec<f64> =
@@ -152,9 +156,12 @@ pub async fn deliver(broker: &str, name: &str, workers: i32) -> Measurements {
 /// a while so that the broker's memory usage can be inspected.
 pub async fn in_flight(broker: &str, name: &str, partitions: i32) -> Measurements {
     let (mut producer, mut workers) = set_up(broker, name, partitions, 1).await;
-    for partition in (0..MAX_RECORD_LOCKS / BATCH_SIZE).flat_map(|_| 0..partitions) {
-        assert_eq!(produce(&mut producer, name, partition, BATCH_SIZE.into()).await.0, 0);
+    for _ in 0..MAX_RECORD_LOCKS / BATCH_SIZE {
+        for partition in 0..partitions {
+            assert_eq!(produce(&mut producer, name, partition, BATCH_SIZE.into()).await.0, 0);
+        }
     }
+
     let started = Instant::now();
     let mut held = 0;
     while held < partitions * i32::from(MAX_RECORD_LOCKS) {

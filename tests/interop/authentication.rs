@@ -71,10 +71,9 @@ fn kafkajs() {
 
 #[test]
 fn exactly_once_streams_application_needs_only_the_documented_acls() {
-    let [grant, application] = ["streamkeeper.Grant", "streamkeeper.WordCount"].map(|class| java("4.4.0", class));
+    let mut grant = java("4.4.0", "streamkeeper.Grant");
+    let mut application = java("4.4.0", "streamkeeper.WordCount");
     let secured = SecretsDir::new();
-    let mut grant = grant;
-    let mut application = application;
     let server = secured.start(
         "authorizer.class.name=StandardAuthorizer\nsuper.users=User:ANONYMOUS\ncreate.users=app:secret\nconnections.max.reauth.ms=3000",
     );

@@ -19,11 +19,16 @@ pub fn cluster(dir: &Path) -> Launcher {
 
 /// The child processes of a process, on Linux.
 pub fn children(parent: u32) -> Vec<u32> {
-    let pids = fs::read_dir("/proc").expect("/proc is mounted").flatten();
-    let pids = pids.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    let line = format!("\nPPid:\t{parent}\n");
-    pids.filter(|pid| fs::read_to_string(format!("/proc/{pid}/status")).is_ok_and(|status| status.contains(&line)))
-        .collect()
+    let parent_line = format!("\nPPid:\t{parent}\n");
+    let mut children = Vec::new();
+    for entry in fs::read_dir("/proc").expect("/proc is mounted").flatten() {
+        let Ok(pid) = entry.file_name().to_string_lossy().parse::<u32>() else { continue };
+        let Ok(status) = fs::read_to_string(format!("/proc/{pid}/status")) else { continue };
+        if status.contains(&parent_line) {
+            children.push(pid);
+        }
+    }
+    children
 }
 
 /// Polls until `poll` returns a value. Panics after about a minute.
@@ -71,5 +76,6 @@ pub async fn coordinator(bootstrap: &str, group: &str) -> String {
 /// The value of a metric.
 pub fn metric(gateway: &Process, name: &str) -> f64 {
     let (_, text) = http::get(gateway.http(), "/metrics").expect("metrics are served");
-    text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok()).expect(name)
+    let prefix = format!("{name} ");
+    text.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok()).expect(name)
 }

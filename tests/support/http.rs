@@ -39,6 +39,7 @@ pub fn send(
     let mut request = format!("{method} {path} HTTP/1.0\r\nContent-Length: {}\r\n", body.len());
     request.extend(headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
     write!(stream, "{request}\r\n{body}")?;
+
     let mut response = String::new();
     stream.read_to_string(&mut response)?;
     let (head, body) = response.split_once("\r\n\r\n").unwrap_or_default();

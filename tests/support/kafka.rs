@@ -35,8 +35,8 @@ pub async fn connect(bootstrap: &str) -> Client {
 /// Creates a topic.
 pub async fn create_topic(client: &mut Client, name: &str, partitions: i32) {
     let topic = message!(CreatableTopic { name: name.into(), num_partitions: partitions, replication_factor: 1 });
-    let response =
-        call!(client, CreateTopics 7, message!(CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000 }));
+    let request = message!(CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000 });
+    let response = call!(client, CreateTopics 7, request);
     assert_eq!(response.topics[0].error_code, 0, "{:?}", response.topics[0].error_message);
 }
 
@@ -76,8 +76,8 @@ pub async fn delete_prefix(client: &mut Client, topic: &str, partition: i32, off
 
     let partitions = vec![message!(DeleteRecordsPartition { partition_index: partition, offset: offset })];
     let topics = vec![message!(DeleteRecordsTopic { name: topic.into(), partitions: partitions })];
-    let response =
-        call!(client, DeleteRecords 2, message!(DeleteRecordsRequest { topics: topics, timeout_ms: 10_000 }));
+    let request = message!(DeleteRecordsRequest { topics: topics, timeout_ms: 10_000 });
+    let response = call!(client, DeleteRecords 2, request);
     assert_eq!(response.topics[0].partitions[0].error_code, 0);
 }
 
@@ -85,7 +85,8 @@ pub async fn delete_prefix(client: &mut Client, topic: &str, partition: i32, off
 pub struct TxnProducer {
     pub client: Client,
     transactional_id: String,
-    producer_id_and_epoch: (i64, i16),
+    producer_id: i64,
+    producer_epoch: i16,
 }
 
 impl TxnProducer {
@@ -99,14 +100,15 @@ impl TxnProducer {
         Self {
             client,
             transactional_id: id.to_owned(),
-            producer_id_and_epoch: (response.producer_id, response.producer_epoch),
+            producer_id: response.producer_id,
+            producer_epoch: response.producer_epoch,
         }
     }
 
     /// Produces the transaction's first batch for a partition (sequence number 0). Returns the error code.
     pub async fn write(&mut self, topic: &str, partition: i32, count: usize) -> i16 {
-        let id = ProducerId(self.producer_id_and_epoch.0);
-        let epoch = ProducerEpoch(self.producer_id_and_epoch.1);
+        let id = ProducerId(self.producer_id);
+        let epoch = ProducerEpoch(self.producer_epoch);
         let batch = BatchBuilder::new().producer(id, epoch, 0).transactional();
         let mut request = produce_request_of(batch, topic, partition, count);
         request.transactional_id = Some(self.transactional_id.as_str().into());
@@ -119,8 +121,8 @@ impl TxnProducer {
         let request = message!(TxnOffsetCommitRequest {
             transactional_id: self.transactional_id.as_str().into(),
             group_id: group.into(),
-            producer_id: self.producer_id_and_epoch.0,
-            producer_epoch: self.producer_id_and_epoch.1,
+            producer_id: self.producer_id,
+            producer_epoch: self.producer_epoch,
             topics: vec![message!(TxnOffsetCommitRequestTopic { name: topic.into(), partitions: partitions })],
         });
         call!(self.client, TxnOffsetCommit 5, request).topics[0].partitions[0].error_code
@@ -130,13 +132,14 @@ impl TxnProducer {
     pub async fn end(&mut self, is_commit: bool) -> i16 {
         let request = message!(EndTxnRequest {
             transactional_id: self.transactional_id.as_str().into(),
-            producer_id: self.producer_id_and_epoch.0,
-            producer_epoch: self.producer_id_and_epoch.1,
+            producer_id: self.producer_id,
+            producer_epoch: self.producer_epoch,
             committed: is_commit,
         });
         let response = call!(self.client, EndTxn 5, request);
         if response.error_code == 0 {
-            self.producer_id_and_epoch = (response.producer_id, response.producer_epoch);
+            self.producer_id = response.producer_id;
+            self.producer_epoch = response.producer_epoch;
         }
         response.error_code
     }
@@ -186,19 +189,17 @@ impl Member {
     /// Sends a heartbeat. The next heartbeat reports the active tasks assigned in this response as owned.
     pub async fn heartbeat(&mut self) -> StreamsGroupHeartbeatResponse {
         let response = call!(self.client, StreamsGroupHeartbeat self.version, self.next_request.clone());
-        if response.error_code == 0 {
-            self.next_request.member_epoch = response.member_epoch;
-            self.next_request.topology = None;
-            if let Some(tasks) = &response.active_tasks {
-                let to_owned_task =
-                    |task: &streamkeeper::protocol::messages::streams_group_heartbeat_response::TaskIds| {
-                        message!(TaskIds {
-                            subtopology_id: task.subtopology_id.clone(),
-                            partitions: task.partitions.clone()
-                        })
-                    };
-                self.next_request.active_tasks = Some(tasks.iter().map(to_owned_task).collect());
-            }
+        if response.error_code != 0 {
+            return response;
+        }
+
+        self.next_request.member_epoch = response.member_epoch;
+        self.next_request.topology = None;
+        if let Some(assigned) = &response.active_tasks {
+            let owned = assigned.iter().map(|task| {
+                message!(TaskIds { subtopology_id: task.subtopology_id.clone(), partitions: task.partitions.clone() })
+            });
+            self.next_request.active_tasks = Some(owned.collect());
         }
         response
     }
@@ -222,7 +223,8 @@ pub async fn commit_offsets(client: &mut Client, group: &str, topic: &str, offse
     };
     let partitions = (0..).zip(offsets).map(partition).collect();
     let topics = vec![message!(OffsetCommitRequestTopic { name: topic.into(), partitions: partitions })];
-    let response =
-        call!(client, OffsetCommit 8, message!(OffsetCommitRequest { group_id: group.into(), topics: topics }));
+    let request = message!(OffsetCommitRequest { group_id: group.into(), topics: topics });
+
+    let response = call!(client, OffsetCommit 8, request);
     assert!(response.topics.iter().flat_map(|topic| &topic.partitions).all(|partition| partition.error_code == 0));
 }

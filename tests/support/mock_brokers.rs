@@ -76,6 +76,7 @@ impl MockSpec {
         for _ in 0..count {
             listeners.push(TcpListener::bind("127.0.0.1:0").await.expect("there is a free port"));
         }
+
         let port = |listener: &TcpListener| listener.local_addr().expect("a local address").port();
         let cluster = ClusterState {
             ports: listeners.iter().map(port).collect(),
@@ -84,6 +85,7 @@ impl MockSpec {
             barrier: Barrier::new(count),
         };
         let cluster = Arc::new(cluster);
+
         let mut tasks = JoinSet::new();
         for listener in listeners {
             let cluster = Arc::clone(&cluster);
@@ -129,11 +131,8 @@ impl ClusterState {
             stream.read_exact(&mut frame).await.expect("the frame is complete");
             let (header, body) =
                 Header::decode(&Bytes::from(frame), Numbering::default()).expect("the frame has a header");
-            let earlier_count = {
-                let mut requests = self.requests.lock();
-                requests.push((header.api_key, header.version));
-                requests.iter().filter(|(api_key, _)| *api_key == header.api_key).count() - 1
-            };
+            let earlier_count = self.record_request(&header);
+
             if header.api.is_some() && header.api == self.spec.barrier_api {
                 self.barrier.wait().await;
             }
@@ -144,6 +143,14 @@ impl ClusterState {
         }
     }
 
+    /// Records a request, and returns the number of earlier requests for the same API.
+    fn record_request(&self, header: &Header) -> usize {
+        let mut requests = self.requests.lock();
+        let earlier_count = requests.iter().filter(|(api_key, _)| *api_key == header.api_key).count();
+        requests.push((header.api_key, header.version));
+        earlier_count
+    }
+
     fn respond(&self, header: &Header, body: Bytes, earlier_count: usize) -> Option<Bytes> {
         if let Some((version, body)) = self.spec.fixed_responses.get(&header.api_key) {
             assert_eq!(header.version, *version, "the newest version is used");
@@ -152,6 +159,7 @@ impl ClusterState {
             let len = u32::try_from(head.len() + body.len()).expect("the frame is short");
             return Some([&len.to_be_bytes()[..], &head, body].concat().into());
         }
+
         let api = header.api.expect("the API was advertised");
         let request = Request::decode(api, header.version, body).expect("the request decodes");
         let response = match &request {
@@ -190,6 +198,7 @@ impl ClusterState {
             let port = self.ports[0].into();
             return message!(FindCoordinatorResponse { node_id: FIRST_BROKER_ID, host: host(), port: port }).into();
         }
+
         let coordinator = |key: &StrBytes| {
             let index = key.bytes().next().map_or(0, usize::from) % self.ports.len();
             let node_id = FIRST_BROKER_ID + i32::try_from(index).expect("few brokers");

@@ -78,10 +78,8 @@ impl SecretsDir {
 
     /// Starts the server with its log in the file `log`.
     pub fn start(&self, extra_settings: &str) -> Process {
-        Process::spawn(
-            self.serve(extra_settings)
-                .stderr(fs::File::create(self.path().join("log")).expect("a file can be created")),
-        )
+        let log = fs::File::create(self.path().join("log")).expect("a file can be created");
+        Process::spawn(self.serve(extra_settings).stderr(log))
     }
 }
 

@@ -32,27 +32,36 @@ always dynamic.
 /// Renders the whole document.
 pub fn render() -> String {
     let mut page = INTRODUCTION.to_owned();
-    let is_shown = |key: &&Key| !key.is_internal || !KAFKA_ONLY.iter().any(|word| key.name.contains(word));
+
     let (streamkeeper_keys, kafka_keys): (Vec<&Key>, Vec<&Key>) =
-        BROKER_KEYS.iter().filter(is_shown).partition(|key| STREAMKEEPER_ONLY.contains(&key.name));
+        BROKER_KEYS.iter().filter(|key| is_shown(key)).partition(|key| STREAMKEEPER_ONLY.contains(&key.name));
     append_section(&mut page, "Streamkeeper only", "Settings that do not exist in Kafka.", &streamkeeper_keys);
     append_section(&mut page, "Broker", "", &kafka_keys);
+
     let text = "See [security](security.md). The prefix `listener.name.NAME.` applies a setting to one listener. \
      To change a per-listener setting at run time, use this prefix. A JAAS file takes precedence over `sasl.jaas.config`, unless that \
      setting has the prefix `listener.name.NAME.plain.`.";
     append_section(&mut page, "TLS and authentication", text, &SECURITY_KEYS.iter().collect::<Vec<_>>());
-    let topic_keys: Vec<&Key> = TOPIC_KEYS.iter().filter(is_shown).collect();
+
+    let topic_keys: Vec<&Key> = TOPIC_KEYS.iter().filter(|key| is_shown(key)).collect();
     let text = "Set per topic. If a setting is not set, the broker setting in the *Broker default* column applies.";
     append_section(&mut page, "Topics", text, &topic_keys);
-    let group_keys: Vec<&Key> = GROUP_KEYS.iter().filter(is_shown).collect();
+
+    let group_keys: Vec<&Key> = GROUP_KEYS.iter().filter(|key| is_shown(key)).collect();
     let text = "Set per group (`--entity-type groups`). The group does not have to exist yet.";
     append_section(&mut page, "Groups", text, &group_keys);
+
     page.push_str("\n## Accepted, no effect\n\nThese Kafka settings do not apply to this broker. They are stored and reported by `DescribeConfigs`.\n\n");
     let is_listed = |key: &&Key| !key.is_internal && !ALIASES.contains(&key.name);
     let names: Vec<String> =
         KNOWN_WITHOUT_EFFECT.iter().filter(is_listed).map(|key| format!("`{}`", key.name)).collect();
     writeln!(page, "{}", names.join(", ")).expect("writing to a String cannot fail");
     page
+}
+
+fn is_shown(key: &Key) -> bool {
+    let is_kafka_only = key.is_internal && KAFKA_ONLY.iter().any(|word| key.name.contains(word));
+    !is_kafka_only
 }
 
 /// Internal settings with these substrings are specific to Kafka's implementation and are left out.
@@ -94,26 +103,38 @@ const STREAMKEEPER_ONLY: &[&str] = &[
 ];
 
 fn append_section(page: &mut String, title: &str, text: &str, keys: &[&Key]) {
-    let is_broker_section =
-        keys.iter().all(|key| BROKER_KEYS.iter().chain(SECURITY_KEYS).any(|other| other.name == key.name));
+    let is_broker_section = keys.iter().all(|key| is_broker_key(key));
     let fourth_heading = if is_broker_section { "Dynamic" } else { "Broker default" };
-    write!(page, "\n## {title}\n\n{text}{}", if text.is_empty() { "" } else { "\n\n" })
-        .expect("writing to a String cannot fail");
+
+    write!(page, "\n## {title}\n\n").expect("writing to a String cannot fail");
+    if !text.is_empty() {
+        page.push_str(text);
+        page.push_str("\n\n");
+    }
     writeln!(page, "| Setting | Default | Values | {fourth_heading} | Description |\n|---|---|---|---|---|")
         .expect("writing to a String cannot fail");
+
     for key in keys {
         let fourth_cell = if is_broker_section {
             if key.is_dynamic { "yes".to_owned() } else { "no".to_owned() }
+        } else if let Some(name) = key.synonym {
+            format!("`{name}`")
         } else {
-            key.synonym.map(|name| format!("`{name}`")).unwrap_or_default()
+            String::new()
         };
-        let default = key.default.map_or("not set".to_owned(), |text| {
-            if text.is_empty() { "empty".to_owned() } else { format!("`{}`", text.replace(',', ", ")) }
-        });
+        let default = match key.default {
+            None => "not set".to_owned(),
+            Some("") => "empty".to_owned(),
+            Some(text) => format!("`{}`", text.replace(',', ", ")),
+        };
         let description = key.doc.trim();
         writeln!(page, "| `{}` | {default} | {} | {fourth_cell} | {description} |", key.name, values(key))
             .expect("writing to a String cannot fail");
     }
+}
+
+fn is_broker_key(key: &Key) -> bool {
+    BROKER_KEYS.iter().chain(SECURITY_KEYS).any(|other| other.name == key.name)
 }
 
 /// Describes the valid values of a setting.
