@@ -84,6 +84,12 @@ async fn sync(client: &mut Client, join_response: &JoinGroupResponse, assignment
     assert_eq!(call!(client, SyncGroup 3, request).error_code, 0);
 }
 
+async fn connect_as(bootstrap: &str, client_id: &str) -> Client {
+    let mut client = connect(bootstrap).await;
+    client.set_client_id(Some(client_id));
+    client
+}
+
 /// The output of `explain billing`, without random ids and durations.
 fn explanation(http: &str) -> String {
     let output = explain("billing", http).output().expect("the binary starts");
@@ -96,14 +102,9 @@ fn explanation(http: &str) -> String {
 async fn classic_group_shows_its_assignment_and_the_members_it_waits_for() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::on(dir.path()).argument("--dev").argument("--topic=orders:2").start();
-    let client = async |name| {
-        let mut client = connect(server.bootstrap()).await;
-        client.set_client_id(Some(name));
-        client
-    };
-    let mut anna = client("anna").await;
-    let mut bert = client("bert").await;
-    let mut cleo = client("cleo").await;
+    let mut anna = connect_as(server.bootstrap(), "anna").await;
+    let mut bert = connect_as(server.bootstrap(), "bert").await;
+    let mut cleo = connect_as(server.bootstrap(), "cleo").await;
     anna.submit(join_request("", "range"), 3).await.expect("the request is sent");
     let anna_join = receive_join(&mut anna).await;
     sync(&mut anna, &anna_join, &[(&anna_join.member_id, 0)]).await;
