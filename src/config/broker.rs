@@ -465,11 +465,12 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if the value has the wrong type or is out of bounds. The configuration is then unchanged.
     pub fn set(&mut self, name: &str, value: &str) -> Option<Result<(), ConfigError>> {
-        let outcome = match self.assign(name, &with_short_names(name, value)) {
-            Some(outcome) => outcome,
-            None if is_security(name) => Ok(()),
-            None => return None,
-        };
+        let assigned = self.assign(name, &with_short_names(name, value));
+        if assigned.is_none() && !is_security(name) {
+            return None;
+        }
+        // A TLS or SASL key has no field, so only its text is stored.
+        let outcome = assigned.unwrap_or(Ok(()));
         if outcome.is_ok() {
             self.explicit.insert(name.to_owned(), value.trim().to_owned());
         }
@@ -498,7 +499,7 @@ impl Config {
         config
     }
 
-    /// Like `with_dynamic`, but without clamping the assignment intervals to their limits.
+    /// Returns these settings with the dynamic broker configs applied. An assignment interval may be out of range.
     pub(crate) fn unclamped(&self, dynamic: &BTreeMap<String, String>) -> Self {
         let mut config = self.clone();
         for (name, value) in dynamic {

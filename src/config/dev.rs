@@ -6,7 +6,7 @@ use super::Config;
 /// the tasks from the start (see `state/coordinator/streams/held_joins.rs`).
 ///
 /// Session timeouts keep their defaults, so that a member paused at a breakpoint does not lose its tasks. Tests may
-/// still configure short ones.
+/// still configure short timeouts.
 pub(crate) const DEV_SETTINGS: &[(&str, &str)] = &[
     ("accept.any.replication.factor", "true"),
     ("group.initial.rebalance.delay.ms", "0"),
@@ -31,7 +31,7 @@ impl Config {
     pub fn dev() -> Self {
         let mut config = Self::default();
         for (key, value) in DEV_SETTINGS {
-            // This cannot fail, because `--dev` applies the same values.
+            // Every value is valid. Otherwise `serve --dev`, which checks the same values, could not start.
             let _ = config.set(key, value);
         }
         config

@@ -51,7 +51,8 @@ pub fn environment_settings(variables: impl IntoIterator<Item = (String, String)
 /// Extracts the path of the JAAS file from JVM options.
 pub(crate) fn jaas_file(options: &str) -> Option<String> {
     let (_, rest) = options.rsplit_once(&format!("-D{JAAS_FILE}="))?;
-    Some(rest.split_whitespace().next()?.trim_matches(['"', '\'']).to_owned())
+    let path = rest.split_whitespace().next()?;
+    Some(path.trim_matches(['"', '\'']).to_owned())
 }
 
 /// A container's defaults for `listeners`, `advertised.listeners` and `http.listen`, where `settings` does not set
@@ -80,7 +81,8 @@ fn listeners_for(advertised: &Setting) -> Option<Setting> {
     let mut listeners = Vec::new();
     for entry in advertised.value.split(',') {
         let (name, address) = entry.trim().split_once("://")?;
-        listeners.push(format!("{name}://:{}", parse_address(address)?.port));
+        let port = parse_address(address)?.port;
+        listeners.push(format!("{name}://:{port}"));
     }
     Some(Setting { key: "listeners".to_owned(), value: listeners.join(","), place: advertised.place.clone() })
 }

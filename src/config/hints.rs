@@ -70,18 +70,27 @@ fn whole_number(key: &str, text: &str) -> Option<i64> {
     let (number, unit) = text.split_at(unit_at);
     let number: f64 = number.parse().ok().filter(|number: &f64| number.is_finite())?;
     let unit = unit.to_ascii_lowercase();
-    let converted = match time_unit_ms(key) {
-        Some(key_unit_ms) => number * factor_of(&unit, TIMES)? / key_unit_ms,
-        None if key.contains("bytes") || key.contains("size") => number * factor_of(&unit, BYTES)?,
-        None => return None,
-    };
+    let converted = in_key_unit(key, number, &unit)?;
 
-    // Below this bound an `f64` represents every integer exactly.
+    // Below 9e15, an `f64` represents every integer exactly.
     let is_whole = converted.fract() == 0.0 && converted.abs() < 9e15;
     if !is_whole {
         return None;
     }
     format!("{converted:.0}").parse().ok()
+}
+
+/// Converts `number` from `unit` to the key's unit. Returns `None` if `unit` does not fit the key.
+fn in_key_unit(key: &str, number: f64, unit: &str) -> Option<f64> {
+    if let Some(key_unit_ms) = time_unit_ms(key) {
+        let unit_ms = factor_of(unit, TIMES)?;
+        return Some(number * unit_ms / key_unit_ms);
+    }
+    if key.contains("bytes") || key.contains("size") {
+        let unit_bytes = factor_of(unit, BYTES)?;
+        return Some(number * unit_bytes);
+    }
+    None
 }
 
 fn factor_of(unit: &str, units: &[(&[&str], f64)]) -> Option<f64> {

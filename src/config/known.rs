@@ -278,7 +278,8 @@ throttles! {
 
 /// Looks up `KEY` in a name of the form `listener.name.NAME.KEY`.
 pub(crate) fn listener_key(name: &str) -> Option<&'static Key> {
-    let (_, key) = name.strip_prefix("listener.name.")?.split_once('.')?;
+    let listener_and_key = name.strip_prefix("listener.name.")?;
+    let (_, key) = listener_and_key.split_once('.')?;
     Config::key(key).or_else(|| security_key(key)).or_else(|| find_key(key))
 }
 

@@ -66,11 +66,13 @@ impl SecurityProtocol {
 pub fn parse_address(text: &str) -> Option<Address> {
     let (host, port) = text.trim().rsplit_once(':')?;
     let port = port.parse().ok()?;
-    let host = match host.strip_prefix('[') {
-        Some(bracketed) => bracketed.strip_suffix(']')?,
-        None if host.contains(':') => return None,
-        None => host,
-    };
+    if let Some(bracketed) = host.strip_prefix('[') {
+        let ip = bracketed.strip_suffix(']')?;
+        return Some(Address { host: ip.to_owned(), port });
+    }
+    if host.contains(':') {
+        return None;
+    }
     Some(Address { host: host.to_owned(), port })
 }
 
@@ -96,7 +98,8 @@ impl Config {
     /// # Errors
     /// [`ConfigError`] if `listeners` is malformed or has no plaintext client listener.
     pub fn listener(&self) -> Result<Address, ConfigError> {
-        self.first_plaintext("listeners", self.named_addresses("listeners", &self.listeners)?)
+        let listeners = self.named_addresses("listeners", &self.listeners)?;
+        self.first_plaintext("listeners", listeners)
     }
 
     /// The first advertised plaintext address, or `None` if `advertised.listeners` is not set.
@@ -117,17 +120,17 @@ impl Config {
     /// [`ConfigError`] if `listeners` or `advertised.listeners` is malformed.
     pub fn client_listeners(&self) -> Result<Vec<Listener>, ConfigError> {
         let listeners = self.named_addresses("listeners", &self.listeners)?;
-        let advertised = self.advertised()?;
+        let all_advertised = self.advertised()?;
         let mut client_listeners = Vec::new();
         for (name, address) in &listeners {
-            let advertised = self.advertised_address(name, &listeners, &advertised).cloned();
+            let advertised = self.advertised_address(name, &listeners, &all_advertised).cloned();
             client_listeners.push(Listener { name: name.clone(), address: address.clone(), advertised });
         }
         Ok(client_listeners)
     }
 
-    /// The advertised address with the listener's name. If there is none, the one with the same security protocol is
-    /// used, provided that no other listener has that protocol.
+    /// Finds a listener's advertised address by name. A listener that is alone in using its security protocol falls
+    /// back to the advertised address with that protocol.
     fn advertised_address<'a>(
         &self,
         name: &str,

@@ -67,8 +67,8 @@ impl NewTopic {
     }
 }
 
-/// Strips a comment. `#` starts one only at the start of the line or after whitespace, because names and values may
-/// contain it.
+/// Strips a comment. Names and values may contain `#`, so a comment begins only at the start of the line or after
+/// whitespace.
 fn without_comment(line: &str) -> &str {
     for (at, _) in line.match_indices('#') {
         let (before, _) = line.split_at(at);
@@ -102,17 +102,18 @@ impl FromStr for NewTopic {
             }
         }
 
-        let mut rest = parts.next().unwrap_or_default();
+        let rest = parts.next().unwrap_or_default();
         // In Kafka container images such as wurstmeister's, `KAFKA_CREATE_TOPICS` has `REPLICAS[:POLICY]` here. A
         // single node ignores the replica count.
         let (replicas, policy) = rest.split_once(':').unwrap_or((rest, ""));
-        let mut configs: Vec<(&str, String)> = Vec::new();
         if replicas.trim().parse::<std::num::NonZeroU16>().is_ok() {
             if !policy.is_empty() {
-                configs.push(("cleanup.policy", policy.trim().to_owned()));
+                topic = topic.config("cleanup.policy", policy.trim());
             }
-            rest = "";
+            return Ok(topic);
         }
+
+        let mut configs: Vec<(&str, String)> = Vec::new();
         for part in rest.split(',').map(str::trim).filter(|part| !part.is_empty()) {
             match (part.split_once('='), configs.last_mut()) {
                 (Some((key, value)), _) => configs.push((key.trim(), value.trim().to_owned())),

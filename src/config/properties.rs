@@ -98,17 +98,17 @@ fn unescape(text: &str) -> Option<String> {
     let mut chars = text.chars();
     while let Some(mut char) = chars.next() {
         if char == '\\' {
-            char = match chars.next() {
-                None => break,
-                Some('u') => {
-                    units.push(code_unit(&mut chars)?);
-                    continue;
-                }
-                Some('t') => '\t',
-                Some('n') => '\n',
-                Some('r') => '\r',
-                Some('f') => '\x0c',
-                Some(other) => other,
+            let Some(escaped) = chars.next() else { break };
+            if escaped == 'u' {
+                units.push(code_unit(&mut chars)?);
+                continue;
+            }
+            char = match escaped {
+                't' => '\t',
+                'n' => '\n',
+                'r' => '\r',
+                'f' => '\x0c',
+                other => other,
             };
         }
         units.extend_from_slice(char.encode_utf16(&mut [0; 2]));

@@ -20,7 +20,7 @@ pub(crate) fn response_entry_bytes_max() -> usize {
 }
 
 impl Config {
-    /// Maximum size of a response about items named in the request.
+    /// Maximum size of a response that covers only the items named in the request.
     pub(crate) fn response_bytes_max(&self) -> usize {
         self.response_limit_or(RESPONSE_BYTES_DEFAULT)
     }

@@ -120,8 +120,9 @@ impl Config {
             if is_automatic_id || self.explicit_text(key).is_some() {
                 continue;
             }
-            if let Some(outcome) = self.set(key, &setting.value) {
-                outcome.map_err(|error| error.at(&setting.place))?;
+            let outcome = self.set(key, &setting.value);
+            if let Some(Err(error)) = outcome {
+                return Err(error.at(&setting.place));
             }
         }
         Ok(())

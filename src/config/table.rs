@@ -177,7 +177,8 @@ macro_rules! config_table {
 
             /// Validates and parses `value` into the key's field. Returns `None` for an unknown key.
             fn assign(&mut self, name: &str, value: &str) -> Option<Result<(), $crate::config::ConfigError>> {
-                if let Err(error) = Self::key(name)?.check(value) {
+                let key = Self::key(name)?;
+                if let Err(error) = key.check(value) {
                     return Some(Err(error));
                 }
                 match name {

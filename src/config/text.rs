@@ -14,7 +14,9 @@ const BOM: char = '\u{feff}';
 /// Reads a file, pipe or device, and fails as soon as it has yielded more than `bytes_max`.
 pub(crate) fn read_bounded(path: impl AsRef<Path>, bytes_max: usize) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
-    File::open(path)?.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
+    let file = File::open(path)?;
+    // One extra byte shows whether the file is too large.
+    file.take(bytes_max as u64 + 1).read_to_end(&mut bytes)?;
     if bytes.len() > bytes_max {
         let message = format!("the file exceeds the limit of {} KiB; check the path", bytes_max / 1024);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
@@ -27,8 +29,8 @@ pub(crate) fn unicode_text(bytes: &[u8]) -> Option<String> {
     let text = match bytes {
         [0xff, 0xfe, ..] => utf16(bytes, u16::from_le_bytes)?,
         [0xfe, 0xff, ..] => utf16(bytes, u16::from_be_bytes)?,
-        // In UTF-16 without a byte order mark, an ASCII first character has a zero byte, whose position gives the byte
-        // order.
+        // UTF-16 without a byte order mark: if the first character is ASCII, one of its two bytes is zero. The position
+        // of that byte gives the byte order.
         [1..=u8::MAX, 0, ..] if bytes.len().is_multiple_of(2) => utf16(bytes, u16::from_le_bytes)?,
         [0, 1..=u8::MAX, ..] if bytes.len().is_multiple_of(2) => utf16(bytes, u16::from_be_bytes)?,
         _ => str::from_utf8(bytes).ok()?.to_owned(),

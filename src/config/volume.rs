@@ -11,7 +11,7 @@ const SEGMENT_DIVISOR: u64 = 32;
 /// The default segment size is at most `retention.bytes` divided by this, because a partition can exceed
 /// `retention.bytes` by up to one segment.
 const RETENTION_DIVISOR: i64 = 4;
-/// The minimum of both the journal size and the segment size.
+/// The lower limit for the journal size and for the segment size.
 const BYTES_MIN: i32 = 1024 * 1024;
 
 const JOURNAL_KEY: &str = "journal.max.bytes";

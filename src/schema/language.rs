@@ -30,11 +30,11 @@ impl Default for Comparison {
 /// The differences that do not count when two schemas are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Spelling {
-    /// Those that the stored text lacks.
+    /// The differences that are lost in the stored text.
     Stored,
-    /// Also those that a Protobuf descriptor lacks.
+    /// The differences that are lost in the stored text or in a Protobuf descriptor.
     Compiled,
-    /// Those that `normalize=true` ignores.
+    /// The differences that `normalize=true` ignores.
     Normalized,
     /// All of these, and whatever changes when a client parses a Protobuf file and prints it again.
     Reprinted,
@@ -53,7 +53,7 @@ pub(super) trait Language: Sized + Send + Sync {
     /// The form in which the registry stores and returns the schema. Parsing and printing it again changes nothing.
     fn text(&self) -> String;
 
-    /// Like `text`, but without the differences that `normalize=true` ignores.
+    /// The normalized form. Two schemas share it if they differ only in what `normalize=true` ignores.
     fn normalized_text(&self) -> String;
 
     /// A text that two schemas share if they differ only in `spelling`.
@@ -89,7 +89,8 @@ pub(super) trait Language: Sized + Send + Sync {
         Ok(decoded.json)
     }
 
-    /// Like `decode`, but stops when the JSON and the decoder's own data would take more than `bytes_max`.
+    /// Converts a serialized record to compact JSON. The result is truncated if the JSON and the decoder's own data
+    /// would take more than `bytes_max`.
     fn decode_within(&self, payload: &[u8], bytes_max: usize) -> Result<DecodedRecord, SchemaError>;
 
     /// The inverse of `decode`. `message` selects a Protobuf message other than the first.

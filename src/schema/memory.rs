@@ -50,11 +50,15 @@ fn count_values(json: &[u8]) -> usize {
 
 /// Each Avro name repeats its namespace, and each `$id` of a JSON Schema repeats its base URI.
 fn of_full_names(json: &str) -> usize {
-    let prefixes =
-        ["\"name\"", "\"namespace\"", "\"$id\"", "\"id\""].into_iter().flat_map(|key| json.split(key).skip(1));
-    let prefix_lengths = prefixes.filter_map(|rest| Some(rest.split('"').nth(1)?.len()));
-    let copies = count_values(json.as_bytes()) * prefix_lengths.max().unwrap_or(0);
-    (3 * copies).min(NAME_BYTES_MAX)
+    let mut longest_prefix = 0_usize;
+    for key in ["\"name\"", "\"namespace\"", "\"$id\"", "\"id\""] {
+        for after_key in json.split(key).skip(1) {
+            let next_string = after_key.split('"').nth(1).unwrap_or_default();
+            longest_prefix = longest_prefix.max(next_string.len());
+        }
+    }
+    let repeated_bytes = count_values(json.as_bytes()) * longest_prefix;
+    (3 * repeated_bytes).min(NAME_BYTES_MAX)
 }
 
 #[cfg(test)]

@@ -118,7 +118,7 @@ impl Schema {
 }
 
 impl SchemaType {
-    /// Whether `text` could be a schema of this language in a registry with other rules.
+    /// Whether `text` has this language's basic syntax, so that a registry with other rules might accept it.
     pub(crate) fn is_well_formed(self, text: &str) -> bool {
         match self {
             Self::Avro | Self::Json => serde_json::from_str::<serde::de::IgnoredAny>(text).is_ok(),

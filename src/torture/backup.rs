@@ -55,7 +55,8 @@ impl Backups {
         let mut command = self.command(&["backup".as_ref(), "--data-dir".as_ref(), self.data.as_ref()]);
         let path = self.dir.join(if is_archive { "backup.tar" } else { BACKUP_DIR });
         if is_archive {
-            command.arg("-").stdout(std::fs::File::create(&path).map_err(TortureError::io("create", &path))?);
+            let archive = std::fs::File::create(&path).map_err(TortureError::io("create", &path))?;
+            command.arg("-").stdout(archive);
         } else {
             command.args(["--keep", "2"]).arg(&path);
         }
@@ -71,7 +72,8 @@ impl Backups {
     /// Ends a backup whose broker has crashed, and checks the backup directory.
     pub(super) async fn finish(&mut self, mut backup: Child) -> Result<(), RoundFailure> {
         let _ = backup.start_kill();
-        self.has_complete |= backup.wait().await.is_ok_and(|status| status.success());
+        let exit = backup.wait().await;
+        self.has_complete |= exit.is_ok_and(|status| status.success());
         if self.has_complete { self.verify().await } else { Ok(()) }
     }
 
@@ -85,8 +87,8 @@ impl Backups {
         run(self.command(&["restore".as_ref(), backup.as_ref(), data.as_ref()])).await
     }
 
-    /// Takes a backup at a random moment of the workload, and returns its path. Some backups follow one that was
-    /// killed.
+    /// Takes a backup at a random moment of the workload, and returns its path. Sometimes another backup is started and
+    /// killed first.
     pub(super) async fn take(
         &mut self,
         control: &WorkloadControl,
@@ -101,7 +103,7 @@ impl Backups {
         }
         control.answered(40 + rng.below(120)).await;
 
-        // The first backup goes to the directory, so that there is always one to verify.
+        // The first backup goes to the directory, so that the directory always has a backup to verify.
         let is_archive = self.duration > Duration::ZERO && rng.one_in(4);
         let (command, path) = self.backup_command(if is_archive { Target::Archive } else { Target::Directory })?;
         random_sleep(rng, Duration::from_millis(5)).await;

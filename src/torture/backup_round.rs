@@ -8,7 +8,7 @@ use super::workload::WorkloadControl;
 use super::{RoundFailure, remove};
 
 /// The workload of a round stops after this many operations. Otherwise a slow backup would let the data grow, and make
-/// the next one slower still.
+/// the next backup slower still.
 const OPERATIONS_MAX: u64 = 500;
 
 impl Runner {

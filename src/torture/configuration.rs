@@ -81,7 +81,7 @@ pub(super) enum Startup {
     Later,
 }
 
-/// How our own broker is started once.
+/// The options for one startup of our own broker.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the features are independent")]
 pub(super) struct Configuration {
@@ -121,17 +121,19 @@ impl Default for Configuration {
 }
 
 impl Configuration {
-    /// Draws a configuration. The first one for a data directory lets every client begin, and keeps their topics.
+    /// Draws a configuration. The first startup on a data directory has `--dev` and the registry, so that every client
+    /// can begin. In power mode it also has synced durability, so that the clients' topics survive.
     pub(super) fn draw(rng: &mut WorkloadRng, mode: Mode, variation: Variation, startup: Startup) -> Self {
         let is_first = startup == Startup::First;
-        // The first startup shows whether the broker loads the shim, so no shell may load it instead.
+        // The first startup checks that the broker loads the shim. `ulimit` needs a shell, which would load the shim
+        // itself and so pass that check.
         let has_ulimit = Os::CURRENT == Os::Linux && Path::new(SHELL).exists() && !is_first;
         // The allocator of the static binary reserves more address space than any small limit allows.
         let can_limit_memory = has_ulimit && !cfg!(target_env = "musl");
         let mut drawn = Self {
             is_dev: !rng.one_in(5) || is_first,
             is_relaxed: rng.one_in(3) && !(is_first && mode == Mode::Power),
-            // Each change to the registry syncs the journal, so only a run without it loses much in a power loss.
+            // Each change to the registry syncs the journal, so a power loss loses little while the registry is on.
             has_registry: !rng.one_in(3) || is_first,
             has_backup: rng.one_in(5) && mode != Mode::DiskFull,
             has_dumps: rng.one_in(2),

@@ -55,7 +55,8 @@ impl CrashableServer {
 
     /// Describes how the server ended, if it has exited without being killed.
     pub async fn unexpected_exit(&mut self) -> Option<String> {
-        let status = self.process.as_mut()?.wait_for_exit(Duration::ZERO).await?;
+        let process = self.process.as_mut()?;
+        let status = process.wait_for_exit(Duration::ZERO).await?;
         Some(format!("{}; last log line: {}", describe_exit(status), self.host.last_log_line()))
     }
 
@@ -72,6 +73,7 @@ impl CrashableServer {
     /// [`TortureError`] if the server runs without the shim, or if its data directory cannot be rebuilt.
     pub async fn lose_power(&mut self, rng: &mut WorkloadRng) -> Result<(), TortureError> {
         self.kill().await;
-        self.host.shim.as_ref().ok_or(TortureError::NotLoaded)?.lose_power(rng)
+        let shim = self.host.shim.as_ref().ok_or(TortureError::NotLoaded)?;
+        shim.lose_power(rng)
     }
 }

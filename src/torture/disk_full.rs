@@ -53,7 +53,8 @@ impl Runner {
         let (worked, ()) = tokio::join!(self.workload.work(&server.address, &control), watch);
         worked?;
 
-        if let Some(status) = self.wait_for_fatal_error(&mut server).await {
+        let exit_status = self.wait_for_fatal_error(&mut server).await;
+        if let Some(status) = exit_status {
             report.record_crash_point("ended");
             self.check_exit_status(status)?;
             if self.rng.one_in(2) {
@@ -77,7 +78,8 @@ impl Runner {
         if let Some(status) = server.wait_for_exit(FATAL_ERROR_TIMEOUT).await {
             return Some(status);
         }
-        if !self.host.logged_error()?.contains("the broker is shutting down") {
+        let error = self.host.logged_error()?;
+        if !error.contains("the broker is shutting down") {
             return None;
         }
         server.wait_for_exit(SHUTDOWN_TIMEOUT).await
@@ -86,12 +88,13 @@ impl Runner {
     /// Checks that all acknowledged data is still readable. Retriable errors are ignored, because some checks need to
     /// write.
     async fn verify_while_full(&mut self, server: &mut BrokerProcess) -> Result<(), RoundFailure> {
-        let mut violations = self.workload.check(&server.address, Duration::ZERO).await.err().unwrap_or_default();
+        let checked = self.workload.check(&server.address, Duration::ZERO).await;
+        let Err(mut violations) = checked else { return Ok(()) };
         violations.retain(|violation| violation.kind != FaultKind::Refused);
-        // The write that ends the broker may also be a late one, such as a checkpoint.
-        if violations.iter().any(|violation| violation.kind == FaultKind::End)
-            && let Some(status) = server.wait_for_exit(SHUTDOWN_TIMEOUT).await
-        {
+        // A background write, such as a checkpoint, may have failed during the check and ended the broker.
+        let may_have_exited = violations.iter().any(|violation| violation.kind == FaultKind::End);
+        let exit_status = if may_have_exited { server.wait_for_exit(SHUTDOWN_TIMEOUT).await } else { None };
+        if let Some(status) = exit_status {
             self.check_exit_status(status)?;
             violations.retain(|violation| violation.kind != FaultKind::End);
         }
@@ -134,7 +137,8 @@ impl Runner {
             let detail = format!("the broker still rejects these clients: {}", starved.join(", "));
             return Err(Fault::new(FaultKind::Refused, PLACE, detail).into());
         }
-        if !control.answered(operations).await {
+        let has_enough_operations = control.answered(operations).await;
+        if !has_enough_operations {
             let detail = format!("fewer than {operations} operations succeeded within {RECOVERY_TIMEOUT:?}");
             return Err(Fault::new(FaultKind::Refused, PLACE, detail).into());
         }

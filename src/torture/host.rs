@@ -230,6 +230,19 @@ fn command_with_limits(program: &Path, configuration: &Configuration) -> Command
     command
 }
 
+/// Whether the broker responds to a request. Its schema registry must respond too, unless `registry_address` is empty.
+async fn responds(address: &str, registry_address: &str) -> bool {
+    let Ok(mut broker) = Client::connect(address).await else { return false };
+    let response = broker.call(&ApiVersionsRequest::default(), 0).await;
+    if response.is_err() {
+        return false;
+    }
+    if registry_address.is_empty() {
+        return true;
+    }
+    Registry::new(registry_address).is_ready().await
+}
+
 impl BrokerProcess {
     /// Waits until the broker is ready. Returns its exit status if it exits first.
     async fn wait_until_ready(&mut self) -> io::Result<Option<ExitStatus>> {
@@ -251,10 +264,8 @@ impl BrokerProcess {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(Some(status));
             }
-            if let Ok(mut broker) = Client::connect(&self.address).await
-                && broker.call(&ApiVersionsRequest::default(), 0).await.is_ok()
-                && (self.registry_address.is_empty() || Registry::new(&self.registry_address).is_ready().await)
-            {
+            let is_ready = responds(&self.address, &self.registry_address).await;
+            if is_ready {
                 return Ok(None);
             }
             sleep(POLL_INTERVAL).await;
@@ -282,7 +293,8 @@ impl BrokerProcess {
 
     /// Waits up to `limit` for the broker to exit. Returns `None` if it is still running.
     pub(super) async fn wait_for_exit(&mut self, limit: Duration) -> Option<ExitStatus> {
-        timeout(limit, self.child.wait()).await.ok()?.ok()
+        let waited = timeout(limit, self.child.wait()).await.ok()?;
+        waited.ok()
     }
 }
 

@@ -194,7 +194,7 @@ pub async fn run(plan: &Plan, progress: impl Fn(&Report)) -> Result<Report, Tort
     run_with(plan, &Role::of(&plan.clients), Scenario::Crashes, progress).await
 }
 
-/// Like [`run`], but with `roles` instead of the plan's clients.
+/// Runs the rounds of `scenario` with the clients in `roles`, and ignores `plan.clients`. See [`run`].
 pub(crate) async fn run_with(
     plan: &Plan,
     roles: &[Role],
@@ -269,10 +269,9 @@ fn repeat_command(plan: &Plan, roles: &[Role], mode: &str, seed: u64) -> String 
 fn keep(dir: &Path, parent: &Path) -> Result<PathBuf, TortureError> {
     let temp_dir = tempfile::Builder::new().prefix("streamkeeper-torture-kept-").tempdir_in(parent);
     let kept_dir = temp_dir.map_err(TortureError::io("create a directory in", parent))?.keep();
-    // Windows does not replace a directory.
-    std::fs::remove_dir(&kept_dir)
-        .and_then(|()| std::fs::rename(dir, &kept_dir))
-        .map_err(TortureError::io("move", dir))?;
+    // Remove the new, empty directory first, because on Windows a rename cannot replace a directory.
+    std::fs::remove_dir(&kept_dir).map_err(TortureError::io("move", dir))?;
+    std::fs::rename(dir, &kept_dir).map_err(TortureError::io("move", dir))?;
     Ok(kept_dir)
 }
 

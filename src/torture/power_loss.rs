@@ -88,7 +88,8 @@ fn mark_all_synced(dir: &Path, synced: &Path) -> io::Result<()> {
             fs::copy(path, synced.join(id))?;
         }
     }
-    fs::write(synced.join(file_id(&fs::metadata(dir)?)), names)
+    let dir_id = file_id(&fs::metadata(dir)?);
+    fs::write(synced.join(dir_id), names)
 }
 
 impl PowerLoss<'_> {

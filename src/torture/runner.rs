@@ -71,7 +71,8 @@ impl CrashPoint {
     fn random(rng: &mut WorkloadRng, has_shim: bool, is_relaxed: bool) -> Self {
         match rng.below(8) {
             0 => Self::Idle,
-            // In the middle of a shutdown, the test could not know whether a power loss may still lose writes.
+            // With relaxed durability, a shutdown syncs the acknowledged writes. Let it finish, or the test could not
+            // tell whether a power loss is allowed to lose them.
             1 if has_shim && is_relaxed => Self::Stopped,
             1 => Self::Stopping,
             2 => Self::Starting,
@@ -212,7 +213,8 @@ impl Runner {
         self.ready_after = running.ready_after;
         report.record_start(running.ready_after);
         self.workload.set_registry(&running.registry_address);
-        if std::mem::take(&mut self.may_have_lost_writes) {
+        if self.may_have_lost_writes {
+            self.may_have_lost_writes = false;
             report.rollbacks += 1;
             self.workload.roll_back(&running.address).await?;
         } else {
@@ -280,7 +282,8 @@ impl Runner {
             shim.clear_sync_failure()?;
             has_lost_power = match self.mode {
                 Mode::Power if disk == DiskState::Healthy => true,
-                // A disk-full round may restart the broker first, so the test could not know what is durable.
+                // A disk-full round may already have restarted the broker, and a startup syncs what it recovers. With
+                // relaxed durability, the test could then not tell which writes a power loss is allowed to lose.
                 Mode::DiskFull if self.configuration.is_relaxed => false,
                 _ => self.rng.one_in(3),
             };
@@ -307,7 +310,8 @@ async fn kill_at(
         let detail = format!("{}; last log line: {}", describe_exit(status), host.last_log_line());
         Err(Fault::new(FaultKind::End, place, detail).into())
     };
-    if !control.answered(40 + rng.below(120)).await {
+    let has_enough_operations = control.answered(40 + rng.below(120)).await;
+    if !has_enough_operations {
         // All clients stopped early: either each found a violation, or the broker exited.
         return match server.wait_for_exit(EXIT_TIMEOUT).await {
             Some(status) => exit_violation("under load", status),

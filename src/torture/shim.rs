@@ -46,7 +46,7 @@ pub(super) fn compile(dir: &Path) -> Result<ShimLibrary, TortureError> {
     let library = dir.join("machine.so");
     fs::write(&source, SOURCE).map_err(TortureError::io("write", &source))?;
     let mut command = Command::new("cc");
-    // Warnings are errors only in CI, because a user's compiler may know more of them.
+    // No `-Werror` here, because a user's compiler may have additional warnings. Only CI treats warnings as errors.
     command.args(["-O1", "-Wall", "-Wextra", "-shared", "-fPIC"]);
     command.arg("-o").arg(&library).arg(&source).args(["-ldl", "-lpthread"]);
     // Use a separate process group, so that Ctrl-C does not kill the compiler and get reported as a compile error.
@@ -80,7 +80,7 @@ impl Shim {
         [("LD_PRELOAD", &self.library), ("STREAMKEEPER_MACHINE", &self.dir), ("STREAMKEEPER_MACHINE_DATA", &self.data)]
     }
 
-    /// Whether a broker has loaded the shim. A statically linked broker does not.
+    /// Whether a broker has loaded the shim. A statically linked broker never loads it.
     pub(super) fn is_loaded(&self) -> bool {
         self.dir.join("loaded").exists()
     }

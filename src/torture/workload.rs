@@ -70,7 +70,7 @@ struct Progress {
 #[derive(Clone, Copy)]
 struct ControlSettings {
     keep_running: bool,
-    /// Whether the clients keep their last mark. Otherwise they set a new one before each operation.
+    /// Whether the clients keep their last mark. Otherwise they set a new mark before each operation.
     keeps_mark: bool,
     on_retriable: RetryPolicy,
 }
@@ -240,7 +240,7 @@ impl Workload {
         self.check_for(Expected::Complete, address, Instant::now() + timeout).await
     }
 
-    /// Checks that a broker has lost only changes since [`Workload::mark`], and makes the clients forget those.
+    /// Checks that a broker still has everything up to [`Workload::mark`]. The clients forget any later lost changes.
     pub(super) async fn roll_back(&mut self, address: &str) -> Result<(), Vec<Fault>> {
         self.check_for(Expected::RolledBack, address, Instant::now()).await
     }
@@ -263,8 +263,8 @@ impl Workload {
         self.clients.iter_mut().filter(|client| client.worker.is_served())
     }
 
-    /// The kinds of the clients that completed no operation in the last call of [`Workload::work`], and that the broker
-    /// still rejected after `since`. A client that is merely slow is not among them.
+    /// The kinds of the starved clients. A client is starved if it completed no operation in the last call of
+    /// [`Workload::work`], and the broker still rejected it after `since`. A client that is merely slow is not starved.
     pub(super) fn starved_clients(&mut self, since: Instant) -> Vec<&'static str> {
         let starved = self.served_clients().filter(|client| !client.has_progressed && client.rejected_at > Some(since));
         starved.map(|client| client.role.name()).collect()
@@ -347,7 +347,8 @@ impl WorkloadClient {
                 Expected::Complete => self.worker.check(&mut broker),
                 Expected::RolledBack => self.worker.roll_back(&mut broker),
             };
-            let Err(error) = check.await else { break };
+            let outcome = check.await;
+            let Err(error) = outcome else { break };
             self.is_in_doubt = true;
             let is_topic_gone = matches!(error, WorkerError::Retriable(ErrorCode::UnknownTopicOrPartition));
             match wait_or_fail(error, self.role.name(), deadline).await {
@@ -382,12 +383,13 @@ impl WorkloadClient {
                 self.worker.mark();
             }
             let outcome = if self.is_in_doubt {
-                self.worker.check(&mut broker).await.map(|()| self.is_in_doubt = false)
+                self.worker.check(&mut broker).await
             } else {
-                self.worker.step(&mut broker).await.map(|()| self.count_operation(control))
+                self.worker.step(&mut broker).await
             };
             match outcome {
-                Ok(()) => {}
+                Ok(()) if self.is_in_doubt => self.is_in_doubt = false,
+                Ok(()) => self.count_operation(control),
                 Err(WorkerError::Disconnected) => {
                     control.record_lost_connection();
                     return None;

@@ -37,12 +37,16 @@ fn duration_ms(parts: &Captures<'_>) -> Option<i64> {
     for (name, unit_ms) in COMPONENTS {
         if let Some(number) = part(name) {
             let number: i64 = number.parse().ok()?;
-            sum = sum.checked_add(number.checked_mul(unit_ms)?)?;
+            let component_ms = number.checked_mul(unit_ms)?;
+            sum = sum.checked_add(component_ms)?;
         }
     }
 
     let digits = part("fraction").unwrap_or("");
-    let fraction_ms: i64 = format!("{digits:0<3}").get(..3)?.parse().ok()?;
+    // The first three digits of the fraction are the milliseconds.
+    let padded = format!("{digits:0<3}");
+    let ms_digits = padded.get(..3)?;
+    let fraction_ms: i64 = ms_digits.parse().ok()?;
     let is_seconds_negative = part("seconds").is_some_and(|seconds| seconds.starts_with('-'));
     sum = sum.checked_add(if is_seconds_negative { -fraction_ms } else { fraction_ms })?;
 

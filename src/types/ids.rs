@@ -119,7 +119,8 @@ impl TopicId {
     /// Parses an id in Kafka's base64 format. Returns `None` if the text is not a valid id.
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
-        base64::decode(text)?.try_into().ok().map(Self)
+        let bytes = base64::decode(text)?;
+        bytes.try_into().ok().map(Self)
     }
 
     /// Whether this is [`TopicId::ZERO`].

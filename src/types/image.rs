@@ -59,7 +59,8 @@ impl Image {
     /// Looks up a topic by id.
     #[must_use]
     pub fn topic_by_id(&self, id: TopicId) -> Option<&Arc<TopicImage>> {
-        self.topics.get(self.topic_names.get(&id)?)
+        let name = self.topic_names.get(&id)?;
+        self.topics.get(name)
     }
 
     /// A group's override for a config key, if any.

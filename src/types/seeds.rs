@@ -32,8 +32,8 @@ fn selected_seeds(count: u64) -> Range<u64> {
 }
 
 /// Runs `count` seeds in parallel, unless the environment selects others. `run` receives the seed and whether to print
-/// a trace. It returns the time that the simulation took to converge, in milliseconds, and the maximum is printed at
-/// the end.
+/// a trace. `run` returns the time that the simulation took to converge, in milliseconds. The longest time is printed
+/// at the end.
 pub(crate) fn for_each(count: u64, run: impl Fn(u64, bool) -> i64 + Sync) {
     // The test harness names each test's thread after the test.
     let thread = std::thread::current();
@@ -58,7 +58,8 @@ pub(crate) fn for_each(count: u64, run: impl Fn(u64, bool) -> i64 + Sync) {
                     if seed >= seeds.end {
                         break;
                     }
-                    slowest_ms.fetch_max(run_one(seed, false).unsigned_abs(), Ordering::Relaxed);
+                    let converged_ms = run_one(seed, false);
+                    slowest_ms.fetch_max(converged_ms.unsigned_abs(), Ordering::Relaxed);
                 }
             });
         }

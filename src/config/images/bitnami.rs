@@ -115,8 +115,8 @@ fn jaas_option((name, password): &User) -> String {
     format!("{}={}", quoted(&format!("user_{name}")), quoted(password))
 }
 
-/// Removes the variables `names` and `passwords`, and pairs the user names in the first with the passwords in the
-/// second. Errors never include a password.
+/// Pairs the user names in the variable `names` with the passwords in the variable `passwords`, and removes both
+/// variables. Errors never include a password.
 fn take_users(image: &mut ImageSettings<'_>, names: &str, passwords: &str) -> Result<Vec<User>, ConfigError> {
     let mut users = take_list(image, names)?;
     let secrets = take_list(image, passwords)?;
@@ -179,8 +179,10 @@ fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(
         return Ok(());
     }
     if is_pem && let Some(key) = mounted(image, "certs/kafka.keystore.key") {
-        image.set("ssl.keystore.key", &read(&key)?, &key);
-        image.set("ssl.keystore.certificate.chain", &read(&store)?, &store);
+        let key_pem = read(&key)?;
+        image.set("ssl.keystore.key", &key_pem, &key);
+        let certificates = read(&store)?;
+        image.set("ssl.keystore.certificate.chain", &certificates, &store);
     } else {
         image.set("ssl.keystore.location", &store, &store);
     }

@@ -58,7 +58,7 @@ impl ImageSettings<'_> {
     }
 
     /// Treats a listener named `CONTROLLER` as a controller listener, as the default properties file of several images
-    /// does. This applies only if that listener is not advertised and is not the only one.
+    /// does. If that listener is advertised or is the only one, it stays a client listener.
     fn default_controller_listener(&mut self) {
         let elements = |key| list_elements(self.current_value(key).unwrap_or(""));
         let has_controller = |key| elements(key).any(|listener| listener.starts_with("CONTROLLER://"));
@@ -101,5 +101,6 @@ fn is_set(setting: &Setting) -> bool {
     if NEVER_EMPTY.contains(&setting.key.as_str()) {
         return false;
     }
+    // Any other setting may be empty, unless its definition rejects the empty value.
     Config::key(&setting.key).is_none_or(|key| key.check("").is_ok())
 }

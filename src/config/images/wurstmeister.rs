@@ -30,7 +30,8 @@ pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
     let mut default_host = None;
     if image.current_value("listeners").is_none() && image.listen.is_none() {
         let host = image.variables.remove(HOST).unwrap_or_default();
-        let address = Address { host, port: take_port(image, PORT)?.unwrap_or(DEFAULT_PORT) };
+        let port = take_port(image, PORT)?.unwrap_or(DEFAULT_PORT);
+        let address = Address { host, port };
         image.set("listeners", &format!("PLAINTEXT://{address}"), source);
         if advertising.is_none() && address.is_everywhere() {
             default_host = Some("localhost".to_owned());

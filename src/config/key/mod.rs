@@ -150,16 +150,16 @@ impl Key {
     /// [`ConfigError`] with Kafka's message.
     pub fn check(&self, value: &str) -> Result<(), ConfigError> {
         let text = value.trim();
-        let checked = match self.kind {
-            Kind::Boolean => check_boolean(text),
-            Kind::Short => self.check_integer::<i16>(text, "SHORT"),
-            Kind::Int => self.check_integer::<i32>(text, "INT"),
-            Kind::Long => self.check_integer::<i64>(text, "LONG"),
-            Kind::Double => self.check_double(text),
-            Kind::List => return self.check_list(value),
-            Kind::String | Kind::Class | Kind::Password => return self.check_string(text),
-        };
-        checked.map_err(|reason| ConfigError::invalid_value(self.name, value, &reason))
+        let invalid = |reason: String| ConfigError::invalid_value(self.name, value, &reason);
+        match self.kind {
+            Kind::Boolean => check_boolean(text).map_err(invalid),
+            Kind::Short => self.check_integer::<i16>(text, "SHORT").map_err(invalid),
+            Kind::Int => self.check_integer::<i32>(text, "INT").map_err(invalid),
+            Kind::Long => self.check_integer::<i64>(text, "LONG").map_err(invalid),
+            Kind::Double => self.check_double(text).map_err(invalid),
+            Kind::List => self.check_list(value),
+            Kind::String | Kind::Class | Kind::Password => self.check_string(text),
+        }
     }
 
     fn check_integer<N: FromStr + Into<i64>>(&self, text: &str, type_name: &str) -> Result<(), String> {
@@ -178,9 +178,8 @@ impl Key {
     }
 
     fn check_double(&self, text: &str) -> Result<(), String> {
-        let number = match text.parse::<f64>() {
-            Ok(number) if !number.is_nan() => number,
-            _ => return Err("Not a number of type DOUBLE".to_owned()),
+        let Some(number) = text.parse::<f64>().ok().filter(|number| !number.is_nan()) else {
+            return Err("Not a number of type DOUBLE".to_owned());
         };
         match self.bounds {
             Bounds::BetweenDoubles(low, _) if number < low => Err(format!("Value must be at least {low}")),

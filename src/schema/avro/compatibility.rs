@@ -42,7 +42,7 @@ pub(super) fn incompatibilities(reader: &AvroSchema, writer: &AvroSchema, compar
 
 #[derive(Clone, Copy)]
 enum Verdict {
-    /// Also the assumption while a pair is being checked, which ends the recursion.
+    /// A pair also has this verdict while it is being checked, so that the check of a recursive type ends.
     Compatible,
     Incompatible {
         is_reported: bool,
@@ -63,6 +63,7 @@ struct Checker<'a> {
 
 impl<'a> Checker<'a> {
     fn can_read(&mut self, reader: &'a Type, writer: &'a Type) -> bool {
+        // Too deep a recursion uses up all steps, which ends the check.
         self.steps += if self.depth < RECURSION_MAX { 1 } else { STEPS_MAX };
         if self.steps > STEPS_MAX {
             self.steps = STEPS_MAX + 1;
@@ -132,7 +133,8 @@ impl<'a> Checker<'a> {
         self.names_match(self.reader.definition(*reader), self.writer.definition(*writer))
     }
 
-    /// Namespaces count only for aliases. Java ignores an alias without a namespace on a type that has one.
+    /// Names match if their simple names are equal, or if the writer's full name is an alias of the reader. If the
+    /// reader has a namespace, Java ignores any alias that has no namespace.
     fn names_match(&mut self, reader: &Definition, writer: &Definition) -> bool {
         let names = [&reader.name, &writer.name].into_iter().chain(&reader.aliases);
         self.steps += comparison_steps(names.map(Name::full));
@@ -148,6 +150,7 @@ impl<'a> Checker<'a> {
         let assumption = match self.verdicts.get(&(reader, writer)) {
             None => Verdict::Compatible,
             Some(Verdict::Compatible) => return true,
+            // The pair failed during a probe, which reports nothing. Check it again to report its faults.
             Some(Verdict::Incompatible { is_reported: false }) if !self.is_probing => incompatible,
             Some(Verdict::Incompatible { .. }) => return false,
         };
@@ -220,7 +223,7 @@ impl<'a> Checker<'a> {
         }
     }
 
-    /// Unlike `Iterator::all`, continues after a failure, to find all faults.
+    /// Whether every item passes `check`. Continues after a failure, to find all faults.
     fn all<T>(&mut self, items: &'a [T], check: impl Fn(&mut Self, &'a T) -> bool) -> bool {
         let mut all_pass = true;
         for item in items {

@@ -73,7 +73,8 @@ impl<'a> Input<'a> {
 
     fn string(&mut self) -> Result<&'a str> {
         let length = self.length()?;
-        str::from_utf8(self.take(length)?).map_err(|_| PathError::new("the string is not valid UTF-8"))
+        let bytes = self.take(length)?;
+        str::from_utf8(bytes).map_err(|_| PathError::new("the string is not valid UTF-8"))
     }
 
     /// Reads an index into `options`.
@@ -113,7 +114,7 @@ struct Decoder<'a> {
 }
 
 impl Decoder<'_> {
-    /// Every value adds to the output, so the limit on the output also bounds the time for values of zero bytes.
+    /// Some values take no input bytes. Every value adds to the output, though, so the output limit bounds the time.
     fn value(&mut self, of: &Type) -> Result<()> {
         self.check_size()?;
         match of {
@@ -191,14 +192,19 @@ impl Decoder<'_> {
 
     fn bytes(&mut self, length: usize, logical: Option<Logical>, storage: Storage) -> Result<()> {
         let bytes = self.input.take(length)?;
-        let converted = match logical {
-            Some(Logical::Decimal(decimal)) => decimal.push(&mut self.out, bytes, storage),
-            Some(Logical::Uuid) => Uuid::from_slice(bytes).ok().map(|uuid| self.display(format_args!("\"{uuid}\""))),
-            _ => None,
-        };
-        if converted.is_some() {
+        if let Some(Logical::Decimal(decimal)) = logical {
+            let converted = decimal.push(&mut self.out, bytes, storage);
+            if converted.is_some() {
+                return Ok(());
+            }
+        }
+        if let Some(Logical::Uuid) = logical
+            && let Ok(uuid) = Uuid::from_slice(bytes)
+        {
+            self.display(format_args!("\"{uuid}\""));
             return Ok(());
         }
+
         self.out.push('"');
         for piece in bytes.chunks(PIECE_BYTES) {
             push_escaped_bytes(&mut self.out, piece);
@@ -235,7 +241,8 @@ impl Decoder<'_> {
             if count == 0 {
                 return Ok(());
             }
-            // Each item takes at least two bytes. A count beyond any limit is most likely not a count at all.
+            // Each item takes at least two bytes of JSON. If the items could not fit even the largest limit, the count
+            // is most likely corrupt, so fail at once.
             if count > DECODED_BYTES_MAX / 2 {
                 return Err(too_large(DECODED_BYTES_MAX));
             }

@@ -27,7 +27,7 @@ pub(super) fn encode(schema: &AvroSchema, value: &Value, json_length: usize) -> 
     let steps_left = json_length.saturating_mul(STEPS_PER_BYTE).saturating_add(STEPS_BASE);
     let mut encoder = Encoder { schema, out: Vec::new(), depth: 0, steps_left, origin: Origin::Record };
     let result = encoder.value(&schema.root, value);
-    // An exceeded limit is the real cause of any other error.
+    // Check the limit first: if it was exceeded, that is the real cause of any error in `result`.
     encoder.charge(0)?;
     result.map(|()| encoder.out)
 }
@@ -100,10 +100,17 @@ impl Encoder<'_> {
                     _ => None,
                 };
                 let fits = |number: &i64| primitive == Primitive::Long || i32::try_from(*number).is_ok();
-                self.long(number.filter(fits).ok_or_else(mismatch)?);
+                let number = number.filter(fits).ok_or_else(mismatch)?;
+                self.long(number);
             }
-            (Primitive::Float, _) => self.out.extend(float(value).ok_or_else(mismatch)?.to_le_bytes()),
-            (Primitive::Double, _) => self.out.extend(double(value).ok_or_else(mismatch)?.to_le_bytes()),
+            (Primitive::Float, _) => {
+                let number = float(value).ok_or_else(mismatch)?;
+                self.out.extend(number.to_le_bytes());
+            }
+            (Primitive::Double, _) => {
+                let number = double(value).ok_or_else(mismatch)?;
+                self.out.extend(number.to_le_bytes());
+            }
             (Primitive::Bytes, _) => self.with_length(&bytes(value, logical, None, self.origin)?),
             (Primitive::String, Value::String(text)) => self.with_length(text.as_bytes()),
             _ => return Err(mismatch()),
@@ -149,7 +156,7 @@ impl Encoder<'_> {
         result
     }
 
-    /// Tries the wrapped reading, and then the plain one for each branch.
+    /// First tries to read `value` as a wrapper, `{"TYPE": value}`. Then tries it as a plain value of each branch.
     fn union(&mut self, branches: &[Type], value: &Value) -> Result<()> {
         self.charge(branches.len() / 8)?;
         let mut wrapped_error = None;
@@ -189,7 +196,11 @@ impl Encoder<'_> {
     fn branch(&mut self, index: usize, branch: &Type, value: &Value) -> Result<()> {
         let start = self.out.len();
         self.count(index);
-        self.value(branch, value).inspect_err(|_| self.out.truncate(start))
+        let result = self.value(branch, value);
+        if result.is_err() {
+            self.out.truncate(start);
+        }
+        result
     }
 
     /// Writes an array or map as one block.
@@ -237,7 +248,7 @@ impl Encoder<'_> {
         }
     }
 
-    /// Once this has failed, it always fails.
+    /// Deducts `steps`. Fails if no steps are left or the output is too large. After a failure, every later call fails.
     fn charge(&mut self, steps: usize) -> Result<()> {
         self.steps_left = if self.out.len() > DECODED_BYTES_MAX { 0 } else { self.steps_left.saturating_sub(steps) };
         if self.steps_left == 0 {
@@ -252,7 +263,7 @@ impl Encoder<'_> {
 
 /// The contents of a `bytes` value, or of a `fixed` value of the given size.
 fn bytes(value: &Value, logical: Option<Logical>, size: Option<usize>, origin: Origin) -> Result<Vec<u8>> {
-    let text = match (logical, value) {
+    match (logical, value) {
         (Some(Logical::Decimal(_)), Value::String(text)) if origin == Origin::Record && looks_like_decimal(text) => {
             let message =
                 format!("write the decimal {} without quotes, because a string stands for bytes", Quoted(text));
@@ -264,9 +275,9 @@ fn bytes(value: &Value, logical: Option<Logical>, size: Option<usize>, origin: O
         (Some(Logical::Uuid), Value::String(text)) if let Ok(uuid) = Uuid::try_parse(text) => {
             return Ok(uuid.as_bytes().to_vec());
         }
-        _ => value.as_str(),
-    };
-    if let Some(bytes) = text.and_then(one_byte_per_char)
+        _ => {}
+    }
+    if let Some(bytes) = value.as_str().and_then(one_byte_per_char)
         && size.is_none_or(|size| bytes.len() == size)
     {
         return Ok(bytes);
@@ -286,7 +297,8 @@ fn one_byte_per_char(text: &str) -> Option<Vec<u8>> {
     text.chars().map(|char| u8::try_from(char).ok()).collect()
 }
 
-/// The bytes of a decimal can look like this too, but rejecting them is better than storing a wrong amount.
+/// Whether `text` looks like a number, such as `12.50`. The raw bytes of a decimal can look like a number too, but
+/// rejecting those is better than storing a wrong amount.
 fn looks_like_decimal(text: &str) -> bool {
     let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
     text.strip_prefix('-').unwrap_or(text).splitn(2, '.').all(is_digits)
@@ -304,7 +316,9 @@ macro_rules! floating_point {
                 "Infinity" => Some(<$float>::INFINITY),
                 "-Infinity" => Some(<$float>::NEG_INFINITY),
                 text => {
-                    let bits = <$bits>::from_str_radix(text.strip_prefix("NaN(0x")?.strip_suffix(')')?, 16).ok()?;
+                    let rest = text.strip_prefix("NaN(0x")?;
+                    let digits = rest.strip_suffix(')')?;
+                    let bits = <$bits>::from_str_radix(digits, 16).ok()?;
                     Some(<$float>::from_bits(bits)).filter(|number| number.is_nan())
                 }
             }

@@ -65,11 +65,12 @@ pub(super) fn with_java_numbers(value: &Value) -> Value {
 /// Parses a decimal number like Java's `Double.parseDouble`.
 pub(super) fn parse_java_double(text: &str) -> Option<Value> {
     let text = text.trim_matches(|c| c <= ' ');
-    let number = match text.trim_start_matches(['+', '-']) {
-        "NaN" | "Infinity" => text,
-        digits if digits.starts_with(char::is_alphabetic) => return None,
-        _ => text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text),
-    };
+    let unsigned = text.trim_start_matches(['+', '-']);
+    // Rust also parses words such as `inf`, which Java rejects.
+    if unsigned.starts_with(char::is_alphabetic) && !matches!(unsigned, "NaN" | "Infinity") {
+        return None;
+    }
+    let number = text.strip_suffix(['d', 'D', 'f', 'F']).unwrap_or(text);
     number.parse().ok().map(java_double)
 }
 

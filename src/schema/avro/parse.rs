@@ -46,7 +46,7 @@ struct Parser {
     name_bytes: usize,
     /// The number of uses of a name before the end of its definition.
     forward_uses: usize,
-    /// The types of the current document that contain such a use. Java lets no document repeat their definitions.
+    /// The types of the current document that contain a forward use. Java rejects a second definition of such a type.
     unrepeatable: BTreeSet<DefinitionId>,
 }
 
@@ -54,7 +54,8 @@ impl Parser {
     fn document(&mut self, text: &str) -> std::result::Result<Type, SchemaError> {
         let known = self.slots.len();
         self.unrepeatable.clear();
-        let root = self.any_type(&Value::parse(&without_comments(text))?, "")?;
+        let json = Value::parse(&without_comments(text))?;
+        let root = self.any_type(&json, "")?;
         match self.slots.iter().skip(known).find(|slot| slot.definition.is_none()) {
             Some(slot) => Err(SchemaError(undefined(slot.name.full()))),
             None => Ok(root),
@@ -87,7 +88,8 @@ impl Parser {
 
     fn defined(&self, full_name: &str) -> Option<DefinitionId> {
         let id = *self.ids.get(full_name)?;
-        self.slots.get(id)?.definition.is_some().then_some(id)
+        let slot = self.slots.get(id)?;
+        slot.definition.is_some().then_some(id)
     }
 
     fn id(&mut self, name: &Name) -> DefinitionId {
@@ -137,7 +139,7 @@ impl Parser {
     }
 
     fn named(&mut self, keyword: &str, json: &Value, namespace: &str) -> Result<Type> {
-        // The printer may have to look the name up in the enclosing namespace.
+        // Count the enclosing namespace too, because the printer may have to look the name up there.
         self.name_bytes += namespace.len();
         let namespace = json.get("namespace").and_then(Value::as_str).unwrap_or(namespace);
         let name = self.name(required_string(json, "name")?, namespace)?;

@@ -53,7 +53,8 @@ struct Printer<'a> {
 
 impl<'a> Printer<'a> {
     fn run(schema: &'a AvroSchema, style: Style) -> Self {
-        let known = schema.definitions.iter().take(if style == Style::Resolved { 0 } else { schema.imported });
+        let known_count = if style == Style::Resolved { 0 } else { schema.imported };
+        let known = schema.definitions.iter().take(known_count);
         let is_complete = known.map(|definition| (definition.name.full(), true)).collect();
         let mut printer =
             Self { schema, style, is_complete, out: String::new(), depth: 0, is_too_deep: false, unnameable: None };
@@ -92,7 +93,8 @@ impl<'a> Printer<'a> {
         self.is_complete.insert(name.full(), true);
     }
 
-    /// Differs from Java only where Java prints a name that its parser takes for another type.
+    /// Prints the name of a type that is already defined. Prints the full name if the relative name would be parsed as
+    /// another type. Java prints the relative name even then.
     fn reference(&mut self, name: &'a Name, namespace: &str) {
         let relative = relative_name(name, namespace);
         let qualified = Name::new(relative, namespace);
@@ -142,7 +144,7 @@ impl<'a> Printer<'a> {
     }
 
     fn aliases(&mut self, mut aliases: Vec<&str>) {
-        // An alias without a namespace prints like one in the type's own namespace.
+        // Remove duplicates: an alias without a namespace prints like an alias in the type's own namespace.
         let mut seen = BTreeSet::new();
         aliases.retain(|alias| seen.insert(*alias));
         if self.style == Style::Normalized {

@@ -51,7 +51,7 @@ pub(super) fn is_ambiguous(schema: &AvroSchema, branches: &[Type], branch: &Type
     overlapping.count() > 1
 }
 
-/// The index of the branch that the key of a wrapper names. A simple name suffices if only one branch has it.
+/// Finds the branch whose name is `key`, the key of a wrapper. A simple name suffices if only one branch has it.
 pub(super) fn named_branch(schema: &AvroSchema, branches: &[Type], key: &str) -> Option<usize> {
     if let Some(index) = branches.iter().position(|branch| schema.type_name(branch) == key) {
         return Some(index);

@@ -58,7 +58,7 @@ fn names(definition: &Definition) -> impl Iterator<Item = (&'static str, &str)> 
     names.into_iter()
 }
 
-/// Java allows letters of all scripts, but tests UTF-16 code units.
+/// Java allows letters of all scripts. It tests each UTF-16 code unit, so it rejects letters that take two units.
 fn is_valid_name(name: &str) -> bool {
     name.starts_with(|first: char| !first.is_numeric())
         && name.chars().all(|c| c == '_' || (c.is_alphanumeric() && c.len_utf16() == 1))

@@ -4,7 +4,7 @@
 /// Maximum number of subschemas that a walk can be inside of.
 pub(super) const NESTING_MAX: usize = 700;
 
-/// Once a budget is exceeded it stays so, and the results of the walk must be discarded.
+/// The remaining limits of one walk. An exceeded budget never recovers, and the results of the walk must be discarded.
 pub(super) struct Budget {
     steps_left: usize,
     nesting: usize,

@@ -55,7 +55,8 @@ impl Decimal {
     /// `divisor` is positive and has at most `DIVISOR_DIGITS_MAX` digits.
     pub(super) fn is_multiple_of(&self, divisor: &Self) -> bool {
         let Ok(modulus) = divisor.digits.parse::<u128>() else { return self.digits.is_empty() };
-        // The digits do not end in 0, so they cannot make up for a smaller exponent.
+        // The digits never end in 0, so a number with a smaller exponent than the divisor's is a multiple only if it
+        // is 0.
         let Ok(zeros) = usize::try_from(self.exponent - divisor.exponent) else { return self.digits.is_empty() };
         // The modulus has fewer than 128 factors of 2 or 5, so further zeros change nothing.
         let digits = self.digits.bytes().map(|digit| digit - b'0').chain(std::iter::repeat_n(0, zeros.min(128)));

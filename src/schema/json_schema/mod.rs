@@ -79,7 +79,7 @@ impl Language for JsonSchema {
     }
 }
 
-/// Removes the whitespace between the tokens of valid JSON or of its start, and checks its depth.
+/// Removes the whitespace between tokens, and checks the nesting depth. `json` is valid JSON, or a prefix of it.
 fn compact(json: &str) -> Result<String, SchemaError> {
     let mut compact = String::with_capacity(json.len());
     let mut copied = 0;

@@ -150,6 +150,7 @@ impl<'a> Parser<'a> {
 
     fn schema(&mut self, schema: Located<'a>) -> Result<Node> {
         for keyword in ["$schema", "$id", "title", "description"] {
+            // Only the type is checked: a string or null.
             if schema.get(keyword) != Some(&Value::Null) {
                 schema.string(keyword)?;
             }
@@ -158,11 +159,15 @@ impl<'a> Parser<'a> {
         let mut parts = self.references(schema)?;
         if parts.is_empty() || schema.draft >= Draft::V2019 {
             parts.extend(self.types(schema)?);
-            for values in [schema.array("enum")?, schema.get("const").map(std::slice::from_ref)].into_iter().flatten() {
+            if let Some(values) = schema.array("enum")? {
                 parts.push(self.enumeration(values)?);
             }
+            if let Some(value) = schema.get("const") {
+                parts.push(self.enumeration(std::slice::from_ref(value))?);
+            }
             parts.extend(self.combinations(schema)?);
-            // Alternatives may differ only in `format`, so validation must know that it skips one.
+            // Alternatives may differ only in `format`, which is not checked. Keep a node for it, so that validation
+            // knows that it has skipped a constraint.
             if parts.is_empty() && schema.get("format").is_some() {
                 parts.push(self.rules(schema, "string", false)?);
             }
@@ -225,14 +230,14 @@ impl<'a> Parser<'a> {
 
     /// The nodes for `type` and for the keywords that constrain only one type.
     fn types(&mut self, schema: Located<'a>) -> Result<Vec<Node>> {
-        let names = match schema.get("type") {
-            Some(Value::Array(names)) if !names.is_empty() => names.as_slice(),
-            Some(name) => std::slice::from_ref(name),
-            None => {
-                let used = |keywords: &[&str]| keywords.iter().any(|keyword| schema.get(keyword).is_some());
-                let implied = TYPE_KEYWORDS.iter().filter(|(_, keywords)| used(keywords));
-                return implied.map(|(name, _)| self.rules(schema, name, false)).collect();
-            }
+        let Some(declared) = schema.get("type") else {
+            let used = |keywords: &[&str]| keywords.iter().any(|keyword| schema.get(keyword).is_some());
+            let implied = TYPE_KEYWORDS.iter().filter(|(_, keywords)| used(keywords));
+            return implied.map(|(name, _)| self.rules(schema, name, false)).collect();
+        };
+        let names = match declared {
+            Value::Array(names) if !names.is_empty() => names.as_slice(),
+            name => std::slice::from_ref(name),
         };
         let mut alternatives = BTreeMap::new();
         for value in names {
@@ -306,7 +311,9 @@ impl<'a> Parser<'a> {
             rules.properties.insert(name.as_str().into(), property);
         }
         for (pattern, value) in schema.members("patternProperties")? {
-            rules.patterns.insert(schema.pattern("patternProperties", pattern)?, self.child(schema, value)?);
+            let checked_pattern = schema.pattern("patternProperties", pattern)?;
+            let child = self.child(schema, value)?;
+            rules.patterns.insert(checked_pattern, child);
         }
         for keyword in ["dependencies", "dependentRequired", "dependentSchemas"] {
             for (name, value) in schema.members(keyword)? {

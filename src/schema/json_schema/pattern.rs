@@ -14,7 +14,7 @@ use super::budget::Budget;
 
 /// Longer patterns are not evaluated.
 const PATTERN_BYTES_MAX: usize = 8 << 10;
-/// Limits on the size of a compiled pattern. Most fit in the first, which costs the least of the budget.
+/// The size limits with which a pattern is compiled, in turn. Most patterns fit the first limit, which is the cheapest.
 const COMPILED_BYTES: [usize; 3] = [64 << 10, 512 << 10, 4 << 20];
 /// The cache is emptied when the size limits of its patterns add up to more than this.
 const CACHE_BYTES_MAX: usize = 8 << 20;
@@ -49,8 +49,10 @@ impl Patterns {
             cache.bytes += compiled.as_ref().map_or(PATTERN_BYTES_MAX, |(_, bytes)| *bytes);
             cache.compiled.insert(pattern.into(), compiled);
         }
-        let (regex, bytes) = cache.compiled.get(pattern)?.as_ref()?;
-        if !budget.spend(text.len().saturating_mul(bytes >> 16)) {
+        let Some(Some((regex, bytes))) = cache.compiled.get(pattern) else { return None };
+        // Each byte of text costs one step per 64 KiB of the compiled pattern.
+        let steps = text.len().saturating_mul(bytes >> 16);
+        if !budget.spend(steps) {
             return None;
         }
         Some(regex.is_match(text))

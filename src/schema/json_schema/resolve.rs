@@ -24,7 +24,8 @@ pub(super) enum Draft {
 impl Draft {
     /// The draft whose meta-schema has this URI.
     fn from_uri(uri: &str) -> Option<Self> {
-        match uri.split_once("://json-schema.org/")?.1.trim_end_matches('#') {
+        let (_, path) = uri.split_once("://json-schema.org/")?;
+        match path.trim_end_matches('#') {
             "draft-04/schema" => Some(Self::V4),
             "draft-06/schema" => Some(Self::V6),
             "draft-07/schema" => Some(Self::V7),
@@ -35,7 +36,8 @@ impl Draft {
     }
 
     fn declared_by(schema: &Value) -> Option<Self> {
-        Self::from_uri(schema.get("$schema")?.as_str()?)
+        let uri = schema.get("$schema").and_then(Value::as_str)?;
+        Self::from_uri(uri)
     }
 }
 
@@ -59,7 +61,7 @@ impl Located<'_> {
     }
 }
 
-/// Searches for the value, so that parsing a valid schema needs no paths.
+/// The JSON pointer from `from` to `to`. Searching for it after an error saves the parser from tracking paths.
 fn pointer_to(from: &Value, to: &Value) -> Option<String> {
     if ptr::eq(from, to) {
         return Some(String::new());
@@ -213,7 +215,8 @@ impl<'a> Resolver<'a> {
         let named = |name: &str| self.by_name.get(name);
         let found = named(&uri).or_else(|| self.by_uri.get(&uri)).or_else(|| named(address));
         let found = *found.or_else(|| named(uri.strip_prefix(directory)?))?;
-        // A document with an `$id` is two resources, and the second has the anchors.
+        // A document with an `$id` is added twice: under its name, and then under its `$id`. Return the second
+        // resource, which has the anchors.
         Some(self.child(found, found.value))
     }
 

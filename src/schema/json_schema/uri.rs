@@ -5,7 +5,8 @@
 /// Splits a URI into its scheme and authority, and the rest.
 fn split_origin(uri: &str) -> (&str, &str) {
     let scheme_len = scheme(uri).len();
-    let authority_len = match uri.split_at(scheme_len).1.strip_prefix("//") {
+    let (_, after_scheme) = uri.split_at(scheme_len);
+    let authority_len = match after_scheme.strip_prefix("//") {
         Some(rest) => "//".len() + rest.find('/').unwrap_or(rest.len()),
         None => 0,
     };

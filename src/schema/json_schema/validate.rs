@@ -67,10 +67,11 @@ fn wrong_type(node: &Node, value: &Value) -> Outcome {
 /// What is kept of the violations of the alternatives of `anyOf` or `oneOf`.
 #[derive(Default)]
 struct Mismatches {
-    /// The types of the alternatives that are for another type of value.
+    /// The expected types of the alternatives that failed on the value's type.
     types: BTreeSet<&'static str>,
-    /// Of the other violations, the first that is deepest in the value.
+    /// Among the other violations, the one that is deepest in the value. The first wins a tie.
     closest: Option<Box<Violation>>,
+    /// The number of those other violations.
     others: usize,
 }
 
@@ -103,7 +104,7 @@ impl Mismatches {
     }
 }
 
-/// `keyword` is the part of the keywords' names after `min` and `max`.
+/// Checks the size limits. `keyword` is the suffix of their names, such as `Length` for `minLength` and `maxLength`.
 fn check_size(size: Size, actual: usize, unit: &str, keyword: &str) -> Outcome {
     match (size.min, size.max) {
         (Some(min), _) if actual < min => violation(format!("has {actual} {unit}, but min{keyword} is {min}")),
@@ -132,6 +133,7 @@ struct Validator<'a> {
 impl Validator<'_> {
     fn check(&mut self, id: NodeId, value: &Value) -> Outcome {
         if !self.budget.enter() {
+            // Nobody sees this violation, because an exceeded budget is reported instead.
             return violation("");
         }
         let evaluated = self.evaluated.len();
@@ -329,7 +331,8 @@ impl Validator<'_> {
     fn unique(&mut self, items: &[Value]) -> Outcome {
         let mut seen = HashSet::new();
         for (position, item) in items.iter().enumerate() {
-            if !seen.insert(self.canonical(item)) {
+            let is_new = seen.insert(self.canonical(item));
+            if !is_new {
                 return violation(format!("item {position} is a duplicate, but uniqueItems is true"));
             }
         }
@@ -392,7 +395,8 @@ impl Validator<'_> {
     /// The first of `names` that is not `present`, for a message.
     fn first_missing(&mut self, names: &Names, present: &HashSet<&str>) -> Option<String> {
         for name in names {
-            if self.budget.spend_on(name) && !present.contains(&**name) {
+            let is_within_budget = self.budget.spend_on(name);
+            if is_within_budget && !present.contains(&**name) {
                 return Some(excerpt(name));
             }
         }

@@ -8,7 +8,8 @@ use super::{Result, parse};
 /// The built-in file with the import path `name`.
 pub(super) fn file(name: &str) -> Option<Result<FileDescriptorProto>> {
     if name.starts_with("google/protobuf/") {
-        return DescriptorPool::global().get_file_by_name(name).map(|file| Ok(file.file_descriptor_proto().clone()));
+        let file = DescriptorPool::global().get_file_by_name(name)?;
+        return Some(Ok(file.file_descriptor_proto().clone()));
     }
     let path = name.strip_suffix(".proto")?;
     let (_, declarations) = FILES.iter().find(|(known, _)| *known == path)?;

@@ -22,8 +22,8 @@ pub(super) enum Form {
     Qualified,
     /// Like `Qualified`, and declarations whose order has no meaning are sorted.
     Normalized,
-    /// Like `Normalized`, and the messages that fields declare come after the other nested messages. Java's clients
-    /// print all fields before the nested messages, which moves these.
+    /// Like `Normalized`, and the messages of map fields and groups come after the other nested messages. Java's
+    /// clients print all fields before the nested messages, which changes the position of those messages.
     Reprinted,
     /// Type names are fully qualified, and fields have all that `protoc` puts into a descriptor.
     Serialized,
@@ -115,8 +115,9 @@ impl Rewriter<'_> {
 
     /// Marks map entries that are written out as messages, so that they print as `map<K, V>`.
     ///
-    /// Text keeps an entry that comes before another nested message. The client that sent it counts the messages in
-    /// the text, so its consumers would otherwise find a different index for that message than its producers.
+    /// In a schema that was sent as text, an entry stays written out if another nested message follows it. Clients
+    /// compute a message's index by counting the messages in the text. Without the entry, consumers would compute a
+    /// different index for the following message than producers do.
     fn restore_maps(&self, scope: &str, message: &mut DescriptorProto, linked: &DescriptorProto) {
         let mut entries = BTreeMap::new();
         for nested in message.nested_type.iter_mut().rev() {
@@ -188,9 +189,9 @@ fn sort_enum(enumeration: &mut EnumDescriptorProto) {
 fn sort_imports(file: &mut FileDescriptorProto) {
     let mut imports: Vec<_> = file.dependency.drain(..).zip(0..).collect();
     imports.sort();
-    let moved: BTreeMap<i32, i32> = imports.iter().map(|&(_, old)| old).zip(0..).collect();
+    let new_index_by_old: BTreeMap<i32, i32> = imports.iter().map(|&(_, old)| old).zip(0..).collect();
     for index in file.public_dependency.iter_mut().chain(&mut file.weak_dependency) {
-        *index = moved.get(index).copied().unwrap_or(*index);
+        *index = new_index_by_old.get(index).copied().unwrap_or(*index);
     }
     file.dependency = imports.into_iter().map(|(name, _)| name).collect();
 }

@@ -50,7 +50,8 @@ impl Check<'_> {
     }
 
     fn enqueue(&mut self, reader: MessageDescriptor, writer: MessageDescriptor) {
-        if self.seen.insert(writer.full_name().to_owned()) {
+        let is_new = self.seen.insert(writer.full_name().to_owned());
+        if is_new {
             self.pending.push_back((reader, writer));
         }
     }
@@ -166,6 +167,7 @@ impl Check<'_> {
 fn independent_pair(fields: &[FieldDescriptor]) -> Option<(&FieldDescriptor, &FieldDescriptor)> {
     let (first, others) = fields.split_first()?;
     let oneof = oneof_of(first);
+    // A field outside a oneof is independent of every other field.
     let second = others.iter().find(|other| oneof.is_none() || oneof_of(other) != oneof)?;
     Some((first, second))
 }

@@ -63,21 +63,28 @@ enum Wire<'a> {
 
 impl<'a> Wire<'a> {
     fn read(wire_type: WireType, number: u32, input: &mut &'a [u8]) -> Option<Self> {
-        Some(match wire_type {
-            WireType::Varint => Self::Varint(decode_varint(input).ok()?),
-            WireType::ThirtyTwoBit => Self::Fixed32(u32::from_le_bytes(input.split_off(..4)?.try_into().ok()?)),
-            WireType::SixtyFourBit => Self::Fixed64(u64::from_le_bytes(input.split_off(..8)?.try_into().ok()?)),
+        match wire_type {
+            WireType::Varint => decode_varint(input).ok().map(Self::Varint),
+            WireType::ThirtyTwoBit => {
+                let bytes = input.split_off(..4)?;
+                Some(Self::Fixed32(u32::from_le_bytes(bytes.try_into().ok()?)))
+            }
+            WireType::SixtyFourBit => {
+                let bytes = input.split_off(..8)?;
+                Some(Self::Fixed64(u64::from_le_bytes(bytes.try_into().ok()?)))
+            }
             WireType::LengthDelimited => {
-                let length = usize::try_from(decode_varint(input).ok()?).ok()?;
-                Self::Bytes(input.split_off(..length)?)
+                let length = decode_varint(input).ok()?;
+                let length = usize::try_from(length).ok()?;
+                input.split_off(..length).map(Self::Bytes)
             }
             WireType::StartGroup => {
                 let start = *input;
                 skip_field(wire_type, number, input, DecodeContext::default()).ok()?;
-                Self::Group(start.get(..start.len() - input.len())?)
+                start.get(..start.len() - input.len()).map(Self::Group)
             }
-            WireType::EndGroup => return None,
-        })
+            WireType::EndGroup => None,
+        }
     }
 
     /// The value of a field that is absent.
@@ -95,8 +102,8 @@ impl<'a> Wire<'a> {
 struct Fields<'a>(BTreeMap<u32, Vec<Wire<'a>>>);
 
 impl<'a> Fields<'a> {
-    /// Reads a message. One that occurs several times is merged, and of the fields of a oneof the last counts.
-    /// `hold` is called with the size of each addition.
+    /// Reads a message by merging its occurrences, `parts`. If several fields of a oneof are present, the last wins.
+    /// `hold` is called with the memory that each stored value takes.
     fn read(
         descriptor: &MessageDescriptor,
         parts: &[Wire<'a>],
@@ -114,11 +121,13 @@ impl<'a> Fields<'a> {
                 }
                 let value = Wire::read(wire_type, number, &mut input).ok_or_else(malformed)?;
                 let field = descriptor.get_field(number);
-                if let Some(oneof) = field.as_ref().and_then(|field| field.field_descriptor_proto().oneof_index)
-                    && let Some(previous) = chosen.insert(oneof, number)
-                    && previous != number
-                {
-                    fields.remove(&previous);
+                if let Some(oneof) = field.as_ref().and_then(|field| field.field_descriptor_proto().oneof_index) {
+                    let replaced = chosen.insert(oneof, number);
+                    if let Some(previous) = replaced
+                        && previous != number
+                    {
+                        fields.remove(&previous);
+                    }
                 }
                 let values = fields.entry(number).or_default();
                 hold(if values.is_empty() { NUMBER_BYTES + VALUE_BYTES } else { VALUE_BYTES })?;
@@ -171,7 +180,8 @@ impl Decoder {
     fn message(&mut self, descriptor: &MessageDescriptor, parts: &[Wire<'_>]) -> Result<()> {
         let held_before = self.held_bytes;
         let fields = self.enter(descriptor, parts)?;
-        if !self.well_known(descriptor, &fields)? {
+        let is_written = self.well_known(descriptor, &fields)?;
+        if !is_written {
             self.json.push('{');
             self.members(descriptor, &fields)?;
             self.json.push('}');
@@ -413,7 +423,7 @@ impl Decoder {
         self.json.push('{');
         self.key("@type");
         self.string(url)?;
-        // Field numbers from here on belong to another message than the path tells.
+        // The following field numbers belong to the content's message, so stop `locate` here.
         self.path.push(NO_FIELD);
         match name.and_then(|name| any.parent_pool().get_message_by_name(name)) {
             Some(descriptor) if special_form(&descriptor).is_some() => {

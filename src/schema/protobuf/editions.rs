@@ -16,7 +16,7 @@ use prost_reflect::{DescriptorPool, Syntax};
 use super::options::{invalid, is_map_entry};
 use super::{Result, fail, join};
 
-/// The numbers in `descriptor.proto` of a declaration's `options`, and of the `features` in these.
+/// Two field numbers from `descriptor.proto`: that of a declaration's `options`, and that of `features` in the options.
 type FeaturesPath = [u32; 2];
 const FILE_FEATURES: FeaturesPath = [8, 50];
 const MESSAGE_FEATURES: FeaturesPath = [7, 12];
@@ -66,7 +66,7 @@ struct ScopedField<'a> {
     scope: String,
 }
 
-/// Does nothing unless `file` uses editions. It was decoded from `encoded`, and `pool` has its imports.
+/// Rewrites `file` if it uses editions. `encoded` holds the bytes that it was decoded from, and `pool` its imports.
 pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &DescriptorPool) -> Result<()> {
     if file.syntax() != "editions" {
         return Ok(());
@@ -138,7 +138,8 @@ fn is_proto2_only(field: &FieldDescriptorProto, pool: &DescriptorPool) -> bool {
     field.default_value.is_some() || extends_message || has_closed_enum
 }
 
-/// Only a group has the delimited encoding in proto2. It declares its message in place, and takes its name from it.
+/// Turns `field` into a group, the only kind of field with the delimited encoding in proto2. A group declares its
+/// message in place and is named after that message, so `field` must already have this shape.
 fn make_group(field: &mut FieldDescriptorProto, scope: &str) -> Result<()> {
     let message = field.type_name().rsplit('.').next().unwrap_or_default();
     let is_beside_field = field.type_name().strip_prefix('.') == Some(&join(scope, message));

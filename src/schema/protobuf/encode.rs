@@ -7,21 +7,31 @@ use super::{Result, fail, irregular, parse};
 
 /// `serde_json` limits the nesting of the input to 128 levels.
 pub(super) fn from_json(descriptor: &MessageDescriptor, json: &str) -> Result<Vec<u8>> {
-    let mut input = serde_json::Deserializer::from_str(json);
-    let message = DynamicMessage::deserialize(descriptor.clone(), &mut input);
-    let message = match message.and_then(|message| input.end().map(|()| message)) {
-        Ok(message) => message,
-        Err(error) if error.is_data() => {
-            let Some(message) = irregular::read(descriptor, json) else {
-                let path = path_at(json, error.line(), error.column());
-                return fail(format!("{}{path}: {error}", descriptor.full_name()));
-            };
-            message?
-        }
-        Err(error) => return fail(format!("invalid JSON: {error}")),
-    };
+    let message = read(descriptor, json)?;
     check_required(&message)?;
     Ok(message.encode_to_vec())
+}
+
+/// Reads the standard mapping, and falls back on the forms that only [`irregular`] accepts.
+fn read(descriptor: &MessageDescriptor, json: &str) -> Result<DynamicMessage> {
+    match read_standard(descriptor, json) {
+        Ok(message) => Ok(message),
+        Err(error) if error.is_data() => {
+            if let Some(result) = irregular::read(descriptor, json) {
+                return result;
+            }
+            let path = path_at(json, error.line(), error.column());
+            fail(format!("{}{path}: {error}", descriptor.full_name()))
+        }
+        Err(error) => fail(format!("invalid JSON: {error}")),
+    }
+}
+
+fn read_standard(descriptor: &MessageDescriptor, json: &str) -> serde_json::Result<DynamicMessage> {
+    let mut input = serde_json::Deserializer::from_str(json);
+    let message = DynamicMessage::deserialize(descriptor.clone(), &mut input)?;
+    input.end()?;
+    Ok(message)
 }
 
 /// The path, such as `.items[2].price`, of the value that ends at a position of the JSON.

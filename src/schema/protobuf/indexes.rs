@@ -49,10 +49,11 @@ pub(super) fn write(message: &MessageDescriptor) -> Vec<u8> {
     bytes
 }
 
-/// The message of `file` with the given full name or unambiguous suffix, or else its first message.
+/// Finds a message of `file` by its full name or an unambiguous suffix. Without a `name`, returns the first message.
 pub(super) fn find(file: &FileDescriptor, name: Option<&str>) -> Result<MessageDescriptor> {
     let Some(name) = name.map(|name| name.trim_start_matches('.')) else {
-        return file.messages().next().map_or_else(|| fail("the schema has no message"), Ok);
+        let Some(first) = file.messages().next() else { return fail("the schema has no message") };
+        return Ok(first);
     };
     let all = file.parent_pool().all_messages();
     let all: Vec<_> = all.filter(|message| message.parent_file() == *file && !message.is_map_entry()).collect();

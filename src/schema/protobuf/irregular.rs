@@ -11,10 +11,11 @@ use serde_json::{Map, Value as Json};
 use super::decode::special_form;
 use super::{Result, SchemaError, fail};
 
-/// Returns `None` if the JSON has none of those forms before its first error.
+/// Returns `None` if no irregular form was found. The search ends at the first error.
 pub(super) fn read(descriptor: &MessageDescriptor, json: &str) -> Option<Result<DynamicMessage>> {
     let mut reader = Reader { is_irregular: false };
-    let message = reader.message(descriptor, serde_json::from_str(json).ok()?);
+    let parsed: Json = serde_json::from_str(json).ok()?;
+    let message = reader.message(descriptor, parsed);
     reader.is_irregular.then_some(message)
 }
 
@@ -56,11 +57,12 @@ impl Reader {
         }
 
         let base64 = members.remove("value").unwrap_or_else(|| "".into());
-        let value = base64.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
-        let value = match value {
-            Some(value) if members.is_empty() => value,
-            _ => return fail(format!("google.protobuf.Any: the schema has no message {type_name}")),
-        };
+        let decoded = base64.as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
+        let unknown_type = || SchemaError(format!("google.protobuf.Any: the schema has no message {type_name}"));
+        let Some(value) = decoded else { return Err(unknown_type()) };
+        if !members.is_empty() {
+            return Err(unknown_type());
+        }
         self.is_irregular = true;
         Ok(Any { type_url, value })
     }
@@ -136,8 +138,10 @@ fn seconds_and_nanos(members: &Map<String, Json>) -> Option<Timestamp> {
         let value = members.get(name)?;
         value.as_i64().or_else(|| value.as_str()?.parse().ok())
     };
-    let time = Timestamp { seconds: integer("seconds")?, nanos: integer("nanos")?.try_into().ok()? };
-    (members.len() == 2).then_some(time)
+    let seconds: i64 = integer("seconds")?;
+    let nanos: i64 = integer("nanos")?;
+    let nanos = i32::try_from(nanos).ok()?;
+    (members.len() == 2).then_some(Timestamp { seconds, nanos })
 }
 
 fn standard(descriptor: &MessageDescriptor, json: Json) -> Result<DynamicMessage> {

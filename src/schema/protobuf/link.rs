@@ -29,7 +29,7 @@ const DECLARATION_COST: usize = 64;
 const FILE_COST: usize = 4096;
 /// The extra cost of an extension or an enum default, which `prost-reflect` looks up by linear search.
 const SEARCH_COST: usize = 2048;
-/// Maximum number of source locations with which a link error gets a position. Each error searches all locations.
+/// In a file with more source locations than this, a link error gets no position. Each error searches all locations.
 const LOCATIONS_MAX: usize = 20_000;
 
 /// Returns the source and the linked form of a schema. Of several dependencies with one name, the last counts.
@@ -109,8 +109,9 @@ impl Linker<'_> {
     /// Adds a file whose imports are loaded, and returns its source.
     fn add(&mut self, name: &str, input: Input) -> Result<FileDescriptorProto> {
         let Some(encoded) = input.encoded else { return self.add_source(name, input.file) };
-        let source = self.add_source(name, decompile(&encoded, &self.pool)?)?;
-        // The file can use options that it defines itself, and these are known only now.
+        let decompiled = decompile(&encoded, &self.pool)?;
+        let source = self.add_source(name, decompiled)?;
+        // The file can use options that it defines itself. The pool knows those only now, so decompile again.
         let defines_options = self.pool.all_extensions().any(|extension| extension.parent_file().name() == name);
         if defines_options { decompile(&encoded, &self.pool) } else { Ok(source) }
     }
@@ -294,7 +295,7 @@ impl Checker<'_> {
                 return fail(format!("the group {name} cannot be a map entry"));
             }
             let options = field.options.take().unwrap_or_default();
-            // The parser has taken out the first of each.
+            // The parser has taken out the first `default` and the first `json_name`, so any that remains is a repeat.
             let mut names = options.uninterpreted_option.iter().map(literal::option_name);
             if let Some(option) = names.find(|option| option == "default" || option == "json_name") {
                 return fail(format!("the field {name} has the option {option} twice"));
@@ -336,11 +337,17 @@ fn separate_similar_names(fields: &mut [FieldDescriptorProto], is_proto3: bool) 
         }
         let numbered = format!("{}#{}", field.name(), field.number());
         let json_name = field.json_name.clone().unwrap_or_else(|| camel_case(field.name()));
-        if is_proto3 && !similar_names.insert(field.name().replace('_', "").to_ascii_lowercase()) {
-            field.name = Some(numbered);
-            field.json_name = Some(json_name);
-        } else if !is_proto3 && !similar_names.insert(json_name) {
-            field.json_name = Some(numbered);
+        if is_proto3 {
+            let is_distinct = similar_names.insert(field.name().replace('_', "").to_ascii_lowercase());
+            if !is_distinct {
+                field.name = Some(numbered);
+                field.json_name = Some(json_name);
+            }
+        } else {
+            let is_distinct = similar_names.insert(json_name);
+            if !is_distinct {
+                field.json_name = Some(numbered);
+            }
         }
     }
 }

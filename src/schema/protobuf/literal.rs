@@ -70,7 +70,7 @@ fn escaped_number(input: &mut Peekable<Bytes<'_>>, radix: u32, mut value: u32) -
 }
 
 pub(super) fn float(value: f64) -> String {
-    // The parser accepts `-inf` only as a default.
+    // The parser accepts `-inf` only as a field's default, so write a number that overflows to it.
     if value == f64::NEG_INFINITY { "-1e999".to_owned() } else { format!("{value:?}").to_lowercase() }
 }
 
@@ -100,7 +100,10 @@ pub(super) fn option_value(option: &UninterpretedOption) -> Result<String> {
         .or_else(|| option.positive_int_value.map(|value| value.to_string()))
         .or_else(|| option.negative_int_value.map(|value| value.to_string()))
         .or_else(|| option.double_value.map(float));
-    value.map_or_else(|| fail(format!("option {} has no value", option_name(option))), Ok)
+    match value {
+        Some(text) => Ok(text),
+        None => fail(format!("option {} has no value", option_name(option))),
+    }
 }
 
 /// Splits text at the spaces that are outside string literals.
@@ -146,7 +149,8 @@ impl Formatter<'_> {
     }
 
     fn word(&mut self) -> Option<()> {
-        self.text.push_str(self.tokens.next_if(|word| is_word(word))?);
+        let word = self.tokens.next_if(|word| is_word(word))?;
+        self.text.push_str(word);
         Some(())
     }
 
@@ -183,7 +187,8 @@ impl Formatter<'_> {
                 self.text.push_str(separator);
                 self.word()?;
             }
-            self.text.push_str(self.tokens.next_if_eq(&"]")?);
+            self.tokens.next_if_eq(&"]")?;
+            self.text.push(']');
         } else {
             self.word()?;
         }

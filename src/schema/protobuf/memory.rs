@@ -79,7 +79,8 @@ impl Size {
         size
     }
 
-    /// A declaration starts with the tag of its name, or is empty. Its other parts have unprintable tags or lengths.
+    /// Estimates the size without decoding. Each declaration starts with the tag of its name, or has a length of zero,
+    /// so those two bytes are counted. Its other parts are counted by their tags or lengths, which are unprintable.
     fn of_descriptor(descriptor: &[u8]) -> Self {
         const NAME_TAG: u8 = 0x0a;
         const PARTS_PER_ITEM: usize = 8;

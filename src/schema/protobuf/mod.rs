@@ -68,7 +68,9 @@ impl ProtobufSchema {
     fn serialize(&self) -> Result<String> {
         let mut file = FileDescriptorProto { name: Some(SERIALIZED_NAME.to_owned()), ..(*self.source).clone() };
         canonical::rewrite(&mut file, &self.linked, Form::Serialized);
-        Ok(BASE64_STANDARD.encode(options::serialize(&file, &Symbols::new(self.linked.parent_pool()))?))
+        let symbols = Symbols::new(self.linked.parent_pool());
+        let encoded = options::serialize(&file, &symbols)?;
+        Ok(BASE64_STANDARD.encode(encoded))
     }
 }
 
@@ -121,7 +123,8 @@ impl Language for ProtobufSchema {
 
     fn encode(&self, json: &str, message: Option<&str>) -> Result<Vec<u8>> {
         let message = indexes::find(&self.linked, message)?;
-        Ok([indexes::write(&message), encode::from_json(&message, json)?].concat())
+        let payload = encode::from_json(&message, json)?;
+        Ok([indexes::write(&message), payload].concat())
     }
 }
 

@@ -96,8 +96,8 @@ fn uninterpreted(options: &DynamicMessage) -> Result<Vec<UninterpretedOption>> {
 
 type Convert<'a> = dyn FnMut(&str, &DynamicMessage) -> Result<Vec<u8>> + 'a;
 
-/// Replaces the options of `declaration`, and of all declarations in it, with the bytes that `convert` returns for
-/// them and their scope.
+/// Replaces the options of `declaration` and of all declarations in it. `convert` takes a declaration's scope and
+/// options, and returns the new options as bytes.
 fn visit(declaration: &mut DynamicMessage, outer: &str, symbols: &Symbols, convert: &mut Convert<'_>) -> Result<()> {
     let name = declaration.get_field_by_name("package").or_else(|| declaration.get_field_by_name("name"));
     let scope = name.as_deref().and_then(Value::as_str).map_or_else(|| outer.to_owned(), |name| join(outer, name));
@@ -110,7 +110,8 @@ fn visit(declaration: &mut DynamicMessage, outer: &str, symbols: &Symbols, conve
                 let standard = options.descriptor();
                 let extended = symbols.pool.get_message_by_name(standard.full_name()).unwrap_or(standard.clone());
                 let decoded = DynamicMessage::decode(extended, options.encode_to_vec().as_slice()).map_err(invalid)?;
-                *options = DynamicMessage::decode(standard, convert(&scope, &decoded)?.as_slice()).map_err(invalid)?;
+                let converted = convert(&scope, &decoded)?;
+                *options = DynamicMessage::decode(standard, converted.as_slice()).map_err(invalid)?;
             }
             Value::List(children) => {
                 for child in children.iter_mut().filter_map(Value::as_message_mut) {
@@ -151,11 +152,15 @@ fn interpret_one(
     kind: MessageDescriptor,
     symbols: &Symbols,
 ) -> Option<DynamicMessage> {
-    let depth = option.name.len().checked_sub(1).filter(|&depth| depth < OPTION_DEPTH_MAX)?;
+    let depth = option.name.len().checked_sub(1)?;
+    if depth >= OPTION_DEPTH_MAX {
+        return None;
+    }
     let mut names = Vec::new();
     for NamePart { name_part, is_extension } in &option.name {
         if *is_extension {
-            names.push(symbols.extension(scope, name_part)?.json_name().to_owned());
+            let extension = symbols.extension(scope, name_part)?;
+            names.push(extension.json_name().to_owned());
         } else {
             names.push(name_part.clone());
         }
@@ -202,7 +207,7 @@ impl Printer<'_> {
             let mut option = UninterpretedOption { name: vec![name], ..UninterpretedOption::default() };
             match item {
                 Value::Message(message) => option.aggregate_value = Some(self.fields(message)?),
-                // The printer copies an identifier, so it can carry any literal.
+                // An identifier is printed verbatim, so `identifier_value` can carry any literal.
                 _ => option.identifier_value = Some(self.value(item, kind)?),
             }
             printed.push(option);

@@ -167,6 +167,7 @@ fn spell_out_ranges(text: &str) -> String {
 fn check_tokens(text: &str) -> Result<()> {
     let mut previous = "";
     let mut name_length = 0;
+    // The number of ranges in the current `extensions` statement. `None` outside such a statement.
     let mut ranges = None;
     for (offset, token) in tokens(text).filter(|(_, token)| !token.trim().is_empty() && !token.starts_with('#')) {
         let error = |message: &str| Err(at_offset(text, offset, message));
@@ -175,7 +176,7 @@ fn check_tokens(text: &str) -> Result<()> {
         match token {
             "edition" if previous.is_empty() => return error(NO_EDITIONS),
             _ if token.starts_with(['"', '\'']) => {}
-            // A fully qualified name also has a leading dot, and the keyword before that is counted too.
+            // Allow twice the limit, because `name_length` may include a leading dot and the keyword before that dot.
             _ if name_length > 2 * NAME_BYTES_MAX => {
                 return error(&format!("the name is longer than {NAME_BYTES_MAX} bytes"));
             }

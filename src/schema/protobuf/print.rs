@@ -88,7 +88,8 @@ struct Printer {
 
 impl Printer {
     fn line(&mut self, lines: &str) -> Result<()> {
-        if std::mem::take(&mut self.new_section) && !self.text.ends_with("{\n") {
+        let starts_section = std::mem::take(&mut self.new_section);
+        if starts_section && !self.text.ends_with("{\n") {
             self.text.extend([&"  ".repeat(self.depth.saturating_sub(1)), "\n"]);
         }
         for line in lines.split('\n') {
@@ -107,6 +108,7 @@ impl Printer {
         self.depth -= 1;
         self.new_section = false;
         if self.text.ends_with("{\n") {
+            // An empty block closes on the same line.
             self.text.insert(self.text.len() - 1, '}');
             return Ok(());
         }
@@ -152,6 +154,7 @@ impl Printer {
             })?;
             self.due_messages(messages)?;
         }
+        // No map field or group follows, so all remaining messages are due.
         messages.printed = usize::MAX;
         self.due_messages(messages)
     }
@@ -176,7 +179,8 @@ impl Printer {
         self.new_section = true;
         for extensions in &message.extension_range {
             let numbers = range(extensions.start(), extensions.end().saturating_sub(1), FIELD_NUMBER_MAX);
-            self.line(&format!("extensions {numbers}{};", bracketed(&assignments(options!(extensions))?)))?;
+            let options = bracketed(&assignments(options!(extensions))?);
+            self.line(&format!("extensions {numbers}{options};"))?;
         }
         self.types(&mut messages, &message.enum_type, &message.extension)
     }

@@ -3,7 +3,7 @@
 //! Wire escapes nothing in a string, and prints the default of a `bytes` field without quotes. It puts each option value
 //! on its own line, so the end of the line shows where the value ends.
 
-/// Returns the file that `text` stands for if Wire printed it.
+/// Assumes that Wire printed `text`, and restores the missing escapes and quotes.
 pub(crate) fn repair_wire_literals(text: &str) -> String {
     let mut repaired = String::with_capacity(text.len());
     let mut is_in_bytes_field = false;
@@ -27,7 +27,8 @@ fn declares_bytes_field(line: &str) -> bool {
 
 /// The text before an unquoted default, the default, and the text after it.
 fn split_at_default(line: &str) -> Option<[&str; 3]> {
-    let start = ["[default = ", "  default = "].iter().find_map(|name| Some(line.find(name)? + name.len()))?;
+    let prefix = ["[default = ", "  default = "].into_iter().find(|prefix| line.contains(*prefix))?;
+    let start = line.find(prefix)? + prefix.len();
     let (before, rest) = line.split_at(start);
     ["];\n", ",\n", "\n"].into_iter().find_map(|after| Some([before, rest.strip_suffix(after)?, after]))
 }

@@ -11,7 +11,7 @@ use crate::torture::{Fault, FaultKind};
 pub(super) struct Acknowledged<T> {
     acked: T,
     in_doubt: Option<T>,
-    /// The earlier acknowledged values, from the one at the last mark on.
+    /// The values that `acked` has replaced since the last mark, oldest first.
     since_mark: Vec<T>,
 }
 
@@ -61,7 +61,7 @@ impl<T> Acknowledged<T> {
         Err(Fault::new(FaultKind::Lost, location, format!("found {actual:?}; expected {oldest:?} or a later value")))
     }
 
-    /// Like [`Acknowledged::verify_since_mark`], and then continues from `actual`.
+    /// Checks that `actual` is one of the values since the last mark, and makes it the acknowledged value.
     pub(super) fn roll_back(&mut self, location: &str, actual: T, is_same: impl Fn(&T, &T) -> bool) -> Result<(), Fault>
     where
         T: Debug,

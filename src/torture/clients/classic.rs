@@ -77,19 +77,22 @@ pub(super) fn members(
 ) -> Vec<ClassicMember> {
     let generations = Arc::new(Generations::default());
     let group_size = offsets.len();
-    let member = |(index, offsets)| ClassicMember {
-        group: group.to_owned(),
-        index,
-        group_size,
-        generations: Arc::clone(&generations),
-        member_id: String::new(),
-        all_member_ids: BTreeSet::new(),
-        generation: None,
-        is_leaving: false,
-        offsets,
-        rng: rng.split(),
-    };
-    offsets.enumerate().map(member).collect()
+    let mut members = Vec::new();
+    for (index, member_offsets) in offsets.enumerate() {
+        members.push(ClassicMember {
+            group: group.to_owned(),
+            index,
+            group_size,
+            generations: Arc::clone(&generations),
+            member_id: String::new(),
+            all_member_ids: BTreeSet::new(),
+            generation: None,
+            is_leaving: false,
+            offsets: member_offsets,
+            rng: rng.split(),
+        });
+    }
+    members
 }
 
 impl ClassicMember {
@@ -150,7 +153,9 @@ impl ClassicMember {
             member_id: self.member_id.as_str().into(),
         });
         let response = broker.call(&request, 4).await?;
-        self.has_to_rejoin(response.error_code).map(drop)
+        // If the member has to rejoin, this clears its generation, and the next step joins.
+        self.has_to_rejoin(response.error_code)?;
+        Ok(())
     }
 
     async fn join(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
@@ -230,7 +235,7 @@ impl ClassicMember {
         Ok(())
     }
 
-    /// Starts over as a new member. The broker may have lost this member's join, or the leave of an earlier one.
+    /// Starts over as a new member. The broker may have lost any join or leave, so every earlier member id leaves.
     async fn start_over(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.offsets.roll_back(broker).await?;
         self.generations.remove(self.index);
@@ -239,7 +244,7 @@ impl ClassicMember {
         self.member_id.clear();
         let members = self.all_member_ids.iter().map(|id| message!(MemberIdentity { member_id: id.as_str().into() }));
         let request = message!(LeaveGroupRequest { group_id: self.group.as_str().into(), members: members.collect() });
-        // Most of these members are unknown, so the errors say nothing.
+        // The broker no longer knows most of these ids, so ignore the errors in the response.
         broker.call(&request, 5).await?;
         Ok(())
     }

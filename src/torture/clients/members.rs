@@ -190,11 +190,10 @@ impl<D: GroupProtocol> Group<D> {
         Ok(())
     }
 
-    /// Lets a member leave. After [`LEAVE_STATIC_EPOCH`], its instance returns with a new member id.
+    /// Removes the first member that has joined. After [`LEAVE_STATIC_EPOCH`], its instance returns with a new id.
     async fn leave(&mut self, broker: &mut Client, epoch: i32) -> Result<(), WorkerError> {
-        let Some((id, member)) = self.members.extract_if(.., |_, member| member.epoch > 0).next() else {
-            return Ok(());
-        };
+        let removed = self.members.extract_if(.., |_, member| member.epoch > 0).next();
+        let Some((id, member)) = removed else { return Ok(()) };
         self.mark_unstable();
         if epoch == LEAVE_STATIC_EPOCH {
             self.add_member(member.with_epoch(JOIN_EPOCH));

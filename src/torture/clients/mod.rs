@@ -62,7 +62,7 @@ pub(super) trait Worker: Send + Sync {
 
     /// Checks the broker's state against all acknowledged writes, and resolves the in-doubt request if it was applied.
     /// A request whose effect is not visible stays in doubt until the next step, because a failing broker may have
-    /// written it without exposing it yet.
+    /// written the change without exposing it yet.
     fn check<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>>;
 
     /// Remembers what has been acknowledged so far. A later backup or rollback must include it.
@@ -178,7 +178,7 @@ impl Role {
         kinds.iter().copied().map(Self::Kind).collect()
     }
 
-    /// Like [`ClientKind::name`].
+    /// The role's name in command-line options and reports.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Kind(kind) => kind.name(),

@@ -1,5 +1,5 @@
-//! A lag monitor. It commits offsets, and must find each commit in `__consumer_offsets` although it keeps its position
-//! across restarts.
+//! A lag monitor. It commits offsets, and must find each commit in `__consumer_offsets`. After a broker restart, it
+//! continues to read from its previous position.
 
 use bytes::{Buf, BufMut};
 use futures_util::FutureExt;
@@ -37,16 +37,17 @@ impl Monitor {
 
     /// Reads the new records, and compares the result with the acknowledged commits.
     async fn catch_up(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let Some(records) = read(broker, OFFSETS_TOPIC, 0, self.position, Isolation::Uncommitted).await? else {
+        let fetched = read(broker, OFFSETS_TOPIC, 0, self.position, Isolation::Uncommitted).await?;
+        let Some(records) = fetched else {
             let detail = format!("offset {} is out of range, although it was read", self.position);
             return Err(Fault::new(FaultKind::Lost, OFFSETS_TOPIC, detail).into());
         };
         let key_prefix = key_prefix();
         for record in records {
             self.position = record.offset + 1;
-            let Some(mut partition) = record.key.strip_prefix(key_prefix.as_slice()) else { continue };
+            let Some(mut rest_of_key) = record.key.strip_prefix(key_prefix.as_slice()) else { continue };
             let commit = record.value.as_deref().and_then(parse);
-            let (Ok(partition), Some(commit)) = (partition.try_get_i32(), commit) else {
+            let (Ok(partition), Some(commit)) = (rest_of_key.try_get_i32(), commit) else {
                 let detail = format!("the record at offset {} is not a commit", record.offset);
                 return Err(Fault::new(FaultKind::Strange, OFFSETS_TOPIC, detail).into());
             };
@@ -60,7 +61,7 @@ impl Monitor {
 fn key_prefix() -> Vec<u8> {
     let mut prefix = OFFSET_COMMIT.to_be_bytes().to_vec();
     for name in [GROUP, TOPIC] {
-        prefix.put_u16(u16::try_from(name.len()).expect("a short name"));
+        prefix.put_u16(u16::try_from(name.len()).expect("the names are short constants, so their lengths fit"));
         prefix.put_slice(name.as_bytes());
     }
     prefix

@@ -75,8 +75,9 @@ impl Offsets {
 
         self.committed.begin_write(after);
         let response = broker.call(&request, 9).await?;
-        let mut results = response.topics.iter().flat_map(|topic| &topic.partitions);
-        results.try_for_each(|result| check_error(&self.location(), result.error_code))?;
+        for result in response.topics.iter().flat_map(|topic| &topic.partitions) {
+            check_error(&self.location(), result.error_code)?;
+        }
         self.committed.acknowledge();
         Ok(())
     }
@@ -121,12 +122,15 @@ impl Offsets {
         let response = broker.call(&message!(OffsetFetchRequest { groups: vec![group] }), 9).await?;
         let group = single(&self.location(), response.groups)?;
         check_error(&self.location(), group.error_code)?;
-        let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
-        let committed = partitions.filter(|partition| partition.committed_offset >= 0).map(|entry| {
-            let metadata = entry.metadata.as_deref().unwrap_or_default().to_owned();
-            (entry.partition_index, (entry.committed_offset, metadata))
-        });
-        Ok(committed.collect())
+
+        let mut committed = Committed::new();
+        for partition in group.topics.iter().flat_map(|topic| &topic.partitions) {
+            if partition.committed_offset >= 0 {
+                let metadata = partition.metadata.as_deref().unwrap_or_default().to_owned();
+                committed.insert(partition.partition_index, (partition.committed_offset, metadata));
+            }
+        }
+        Ok(committed)
     }
 }
 

@@ -104,8 +104,8 @@ impl Producer {
         }
     }
 
-    /// Mixes in batches of up to 800 KB, which a broker may write in another way than small ones. Size-based retention
-    /// could then delete the records that are read back, so the topic must not have it.
+    /// Mixes in batches of up to 800 KB, which may take a different write path in the broker. The topic must have no
+    /// size limit, or retention could delete the records that are read back.
     pub(super) fn with_large_batches(self) -> Self {
         Self { has_large_batches: true, ..self }
     }
@@ -152,8 +152,9 @@ impl Producer {
         let request = message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] });
         let response = broker.call(&request, 12).await?;
 
+        let topic_response = single(&self.topic, response.responses)?;
         let mut result = Ok(());
-        for partition_response in single(&self.topic, response.responses)?.partition_responses {
+        for partition_response in topic_response.partition_responses {
             let location = format!("{}-{}", self.topic, partition_response.index);
             let Some(partition) = self.partitions.get_mut(&partition_response.index) else {
                 return Err(Fault::new(FaultKind::Answer, location, "the partition was not in the request").into());
@@ -164,6 +165,7 @@ impl Producer {
                 continue;
             }
             if let Err(error) = check_error(&location, partition_response.error_code) {
+                // Keep the first error, but still record the acknowledgements of the other partitions.
                 result = result.and(Err(error));
                 continue;
             }
@@ -186,12 +188,12 @@ impl Producer {
         for (index, partition) in &self.partitions {
             let records = read(broker, &self.topic, *index, partition.start_offset, Isolation::Uncommitted).await?;
             let location = format!("{}-{index}", self.topic);
-            let violation = match records {
-                Some(records) => {
-                    let values: Vec<_> = records.into_iter().map(|record| record.value.unwrap_or_default()).collect();
-                    partition.find_violation(&location, &values)
-                }
-                None => Some(partition.loss_violation(&location, end_offset(broker, &self.topic, *index).await?)),
+            let violation = if let Some(records) = records {
+                let values: Vec<_> = records.into_iter().map(|record| record.value.unwrap_or_default()).collect();
+                partition.find_violation(&location, &values)
+            } else {
+                let end = end_offset(broker, &self.topic, *index).await?;
+                Some(partition.loss_violation(&location, end))
             };
             if let Some(violation) = violation {
                 changes += violation.changes;
@@ -274,9 +276,12 @@ impl Partition {
 
 fn new_records(rng: &mut WorkloadRng, partition: i32, offset: i64, len_max: usize) -> Vec<Vec<u8>> {
     let count = i64::try_from(1 + rng.below(4)).unwrap_or(1);
-    let record =
-        |record_offset| format!("{partition} {record_offset} {}", "x".repeat(rng.len_below(len_max))).into_bytes();
-    (offset..offset + count).map(record).collect()
+    let mut records = Vec::new();
+    for record_offset in offset..offset + count {
+        let padding = "x".repeat(rng.len_below(len_max));
+        records.push(format!("{partition} {record_offset} {padding}").into_bytes());
+    }
+    records
 }
 
 impl Worker for Producer {

@@ -56,7 +56,7 @@ pub(super) struct Queue {
     acquired: BTreeMap<i64, i16>,
     /// The jobs that the member has accepted or rejected, with their acknowledge types.
     done: BTreeMap<i64, i8>,
-    /// Like `done`, for acknowledgements that received no response.
+    /// The accepted or rejected jobs whose acknowledgement received no response, with their acknowledge types.
     in_doubt: BTreeMap<i64, i8>,
     /// The value of `produced_end` at the last mark.
     marked_end: i64,
@@ -111,7 +111,8 @@ impl Queue {
             configs: configs.collect()
         });
         let response = broker.call(&message!(IncrementalAlterConfigsRequest { resources: vec![group] }), 1).await?;
-        check_error(LOCATION, single(LOCATION, response.responses)?.error_code)?;
+        let result = single(LOCATION, response.responses)?;
+        check_error(LOCATION, result.error_code)?;
         self.is_prepared = true;
         Ok(())
     }
@@ -153,8 +154,10 @@ impl Queue {
         let topic = message!(TopicProduceData { name: TOPIC.into(), partition_data: vec![data] });
         let request = message!(ProduceRequest { acks: -1, timeout_ms: 30_000, topic_data: vec![topic] });
 
-        let topic_response = single(TOPIC, broker.call(&request, 12).await?.responses)?;
-        check_error(TOPIC, single(TOPIC, topic_response.partition_responses)?.error_code)?;
+        let response = broker.call(&request, 12).await?;
+        let topic_response = single(TOPIC, response.responses)?;
+        let result = single(TOPIC, topic_response.partition_responses)?;
+        check_error(TOPIC, result.error_code)?;
         self.produced_end = first + i64::from(batch.record_count());
         Ok(())
     }
@@ -237,12 +240,12 @@ impl Queue {
         if self.done.contains_key(&offset) {
             return violation(FaultKind::Lost, format!("offset {offset} was redelivered after it was acknowledged"));
         }
-        match self.acquired.insert(offset, delivery_count) {
-            Some(_) => {
-                violation(FaultKind::Strange, format!("offset {offset} was redelivered while it was still acquired"))
-            }
-            None => Ok(()),
+        let was_acquired = self.acquired.insert(offset, delivery_count).is_some();
+        if was_acquired {
+            let detail = format!("offset {offset} was redelivered while it was still acquired");
+            return violation(FaultKind::Strange, detail);
         }
+        Ok(())
     }
 
     /// Checks that no job was skipped. Jobs are delivered oldest first, so every job before `last_delivered` must be
@@ -288,8 +291,8 @@ impl Queue {
         self.check_state(broker).await
     }
 
-    /// Checks the number of jobs that were produced and that are done. Returns the share partition's start offset, from
-    /// which `done_min` computes the lower bound.
+    /// Checks the number of produced jobs and the number of done jobs. Returns the share partition's start offset.
+    /// `done_min` maps that start offset to the minimum number of done jobs.
     async fn check_progress(
         &self,
         broker: &mut Client,
@@ -317,8 +320,10 @@ impl Queue {
         };
         let done_min = done_min(start_offset);
         let done_max = self.done.len() + self.in_doubt.len();
-        if !usize::try_from(end - lag).is_ok_and(|done| (done_min..=done_max).contains(&done)) {
-            violation(FaultKind::Lost, format!("{} jobs are done, expected {done_min} to {done_max}", end - lag))?;
+        let done = end - lag;
+        let is_in_range = usize::try_from(done).is_ok_and(|count| (done_min..=done_max).contains(&count));
+        if !is_in_range {
+            violation(FaultKind::Lost, format!("{done} jobs are done, expected {done_min} to {done_max}"))?;
         }
         Ok(start_offset)
     }
@@ -329,9 +334,12 @@ impl Queue {
         let acks = self.done.iter().chain(&self.in_doubt);
         let mut rejected: BTreeSet<i64> =
             acks.filter(|(_, ack_type)| **ack_type == REJECT).map(|(offset, _)| *offset).collect();
-        for record in read(broker, DEAD_LETTERS, 0, 0, Isolation::Uncommitted).await?.unwrap_or_default() {
+        let dead_letters = read(broker, DEAD_LETTERS, 0, 0, Isolation::Uncommitted).await?;
+        for record in dead_letters.unwrap_or_default() {
+            // A malformed key becomes -1, which matches no job.
             let offset = record.key.try_into().map_or(-1, i64::from_be_bytes);
-            if !rejected.remove(&offset) {
+            let is_expected = rejected.remove(&offset);
+            if !is_expected {
                 return violation(
                     FaultKind::Strange,
                     format!("unexpected or duplicate dead-letter record for offset {offset}"),

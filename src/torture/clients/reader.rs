@@ -60,7 +60,8 @@ pub(super) async fn read(
         });
         let response = broker.call(&request, 12).await?;
         check_error(&location, response.error_code)?;
-        let data = single(&location, single(&location, response.responses)?.partitions)?;
+        let topic_response = single(&location, response.responses)?;
+        let data = single(&location, topic_response.partitions)?;
         if data.error_code == ErrorCode::OffsetOutOfRange as i16 {
             return Ok(None);
         }
@@ -91,7 +92,8 @@ fn collect_records(data: &PartitionData, from: i64, fetched: &mut Vec<FetchedRec
     let mut filter = BatchFilter::new(data);
     let mut next = from;
     let bytes = data.records.clone().unwrap_or_default();
-    // The last batch of a fetch response may be truncated. After an invalid header, the caller finds records missing.
+    // Stop at the first batch that does not parse, because the last batch of a fetch response may be truncated. If the
+    // batch is corrupt instead, the caller reports the missing records.
     for (header, batch) in split(&bytes).map_while(Result::ok) {
         header.check_crc(batch)?;
         if filter.accepts(&header) {
@@ -116,7 +118,8 @@ pub(super) async fn end_offset(broker: &mut Client, topic: &str, partition: i32)
     let request_partition = message!(ListOffsetsPartition { partition_index: partition, timestamp: LATEST });
     let topic = message!(ListOffsetsTopic { name: topic.into(), partitions: vec![request_partition] });
     let response = broker.call(&message!(ListOffsetsRequest { replica_id: -1, topics: vec![topic] }), 7).await?;
-    let result = single(&location, single(&location, response.topics)?.partitions)?;
+    let topic_response = single(&location, response.topics)?;
+    let result = single(&location, topic_response.partitions)?;
     check_error(&location, result.error_code)?;
     Ok(result.offset)
 }

@@ -33,15 +33,15 @@ impl Registry {
         self.call(&Method::GET, path, None).await
     }
 
-    /// Sends a request that must succeed. Everything that it refers to has been acknowledged.
+    /// Sends a request that refers only to acknowledged writes, so a 404 response means that a write was lost.
     pub(super) async fn send<T: DeserializeOwned>(
         &mut self,
         method: &Method,
         path: &str,
         body: Option<&Value>,
     ) -> Result<T, WorkerError> {
-        let lost = || Fault::new(FaultKind::Lost, format!("{method} {path}"), "not found").into();
-        self.call(method, path, body).await?.ok_or_else(lost)
+        let response = self.call(method, path, body).await?;
+        response.ok_or_else(|| Fault::new(FaultKind::Lost, format!("{method} {path}"), "not found").into())
     }
 
     async fn call<T: DeserializeOwned>(
@@ -58,8 +58,9 @@ impl Registry {
         let exchange = async {
             if method == Method::GET { self.0.request(request).await } else { self.0.request_once(request).await }
         };
-        let response = tokio::time::timeout(TIMEOUT, exchange).await;
-        match response.map_err(|_| invalid(format!("no response within {TIMEOUT:?}")))? {
+        let outcome = tokio::time::timeout(TIMEOUT, exchange).await;
+        let Ok(response) = outcome else { return Err(invalid(format!("no response within {TIMEOUT:?}"))) };
+        match response {
             Err(_) => Err(WorkerError::Disconnected),
             Ok((StatusCode::NOT_FOUND, _)) => Ok(None),
             Ok((status, _)) if status.is_server_error() => Err(WorkerError::Retriable(ErrorCode::UnknownServerError)),

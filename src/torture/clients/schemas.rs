@@ -128,7 +128,8 @@ fn rule_set(serial: u64) -> Value {
 /// Identifies the schema in a response, and checks that it still has its contract.
 fn serial_of(path: &str, response: &SchemaResponse, has_contract: bool) -> Result<u64, Fault> {
     let schema: Value = serde_json::from_str(&response.schema).unwrap_or_default();
-    let serial = schema.pointer("/fields/0/name").and_then(|name| name.as_str()?.strip_prefix('f')?.parse().ok());
+    let field_name = schema.pointer("/fields/0/name").and_then(Value::as_str).unwrap_or_default();
+    let serial = field_name.strip_prefix('f').and_then(|digits| digits.parse().ok());
     let Some(serial) = serial else {
         return Err(Fault::new(FaultKind::Strange, path, format!("nobody registered {}", response.schema)));
     };
@@ -170,9 +171,10 @@ async fn read_state(registry: &mut Registry, has_contracts: bool) -> Result<Stat
             versions.push(Version { number: Some(number), id, serial, is_soft_deleted: !live.contains(&number) });
         }
     }
-    let level = |config: Option<ConfigResponse>| config.map(|config| config.compatibility_level);
-    state.global_level = level(registry.get("/config").await?);
-    state.subject_level = level(registry.get(&format!("/config/{CONFIGURED}")).await?);
+    let global_config: Option<ConfigResponse> = registry.get("/config").await?;
+    state.global_level = global_config.map(|config| config.compatibility_level);
+    let subject_config: Option<ConfigResponse> = registry.get(&format!("/config/{CONFIGURED}")).await?;
+    state.subject_level = subject_config.map(|config| config.compatibility_level);
     Ok(state)
 }
 
@@ -216,8 +218,8 @@ impl Schemas {
         ChangeRequest { method: Method::PUT, path, body: Some(json!({ "compatibility": level })) }
     }
 
-    /// Deletes one or all of the versions after the first `kept`, and returns the path of the request that does the
-    /// same. What is already soft-deleted is deleted permanently.
+    /// Deletes one or all of `versions`, but never the first `kept`. Returns the path of the matching request. The
+    /// deletion is permanent if every chosen version is already soft-deleted.
     fn delete(&mut self, subject: &str, versions: &mut Vec<Version>, kept: usize) -> String {
         let index = kept + self.rng.len_below(versions.len() - kept);
         let mut chosen = versions.get(index).and_then(|version| version.number);
@@ -231,7 +233,8 @@ impl Schemas {
             Some(number) => format!("/subjects/{subject}/versions/{number}"),
             None => format!("/subjects/{subject}"),
         };
-        if versions.iter().all(|version| version.is_soft_deleted || !is_chosen(version)) {
+        let is_permanent = versions.iter().filter(|version| is_chosen(version)).all(|version| version.is_soft_deleted);
+        if is_permanent {
             versions.retain(|version| !is_chosen(version));
             return format!("{path}?permanent=true");
         }
@@ -241,7 +244,7 @@ impl Schemas {
         path
     }
 
-    /// Registers a new schema, or a recent one, which another subject may have or have had.
+    /// Registers a new schema or reuses a recent one. A reused schema may already have an id from another subject.
     async fn register(&mut self, subject: &str, index: usize) -> Result<(), WorkerError> {
         let before = self.expected.acked().clone();
         let recent = self.last_serial.saturating_sub(self.rng.below(4));
@@ -318,7 +321,7 @@ impl Worker for Schemas {
     }
 
     fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        // Changes to the registry are synced with every durability.
+        // Changes to the registry are synced even with relaxed durability, so none may be lost.
         self.check(broker)
     }
 

@@ -58,11 +58,11 @@ impl GroupProtocol for Streams {
     }
 
     fn read_heartbeat(&mut self, response: StreamsGroupHeartbeatResponse) -> HeartbeatResult {
-        let tasks = response.active_tasks;
+        let assigned = response.active_tasks;
         HeartbeatResult {
             error_code: response.error_code,
             epoch: response.member_epoch,
-            partitions: tasks.map(|tasks| tasks.into_iter().flat_map(|tasks| tasks.partitions).collect()),
+            partitions: assigned.map(|active| active.into_iter().flat_map(|tasks| tasks.partitions).collect()),
         }
     }
 

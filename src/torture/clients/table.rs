@@ -91,7 +91,9 @@ impl Table {
             timeout_ms: 30_000,
             topic_data: vec![message!(TopicProduceData { name: self.topic.into(), partition_data: data })],
         });
-        for result in single(self.topic, broker.call(&request, 12).await?.responses)?.partition_responses {
+        let response = broker.call(&request, 12).await?;
+        let topic_response = single(self.topic, response.responses)?;
+        for result in topic_response.partition_responses {
             check_error(self.topic, result.error_code)?;
         }
         if let Some(producer) = &mut self.transactional {
@@ -175,19 +177,21 @@ impl Partition {
         Ok(actual)
     }
 
-    /// Compaction may remove a tombstone after one fetch has returned the value that it deletes, and before the next
-    /// fetch. The following read no longer sees that value, so this reads until the result repeats, unless the
-    /// topic keeps its tombstones.
+    /// Reads the partition until two reads agree, or only once if the topic keeps its tombstones.
+    ///
+    /// A single read can return a deleted value: one fetch returns the value, and compaction removes its tombstone
+    /// before the next fetch. A later read sees neither the value nor the tombstone.
     async fn read_table(&self, broker: &mut Client) -> Result<Latest, WorkerError> {
         let mut actual = self.read_latest(broker).await?;
         if self.topic == KEEPING_TOPIC {
             return Ok(actual);
         }
         for _ in 0..KEY_COUNT {
-            let previous = std::mem::replace(&mut actual, self.read_latest(broker).await?);
-            if previous == actual {
+            let next = self.read_latest(broker).await?;
+            if next == actual {
                 break;
             }
+            actual = next;
         }
         Ok(actual)
     }

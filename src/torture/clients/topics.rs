@@ -52,9 +52,10 @@ pub(super) async fn create(
         configs: configs.iter().map(config).collect(),
     });
     let request = message!(CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000 });
-    let topic = single(name, broker.call(&request, 7).await?.topics)?;
-    check_error(&format!("creating topic {name}"), topic.error_code)?;
-    Ok(topic_id(topic.topic_id))
+    let response = broker.call(&request, 7).await?;
+    let created = single(name, response.topics)?;
+    check_error(&format!("creating topic {name}"), created.error_code)?;
+    Ok(topic_id(created.topic_id))
 }
 
 /// Lists all topics in the cluster.
@@ -81,7 +82,8 @@ pub(super) async fn find_coordinators(broker: &mut Client) -> Result<(), WorkerE
     const TRANSACTION: i8 = 1;
     for key_type in [GROUP, TRANSACTION] {
         let request = message!(FindCoordinatorRequest { key_type: key_type, coordinator_keys: vec!["any".into()] });
-        let coordinator = single("coordinators", broker.call(&request, 4).await?.coordinators)?;
+        let response = broker.call(&request, 4).await?;
+        let coordinator = single("coordinators", response.coordinators)?;
         check_error("coordinators", coordinator.error_code)?;
     }
     Ok(())
@@ -107,7 +109,8 @@ impl Topics {
             self.expected.begin_write(after);
             let topic = message!(DeleteTopicState { name: Some(name.as_str().into()) });
             let request = message!(DeleteTopicsRequest { topics: vec![topic], timeout_ms: 30_000 });
-            let deleted = single(&name, broker.call(&request, 6).await?.responses)?;
+            let response = broker.call(&request, 6).await?;
+            let deleted = single(&name, response.responses)?;
             check_error(&format!("deleting topic {name}"), deleted.error_code)?;
         } else {
             // No request was sent, so an earlier in-doubt request stays in doubt.
@@ -118,15 +121,15 @@ impl Topics {
     }
 
     async fn check_state(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        self.expected.verify(list_own(broker).await?, is_same).map_err(|actual| {
-            let acked = self.expected.acked();
-            let if_applied = self.expected.if_applied();
-            let lost = acked.keys().filter(|name| !actual.contains_key(*name)).count();
-            let kind = if lost > 0 { FaultKind::Lost } else { FaultKind::Strange };
-            let detail =
-                format!("found {actual:?}; expected {acked:?}, or {if_applied:?} if the last request was applied");
-            Fault::new(kind, "topics", detail).of(lost.max(1)).into()
-        })
+        let listed = list_own(broker).await?;
+        let Err(actual) = self.expected.verify(listed, is_same) else { return Ok(()) };
+
+        let acked = self.expected.acked();
+        let if_applied = self.expected.if_applied();
+        let lost = acked.keys().filter(|name| !actual.contains_key(*name)).count();
+        let kind = if lost > 0 { FaultKind::Lost } else { FaultKind::Strange };
+        let detail = format!("found {actual:?}; expected {acked:?}, or {if_applied:?} if the last request was applied");
+        Err(Fault::new(kind, "topics", detail).of(lost.max(1)).into())
     }
 }
 
@@ -155,11 +158,19 @@ impl Worker for Topics {
     }
 
     fn check_backup<'a>(&'a self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async { Ok(self.expected.verify_since_mark("topics", &list_own(broker).await?, is_same)?) }.boxed()
+        async {
+            let actual = list_own(broker).await?;
+            Ok(self.expected.verify_since_mark("topics", &actual, is_same)?)
+        }
+        .boxed()
     }
 
     fn roll_back<'a>(&'a mut self, broker: &'a mut Client) -> BoxFuture<'a, Result<(), WorkerError>> {
-        async { Ok(self.expected.roll_back("topics", list_own(broker).await?, is_same)?) }.boxed()
+        async {
+            let actual = list_own(broker).await?;
+            Ok(self.expected.roll_back("topics", actual, is_same)?)
+        }
+        .boxed()
     }
 }
 

@@ -46,7 +46,8 @@ impl TransactionalProducer {
         let response = broker.call(&request, 4).await?;
         check_error(&self.location(), response.error_code)?;
         let identity = (ProducerId(response.producer_id), ProducerEpoch(response.producer_epoch));
-        if !self.issued.insert(identity) {
+        let is_new = self.issued.insert(identity);
+        if !is_new {
             let detail = format!("id {} with epoch {} was issued twice", response.producer_id, response.producer_epoch);
             return Err(Fault::new(FaultKind::Lost, self.location(), detail).into());
         }
@@ -63,10 +64,11 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    /// Checks that a broker that may have lost writes does not let this producer commit.
+    /// Checks that the broker rejects this producer's commit. A broker that may have lost writes must fence it.
     pub(super) async fn check_fenced(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let Some(identity) = self.identity.take() else { return Ok(()) };
-        let code = self.send_end(broker, identity, true).await?.error_code;
+        let response = self.send_end(broker, identity, true).await?;
+        let code = response.error_code;
         let error = ErrorCode::from_code(code);
         if matches!(error, Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerIdMapping)) {
             return Ok(());

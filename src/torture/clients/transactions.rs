@@ -127,7 +127,8 @@ impl Transactions {
             timeout_ms: 30_000,
             topic_data: vec![topic],
         });
-        let topic_response = single(&self.location(), broker.call(&request, 12).await?.responses)?;
+        let response = broker.call(&request, 12).await?;
+        let topic_response = single(&self.location(), response.responses)?;
         for result in topic_response.partition_responses {
             check_error(&self.location(), result.error_code)?;
         }
@@ -154,8 +155,12 @@ impl Transactions {
             generation_id_or_member_epoch: -1,
             topics: vec![topic],
         });
-        let topic = single(&self.location(), broker.call(&request, 5).await?.topics)?;
-        topic.partitions.iter().try_for_each(|partition| check_error(&self.location(), partition.error_code))
+        let response = broker.call(&request, 5).await?;
+        let topic_response = single(&self.location(), response.topics)?;
+        for result in topic_response.partitions {
+            check_error(&self.location(), result.error_code)?;
+        }
+        Ok(())
     }
 
     fn record_commit(&mut self, ended: &OpenTransaction) {
@@ -247,11 +252,13 @@ impl Transactions {
             topics: Some(vec![topic]),
         });
         let request = message!(OffsetFetchRequest { require_stable: true, groups: vec![group] });
-        let group = single(&self.location(), broker.call(&request, 9).await?.groups)?;
-        check_error(&self.location(), group.error_code)?;
+        let response = broker.call(&request, 9).await?;
+        let group_response = single(&self.location(), response.groups)?;
+        check_error(&self.location(), group_response.error_code)?;
+        let topic_response = single(&self.location(), group_response.topics)?;
 
         let mut offsets = BTreeMap::new();
-        for partition in single(&self.location(), group.topics)?.partitions {
+        for partition in topic_response.partitions {
             check_error(&self.location(), partition.error_code)?;
             offsets.insert(partition.partition_index, partition.committed_offset.max(0));
         }
@@ -263,9 +270,7 @@ impl Partition {
     /// Checks the records that were read against the committed transactions. Forgets the oldest ones once there are
     /// many, so that later checks read less.
     fn check_records(&mut self, location: &str, records: &[FetchedRecord]) -> Result<(), Fault> {
-        let number =
-            |record: &FetchedRecord| record.value.as_deref()?.first_chunk().map(|bytes| i64::from_be_bytes(*bytes));
-        let numbers: Vec<i64> = records.iter().map(|record| number(record).unwrap_or(-1)).collect();
+        let numbers: Vec<i64> = records.iter().map(transaction_number).collect();
         if numbers != self.committed {
             let read_from = self.read_from;
             let committed = &self.committed;
@@ -283,6 +288,12 @@ impl Partition {
         }
         Ok(())
     }
+}
+
+/// The transaction number in a record's value. A malformed value yields -1, which matches no transaction.
+fn transaction_number(record: &FetchedRecord) -> i64 {
+    let value = record.value.as_deref().unwrap_or_default();
+    value.first_chunk().map_or(-1, |bytes| i64::from_be_bytes(*bytes))
 }
 
 impl Worker for Transactions {

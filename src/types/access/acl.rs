@@ -74,7 +74,8 @@ impl IpRange {
             Some((network, bits)) => (network, Some(bits)),
             None => (text, None),
         };
-        let network = network.parse::<IpAddr>().ok()?.to_canonical();
+        let address: IpAddr = network.parse().ok()?;
+        let network = address.to_canonical();
         let all_bits = if network.is_ipv4() { u32::BITS } else { u128::BITS };
         let prefix_bits = match prefix {
             Some(bits) => bits.parse().ok()?,

@@ -100,10 +100,11 @@ impl Acls {
     ) -> impl Iterator<Item = PatternAcls<'a>> {
         let literals = self.by_resource.get(&(resource_type, PatternType::Literal));
         let own_name = if name == WILDCARD { None } else { Some(name) };
-        let literals = [own_name, Some(WILDCARD)].into_iter().filter_map(move |name| literals?.get(name?));
+        let literal_names = own_name.into_iter().chain([WILDCARD]);
+        let literal_matches = literal_names.filter_map(move |literal| literals?.get(literal));
 
         let prefixes = self.by_resource.get(&(resource_type, PatternType::Prefixed));
-        literals.chain(prefixes_of(prefixes, name)).map(PatternAcls)
+        literal_matches.chain(prefixes_of(prefixes, name)).map(PatternAcls)
     }
 }
 
@@ -111,14 +112,15 @@ impl Acls {
 fn prefixes_of<'a, V>(prefixes: Option<&'a ByName<V>>, name: &'a str) -> impl Iterator<Item = &'a V> {
     let mut end = Bound::Included(name);
     std::iter::from_fn(move || {
+        let prefixes = prefixes?;
         loop {
-            let (nearest, value) = prefixes?.range::<str, _>((Bound::Unbounded, end)).next_back()?;
+            let (nearest, value) = prefixes.range::<str, _>((Bound::Unbounded, end)).next_back()?;
             if name.starts_with(&**nearest) {
                 end = Bound::Excluded(nearest);
                 return Some(value);
             }
-            // Any prefix of `name` that sorts before `nearest` is a prefix of `nearest` too, so skip to their common
-            // prefix.
+            // Any prefix of `name` that sorts before `nearest` is a prefix of `nearest` too. So continue the search at
+            // the longest common prefix of `name` and `nearest`.
             let common = name.bytes().zip(nearest.bytes()).take_while(|(left, right)| left == right).count();
             end = Bound::Included(name.get(..name.floor_char_boundary(common))?);
         }

@@ -97,7 +97,7 @@ impl Authorizer {
     }
 
     /// Clears the bits of denied operations in an authorized operations field (KIP-430). If the client did not request
-    /// the field, only its sign bit is set and it stays unchanged.
+    /// the field, only the sign bit is set, so nothing is cleared.
     pub(crate) fn mask_operations(&self, operations: &mut i32, resource_type: ResourceType, name: &str) {
         for operation in (0..=Operation::TwoPhaseCommit.code()).filter_map(Operation::from_code) {
             let bit = 1 << operation.code();
@@ -126,8 +126,10 @@ impl AclContext {
 /// Whether an ACL applies to an operation. Permission to use or change a resource implies permission to describe it. A
 /// denial implies nothing.
 fn covers(acl: &Acl, operation: Operation) -> bool {
+    if acl.operation == Operation::All {
+        return true;
+    }
     let implied = match acl.operation {
-        Operation::All => return true,
         Operation::Read | Operation::Write | Operation::Delete | Operation::Alter => Operation::Describe,
         Operation::AlterConfigs => Operation::DescribeConfigs,
         other => other,

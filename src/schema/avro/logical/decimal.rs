@@ -27,8 +27,11 @@ pub(in crate::schema::avro) struct Decimal {
 impl Decimal {
     pub(super) fn from_attributes(json: &Value) -> Option<Self> {
         let number = |value: &Value| if let Value::Number(text) = value { text.parse::<u32>().ok() } else { None };
-        let precision = number(json.get("precision")?)?;
-        let scale = json.get("scale").map_or(Some(0), number)?;
+        let precision = json.get("precision").and_then(number)?;
+        let scale = match json.get("scale") {
+            Some(value) => number(value)?,
+            None => 0,
+        };
         if precision == 0 || scale > precision {
             return None;
         }
@@ -38,7 +41,8 @@ impl Decimal {
         })
     }
 
-    /// Appends the number, unless `to_bytes` would not return `bytes` for it.
+    /// Appends `bytes` as a JSON number. Appends nothing and returns `None` unless `to_bytes` would convert that number
+    /// back to the same bytes.
     pub(in crate::schema::avro) fn push(self, out: &mut String, bytes: &[u8], storage: Storage) -> Option<()> {
         let is_too_long = storage == Storage::Bytes && has_redundant_sign(bytes);
         if bytes.len() > BYTES_MAX || is_too_long {
@@ -88,7 +92,8 @@ impl Decimal {
         Some(rest.to_vec())
     }
 
-    /// The digits of a JSON number times ten to the power of the scale, if that is an integer within the precision.
+    /// Multiplies a JSON number by ten to the power of the scale, and returns the digits of the product. Returns `None`
+    /// unless the product is an integer within the precision.
     fn unscaled_digits(self, number: &str) -> Option<Vec<u8>> {
         let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
         let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
@@ -100,7 +105,9 @@ impl Decimal {
         }
 
         let zeros = all_digits.len() - without_trailing_zeros.len() + usize::from(self.scale);
-        let zeros = zeros.checked_add_signed(exponent.parse().ok()?)?.checked_sub(fraction.len())?;
+        let exponent: isize = exponent.parse().ok()?;
+        let shifted = zeros.checked_add_signed(exponent)?;
+        let zeros = shifted.checked_sub(fraction.len())?;
         if zeros.checked_add(significant.len())? > self.precision.into() {
             return None;
         }

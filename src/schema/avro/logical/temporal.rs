@@ -17,7 +17,8 @@ pub(in crate::schema::avro) enum Temporal {
 }
 
 impl Temporal {
-    /// Appends the value as a JSON string, unless it is outside the day or the years 0 to 9999.
+    /// Appends the value as a JSON string. Appends nothing and returns `None` for a time outside the day, or a date
+    /// outside the years 0 to 9999.
     pub(in crate::schema::avro) fn push(self, out: &mut String, value: i64) -> Option<()> {
         match self {
             Self::Date => {
@@ -47,7 +48,8 @@ impl Temporal {
         Some(())
     }
 
-    /// Fails if the text is more precise than the type. A timestamp needs a UTC offset, and a local one must have none.
+    /// Fails if the text is more precise than the type. A UTC timestamp must have an offset, and a local timestamp must
+    /// not.
     pub(in crate::schema::avro) fn parse(self, text: &str) -> Option<i64> {
         match self {
             Self::Date => parse_date(text),
@@ -57,7 +59,8 @@ impl Temporal {
                 let (time, offset_seconds) = if is_utc { split_offset(time)? } else { (time, 0) };
                 let seconds = parse_date(date)? * SECONDS_PER_DAY - offset_seconds;
                 let units = i128::from(seconds) * i128::from(units_per_second(digits));
-                (units + i128::from(parse_time(time, digits)?)).try_into().ok()
+                let time_units = parse_time(time, digits)?;
+                i64::try_from(units + i128::from(time_units)).ok()
             }
         }
     }
@@ -85,7 +88,9 @@ fn units_per_day(digits: u8) -> i64 {
 }
 
 fn date(days: i64) -> Option<Date> {
-    let date = Date::from_julian_day(i32::try_from(days).ok()?.checked_add(EPOCH_DAY)?).ok()?;
+    let days = i32::try_from(days).ok()?;
+    let julian_day = days.checked_add(EPOCH_DAY)?;
+    let date = Date::from_julian_day(julian_day).ok()?;
     (0..=9999).contains(&date.year()).then_some(date)
 }
 
@@ -115,8 +120,11 @@ fn number<T: std::str::FromStr>(text: &str, width: usize) -> Option<T> {
 fn parse_date(text: &str) -> Option<i64> {
     let (year, rest) = text.split_once('-')?;
     let (month, day) = rest.split_once('-')?;
-    let month = Month::try_from(number::<u8>(month, 2)?).ok()?;
-    let date = Date::from_calendar_date(number(year, 4)?, month, number(day, 2)?).ok()?;
+    let year: i32 = number(year, 4)?;
+    let month: u8 = number(month, 2)?;
+    let day: u8 = number(day, 2)?;
+    let month = Month::try_from(month).ok()?;
+    let date = Date::from_calendar_date(year, month, day).ok()?;
     Some((date.to_julian_day() - EPOCH_DAY).into())
 }
 

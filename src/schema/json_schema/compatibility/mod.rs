@@ -105,7 +105,8 @@ struct Checker<'a> {
     accepted: Vec<Pair>,
 }
 
-/// The node that the rules apply to. They ignore `unevaluatedProperties` and `unevaluatedItems` beside other subschemas.
+/// The node that the rules compare for `id`. The rules ignore `unevaluatedProperties` and `unevaluatedItems` beside
+/// other subschemas.
 fn compared(graph: &Graph, id: NodeId) -> NodeId {
     match graph.node(id) {
         Node::Unevaluated { inner, .. } => graph.target(*inner),
@@ -130,15 +131,15 @@ impl<'a> Checker<'a> {
         }
     }
 
-    /// Whether the reader of the pair accepts what its writer does. True once the budget is exceeded.
+    /// Whether the pair's reader accepts every value that its writer accepts. True once the budget is exceeded.
     fn accepts(&mut self, pair: Pair) -> bool {
         if let Some(known) = self.recall(pair) {
             return known;
         }
-        let accepted = self.accepted.len();
+        let accepted_before = self.accepted.len();
         let mut findings = Vec::new();
         self.compare(pair, &mut findings);
-        self.remember(pair, findings, accepted)
+        self.remember(pair, findings, accepted_before)
     }
 
     /// Returns the verdict if it is known, and otherwise starts the comparison.
@@ -146,20 +147,24 @@ impl<'a> Checker<'a> {
         if !self.budget.spend(1) {
             return Some(true);
         }
-        match self.verdicts.get_mut(&pair) {
-            Some(Verdict::Pending { assumed }) => *assumed = true,
-            Some(Verdict::Incompatible(_)) => return Some(false),
-            None if self.budget.enter() => {
-                self.verdicts.insert(pair, Verdict::Pending { assumed: false });
-                return None;
+        if let Some(verdict) = self.verdicts.get_mut(&pair) {
+            if let Verdict::Pending { assumed } = verdict {
+                *assumed = true;
             }
-            Some(Verdict::Compatible) | None => {}
+            let is_compatible = matches!(verdict, Verdict::Pending { .. } | Verdict::Compatible);
+            return Some(is_compatible);
         }
-        Some(true)
+
+        let is_within_budget = self.budget.enter();
+        if !is_within_budget {
+            return Some(true);
+        }
+        self.verdicts.insert(pair, Verdict::Pending { assumed: false });
+        None
     }
 
-    /// Ends a comparison that started when `accepted` pairs had been found compatible.
-    fn remember(&mut self, pair: Pair, mut findings: Vec<Finding>, accepted: usize) -> bool {
+    /// Ends a comparison and stores its verdict. `accepted_before` is the length that `accepted` had at its start.
+    fn remember(&mut self, pair: Pair, mut findings: Vec<Finding>, accepted_before: usize) -> bool {
         self.budget.leave();
         for finding in &findings {
             let detail = if let Cause::Rule { detail, .. } = &finding.cause { detail.len() } else { 0 };
@@ -176,7 +181,8 @@ impl<'a> Checker<'a> {
         findings.shrink_to_fit();
         let previous = self.verdicts.insert(pair, Verdict::Incompatible(findings));
         if let Some(Verdict::Pending { assumed: true }) = previous {
-            for pair in self.accepted.split_off(accepted) {
+            // The pair was wrongly assumed to be compatible, so forget the verdicts that may depend on that.
+            for pair in self.accepted.split_off(accepted_before) {
                 self.verdicts.remove(&pair);
             }
         }
@@ -234,7 +240,7 @@ impl<'a> Checker<'a> {
     }
 
     /// Looks for one of the reader's alternatives that accepts the writer, or for one part of the writer's `allOf` that
-    /// the reader accepts. The search starts at the alternative `first`, because most keep their position.
+    /// the reader accepts. The search starts at position `first`, because most alternatives keep their position.
     fn choose(&mut self, pair: Pair, first: usize, out: &mut Vec<Finding>) {
         let (reader, writer) = self.nodes(pair);
         let alternatives = if let Node::AnyOf(ids) | Node::OneOf(ids) = reader { &**ids } else { &[] };
@@ -308,7 +314,7 @@ impl<'a> Checker<'a> {
         self.swapped = !self.swapped;
     }
 
-    /// Lists the findings depth first. A definition that is used in several places is reported at the first.
+    /// Lists the findings depth first. A definition that is used in several places is reported only once.
     fn messages(&self, findings: &[Finding]) -> Vec<String> {
         let mut messages = Vec::new();
         let mut path = String::from("#");

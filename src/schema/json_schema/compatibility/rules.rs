@@ -71,8 +71,8 @@ impl Checker<'_> {
     fn missing(&mut self, names: &Names, other: &Names) -> Option<String> {
         let paid_for = names.iter().take_while(|name| self.budget.spend_on(name));
         let mut missing = paid_for.filter(|name| !other.contains(*name)).peekable();
-        missing.peek()?;
-        Some(list(missing))
+        let has_missing = missing.peek().is_some();
+        if has_missing { Some(list(missing)) } else { None }
     }
 
     fn numbers(&mut self, reader: &NumberRules, writer: &NumberRules, out: &mut Vec<Finding>) {
@@ -91,8 +91,10 @@ impl Checker<'_> {
         bounds(&reader.min, &writer.min, Ordering::Greater, out);
         bounds(&reader.max, &writer.max, Ordering::Less, out);
         if let Some(divisor) = &reader.multiple_of {
+            if writer.multiple_of.as_ref().is_some_and(|written| written.is_multiple_of(divisor)) {
+                return;
+            }
             let change = match &writer.multiple_of {
-                Some(written) if written.is_multiple_of(divisor) => return,
                 Some(written) if divisor.is_multiple_of(written) => "EXPANDED",
                 Some(_) => "CHANGED",
                 None => "ADDED",
@@ -166,16 +168,16 @@ impl Checker<'_> {
         if self.is_lenient && schemas.iter().all(|written| compared(self.writer, *written) == ANY) {
             return;
         }
-        if !schemas.iter().any(|written| self.accepts(self.pair(read, *written)))
-            && let Some(written) = schemas.first()
-        {
+        let accepts_any = schemas.iter().any(|written| self.accepts(self.pair(read, *written)));
+        if !accepts_any && let Some(written) = schemas.first() {
             self.undeclared(&PROPERTIES, Change::Added, (read, *written), &|| member_path("/properties", name), out);
         }
     }
 
     fn removed_properties(&mut self, reader: &ObjectRules, writer: &ObjectRules, out: &mut Vec<Finding>) {
         for (name, written) in &writer.properties {
-            if self.budget.spend_on(name) && !reader.properties.contains_key(name) {
+            let is_within_budget = self.budget.spend_on(name);
+            if is_within_budget && !reader.properties.contains_key(name) {
                 let path = || member_path("/properties", name);
                 for read in self.schemas_of(reader, name) {
                     if self.is_lenient && compared(self.reader, read) == NEVER {
@@ -229,7 +231,8 @@ impl Checker<'_> {
         for name in &reader.required {
             let property = reader.properties.get(name);
             let has_default = property.is_some_and(|property| property.has_default);
-            if !self.budget.spend_on(name) || has_default || writer.required.contains(name) {
+            let is_within_budget = self.budget.spend_on(name);
+            if !is_within_budget || has_default || writer.required.contains(name) {
                 continue;
             }
             let is_new = property.is_some() && !writer.properties.contains_key(name);
@@ -330,7 +333,7 @@ fn restricted<T: ToString + ?Sized>(keyword: &str, change: &str, read: &T, writt
     Finding::new(format!("/{keyword}"), format!("{kind}_{change}"), detail)
 }
 
-/// The name of a change that makes a limit stricter. `stricter` is the direction in which it does.
+/// The name of a change that makes a limit stricter. `stricter` is `Greater` for a minimum and `Less` for a maximum.
 fn tightening(had_limit: bool, stricter: Ordering) -> &'static str {
     match (had_limit, stricter) {
         (false, _) => "ADDED",
@@ -339,7 +342,7 @@ fn tightening(had_limit: bool, stricter: Ordering) -> &'static str {
     }
 }
 
-/// `keyword` is the part of the keywords' names after `min` and `max`.
+/// Compares the size limits. `keyword` is the suffix of their names, such as `Length` for `minLength` and `maxLength`.
 fn sizes(reader: Size, writer: Size, keyword: &str, out: &mut Vec<Finding>) {
     size_limit(reader.min, writer.min, Ordering::Greater, keyword, out);
     size_limit(reader.max, writer.max, Ordering::Less, keyword, out);
