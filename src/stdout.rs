@@ -15,7 +15,8 @@ pub(crate) enum Pipe {
 
 /// Prints text and flushes it.
 pub(crate) fn print(text: impl Display) -> io::Result<()> {
-    write(text.to_string().as_bytes()).map(drop)
+    write(text.to_string().as_bytes())?;
+    Ok(())
 }
 
 /// Writes bytes and flushes them.
@@ -32,14 +33,17 @@ pub(crate) fn flush_after(written: io::Result<()>) -> io::Result<Pipe> {
     }
 }
 
-/// Passes a buffered writer to `produce`, for output that is too large to collect first. If a write fails, the error
-/// that `produce` makes of it is replaced: by the error of the write, or by success if the pipe is closed.
+/// Passes a buffered writer to `produce`, for output that is too large to collect first.
+///
+/// If a write fails, the result of `produce` is ignored. A closed pipe counts as success, and any other write error is
+/// returned.
 pub(crate) fn stream<E: From<io::Error>>(produce: impl FnOnce(&mut dyn Write) -> Result<(), E>) -> Result<(), E> {
     let mut writer = io::BufWriter::new(Stream { state: Ok(Pipe::Open) });
     let produced = produce(&mut writer);
     let flushed = writer.flush();
     let (stream, _unwritten) = writer.into_parts();
-    if stream.state? == Pipe::Closed {
+    let pipe = stream.state?;
+    if pipe == Pipe::Closed {
         return Ok(());
     }
     produced?;

@@ -95,7 +95,8 @@ pub(super) fn run(arguments: &ExplainArguments) -> Result<(), ExplainError> {
     if status != StatusCode::OK {
         return Err(ExplainError::Server(String::from_utf8_lossy(&body).trim().to_owned()));
     }
-    Ok(print(parse_response::<Explanation>(arguments, &body)?)?)
+    let explanation: Explanation = parse_response(arguments, &body)?;
+    Ok(print(explanation)?)
 }
 
 fn wait(arguments: &ExplainArguments, path: &str) -> Result<(), ExplainError> {

@@ -169,7 +169,8 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
     }
     Assignors::default().check(&config)?;
     raise_open_file_limit();
-    tokio::runtime::Builder::new_multi_thread().enable_all().build()?.block_on(serve(arguments, config))
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    runtime.block_on(serve(arguments, config))
 }
 
 async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dyn Error>> {
@@ -226,7 +227,8 @@ async fn serve(arguments: GatewayArguments, config: Config) -> Result<(), Box<dy
         tracing::info!("stopping");
         stop.cancel();
     });
-    Ok(gateway_task.await??)
+    let outcome = gateway_task.await?;
+    Ok(outcome?)
 }
 
 /// Returns the command that starts the watchdog, or `None` if the watchdog is disabled.

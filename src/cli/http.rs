@@ -208,23 +208,27 @@ impl Connection {
         }
         let exchange = async { inner.request(request.body(Bytes::new())?).await };
         let result = runtime.block_on(async { tokio::time::timeout(timeout, exchange).await });
+        let Ok(response) = result else { return Err(RequestFailed::new(address, "timed out")) };
 
-        let failed = |reason: String| RequestFailed::new(address, &reason);
-        let reason = match result.map_err(|_| failed("timed out".to_owned()))? {
-            Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => "the token is invalid".to_owned(),
+        // These failures have a known cause, so they omit the general advice of `RequestFailed::new`.
+        let failed = |reason: String| Err(RequestFailed { address: address.clone(), reason });
+        match response {
+            Ok((StatusCode::UNAUTHORIZED, _)) if token.is_some() => failed("the token is invalid".to_owned()),
             Ok((StatusCode::UNAUTHORIZED, _)) => {
-                format!("the server requires a token; set it in {TOKEN_VARIABLE} or --command-config")
+                failed(format!("the server requires a token; set it in {TOKEN_VARIABLE} or --command-config"))
             }
-            Ok((StatusCode::FORBIDDEN, body)) => String::from_utf8_lossy(&body).trim().to_owned(),
-            Ok(response) => return Ok(response),
-            Err(error) if http::is_not_http(&error) => {
+            Ok((StatusCode::FORBIDDEN, body)) => failed(String::from_utf8_lossy(&body).trim().to_owned()),
+            Ok(response) => Ok(response),
+            Err(error) if http::is_not_http(&error) => failed(
                 "the response is not HTTP; if the server uses TLS, use an https:// URL or set http.ssl.enable=true \
                  in --command-config"
-                    .to_owned()
-            }
-            Err(error) => http::describe_tls_failure(&error).ok_or_else(|| failed(error.to_string()))?,
-        };
-        Err(RequestFailed { address: address.clone(), reason })
+                    .to_owned(),
+            ),
+            Err(error) => match http::describe_tls_failure(&error) {
+                Some(reason) => failed(reason),
+                None => Err(RequestFailed::new(address, &error.to_string())),
+            },
+        }
     }
 }
 

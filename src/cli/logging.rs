@@ -27,7 +27,8 @@ impl<W: Write> Write for EscapedLines<W> {
     fn write(&mut self, event: &[u8]) -> io::Result<usize> {
         let text = String::from_utf8_lossy(event);
         let line = printable(&abbreviated(text.strip_suffix('\n').unwrap_or(&text), MESSAGE_BYTES_MAX)) + "\n";
-        self.0.write_all(line.as_bytes()).map(|()| event.len())
+        self.0.write_all(line.as_bytes())?;
+        Ok(event.len())
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -86,7 +86,12 @@ fn run() -> ExitCode {
         Ok(arguments) => arguments,
         Err(usage) if usage.use_stderr() => usage.exit(),
         // Clap reports `--help` and `--version` as errors, and its `exit` ignores a failure to print them.
-        Err(help) => return exit_code(stdout::flush_after(help.print()).map(drop).map_err(|error| error.to_string())),
+        Err(help) => {
+            return match stdout::flush_after(help.print()) {
+                Ok(_) => ExitCode::SUCCESS,
+                Err(error) => exit_code(Err(error.to_string())),
+            };
+        }
     };
     logging::start();
 
@@ -104,7 +109,7 @@ fn run() -> ExitCode {
             completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())
         }
         Command::Man => man::run(Arguments::command()).map_err(|error| error.to_string()),
-        // The tools parse their own arguments. Clap's copy of them lacks a leading `--`.
+        // A tool parses its own arguments. It gets the original ones, because clap drops a leading `--`.
         Command::Tool(command_tree::ToolCommand(tool)) => return tool.run(rest.get(1..).unwrap_or_default()),
     };
     exit_code(outcome)

@@ -121,7 +121,7 @@ pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
         Ok(false) => execute(command, dir),
         Err(error) => Err(OfflineError::Rejected(error.to_string())),
     };
-    // A command that failed may have created files too.
+    // Fix the ownership even if the command failed, because it may have created files.
     match command {
         OfflineCommand::Verify { .. } | OfflineCommand::Inspect { .. } | OfflineCommand::Dump { .. } => {
             owner.after_read();
@@ -132,7 +132,7 @@ pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
     outcome
 }
 
-/// Runs `verify` or `restore` if its argument is a backup. Returns `false` if there is anything else to do.
+/// Runs `verify` or `restore` if its argument is a backup. Returns whether it has run the command.
 fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupError> {
     let rejected = |reason: String| Err(BackupError::Rejected(reason));
     match command {
@@ -149,8 +149,11 @@ fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupErr
                 backup::restore(stored, RestoreOptions { number: *number, gives_up: *give_up }, dir)?;
                 Ok(true)
             }
-            // Opening it reports why the directory is not a backup directory.
-            None if file.is_dir() => BackupDir::open(file).map(|_| false),
+            None if file.is_dir() => {
+                // This fails with the reason why the directory is not a backup directory.
+                BackupDir::open(file)?;
+                Ok(false)
+            }
             None if number.is_some() && file.exists() => {
                 rejected(format!("--number applies only to a backup directory, and {} is a file", file.display()))
             }
@@ -176,9 +179,10 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         OfflineCommand::Verify { .. } => {
             // The report is collected first, so that a closed pipe cannot end the check before it finds corruption.
             let mut report = Vec::new();
-            let corruption_count = verify(dir, &mut report);
+            let verified = verify(dir, &mut report);
             stdout::write(&report)?;
-            if corruption_count? > 0 {
+            let corruption_count = verified?;
+            if corruption_count > 0 {
                 return Err(OfflineError::Rejected(format!("{} is corrupt", dir.display())));
             }
         }
@@ -187,10 +191,14 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
             let options = InspectOptions { group: group.clone(), topic: topic.clone(), is_json };
             stdout::stream(|out| inspect(dir, &options, out))?;
         }
-        OfflineCommand::Dump { state_only, .. } => stdout::stream(|out| dump(dir, !state_only, out).map(drop))?,
+        OfflineCommand::Dump { state_only, .. } => stdout::stream(|out| -> Result<(), OfflineError> {
+            dump(dir, !state_only, out)?;
+            Ok(())
+        })?,
         OfflineCommand::Restore { file, config, overrides, .. } => {
-            let config = broker_config(config.as_deref(), overrides);
-            let trailer = restore(file, dir, config.map_err(|error| OfflineError::Rejected(error.to_string()))?)?;
+            let config = broker_config(config.as_deref(), overrides)
+                .map_err(|error| OfflineError::Rejected(error.to_string()))?;
+            let trailer = restore(file, dir, config)?;
             print(format_args!(
                 "restored {} records and {} batches to {}\n",
                 trailer.records,

@@ -7,8 +7,7 @@ use crate::platform::signals::{Signal, SignalKind, is_hangup_ignored, signal};
 
 /// Listens for SIGTERM, SIGHUP, and either SIGINT or EOF on stdin.
 pub(super) struct StopSignals {
-    /// `None` under `nohup`, because installing a handler would stop SIGHUP from being ignored. Also `None` if it is
-    /// unknown whether SIGHUP is ignored.
+    /// `None` if SIGHUP is ignored, as under `nohup`, or if it may be ignored. A handler would undo `nohup`.
     hangup: Option<Signal>,
     terminate: Signal,
     interrupt: Signal,

@@ -10,8 +10,8 @@ use crate::platform::system::restart_with_glibc_variables;
 const MIB: usize = 1024 * 1024;
 const BYTES_PER_THREAD: usize = 32 * MIB;
 const BYTES_PER_ARENA: usize = 256 * MIB;
-/// The number of arenas is reduced only if the memory limit is at most this size. With a higher limit, the default
-/// memory budget grows no further, so the remaining memory covers the allocator's overhead.
+/// Up to this memory limit, the number of arenas is reduced. Above it, the default memory budget stops growing, so the
+/// remaining memory covers the allocator's overhead.
 const SMALL_LIMIT_BYTES: usize = 2048 * MIB;
 /// Below this limit, less fragmentation is worth the page faults of mapping each large buffer.
 const TIGHT_LIMIT_BYTES: usize = 256 * MIB;

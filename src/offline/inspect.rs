@@ -27,11 +27,12 @@ pub(crate) fn inspect(dir: &Path, options: &InspectOptions, out: &mut dyn Write)
     let topic_id = options.topic.as_ref().and_then(|topic| data.topic(topic)).map(|topic| topic.id.to_string());
     let mut current_group = None;
     let mut is_empty = true;
-    let result = data.visit_records(&mut |key, value| {
+    data.visit_records(&mut |key, value| {
         let mut line = record_line(key, value)?;
         let mut record: Map<String, Value> =
             serde_json::from_str(&line).map_err(io::Error::from).map_err(visitor_error)?;
-        if hide_secrets(&mut record) {
+        let had_secrets = hide_secrets(&mut record);
+        if had_secrets {
             line = Value::Object(record.clone()).to_string();
         }
         if !is_selected(&record, options, topic_id.as_deref()) {
@@ -48,8 +49,7 @@ pub(crate) fn inspect(dir: &Path, options: &InspectOptions, out: &mut dyn Write)
             current_group = record_group;
         }
         write_record(out, &record).map_err(visitor_error)
-    });
-    result?;
+    })?;
 
     let mut filters = Vec::new();
     if let Some(group) = &options.group {
@@ -65,7 +65,7 @@ pub(crate) fn inspect(dir: &Path, options: &InspectOptions, out: &mut dyn Write)
     Ok(())
 }
 
-/// Whether a record passes the filters. `topic_id` is that of the selected topic, which some records name by its id.
+/// Whether a record passes the filters. Some records name a topic by its id, so `topic_id` is the id of `--topic`.
 fn is_selected(record: &Map<String, Value>, options: &InspectOptions, topic_id: Option<&str>) -> bool {
     let has_field = |name: &str, expected: &str| record.get(name).is_some_and(|value| value == expected);
     if let Some(group) = &options.group

@@ -35,8 +35,10 @@ impl<'a> OwnerKeeper<'a> {
         self.transfer(&names, &self.dir.join(FORMAT));
     }
 
-    /// Transfers the restored files to the owner of the directory. If that is root, the broker's user is unknown, so
-    /// this only warns if a parent directory or the source suggests another user.
+    /// Transfers the restored files to the owner of the directory.
+    ///
+    /// If root owns the directory, the broker's user is unknown and nothing is transferred. A warning is then logged if
+    /// another user owns a parent directory or the source.
     pub(crate) fn after_restore(self, source: &Path) {
         let names = self.new_entries();
         if names.is_empty() {
@@ -69,7 +71,7 @@ impl<'a> OwnerKeeper<'a> {
     }
 }
 
-/// The names in a directory. If it cannot be read, there are none, and the command reports the reason.
+/// The names in a directory. An unreadable directory counts as empty, because the command itself reports that error.
 fn entries(dir: &Path) -> BTreeSet<OsString> {
     let Ok(entries) = std::fs::read_dir(dir) else { return BTreeSet::new() };
     entries.flatten().map(|entry| entry.file_name()).collect()

@@ -17,9 +17,11 @@ use crate::types::Lsn;
 pub(crate) fn repair(path: &Path, from: Option<&Path>) -> Result<(PathBuf, Lsn), OfflineError> {
     let disk = RealDisk::new();
     let dir = DataDir::open_existing(path)?;
-    let dumps = match from {
-        Some(file) => vec![file.to_owned()],
-        None => dumps_in(&disk, &dir.dumps_dir())?.into_iter().rev().map(|(_, file)| file).collect(),
+    let dumps = if let Some(file) = from {
+        vec![file.to_owned()]
+    } else {
+        let oldest_first = dumps_in(&disk, &dir.dumps_dir())?;
+        oldest_first.into_iter().rev().map(|(_, file)| file).collect()
     };
     let mut first_error = None;
     for file in dumps {

@@ -37,13 +37,15 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
     let dir = DataDir::begin(path, header.cluster_id.clone())?;
     let mut logs = LogRestorer::begin(&disk, &dir, config)?;
     let mut store = StoreBuilder::begin(&dir, false)?;
-    // Values of an earlier version are converted, so the result need not have the checksum of the file.
+    // Compute the trailer that a dump of the restored directory must have. The file's own trailer may have another
+    // checksum, because values of an earlier version are converted.
     let mut expected = DumpWriter::begin(std::io::sink(), &header.cluster_id, header.lsn, true)?;
     read_dump(&*disk, file, &mut |_, item| match item {
         DumpItem::Record { key, value } => {
             if let Ok(Key::LogEndOffset(partition)) = Key::decode(&key) {
-                let value = envelope::decode(&key, &value).and_then(|value| value.value::<LogEndOffsetValue>());
-                logs.end_offsets.insert(partition, value.map_err(DumpError::other)?.next_offset);
+                let decoded = envelope::decode(&key, &value).and_then(|stored| stored.value::<LogEndOffsetValue>());
+                let log_end = decoded.map_err(DumpError::other)?;
+                logs.end_offsets.insert(partition, log_end.next_offset);
             }
             expected.record(&key, &value)?;
             logs.rules.load(&key, &value)?;
@@ -75,7 +77,7 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
 /// Writes the partition logs of the restored directory.
 struct LogRestorer {
     writer: LogWriter,
-    /// The log end offset of each partition, from its `HeadEnd` record.
+    /// The log end offset of each partition, from its [`Key::LogEndOffset`] record (`HeadEnd` in the dump).
     end_offsets: BTreeMap<TopicPartition, Offset>,
     rules: SegmentSettingsResolver,
     /// The topic that is being written, and its segment settings.
@@ -102,6 +104,7 @@ impl LogRestorer {
             self.writer.begin_at(partition, base_offset)?;
         }
         let topic = partition.topic_id;
+        // Resolve the settings again only when the topic changes.
         self.current_topic.take_if(|(current, _)| *current != topic);
         let (_, settings) = self.current_topic.get_or_insert_with(|| (topic, self.rules.resolve(topic)));
         self.writer.append(partition, base_offset, batch, settings, self.clock.now())?;

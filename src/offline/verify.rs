@@ -16,16 +16,19 @@ use crate::types::printable::printable;
 pub(crate) fn verify(path: &Path, out: &mut dyn Write) -> Result<usize, OfflineError> {
     let mut findings = Findings { corruption_count: 0, out, write_result: Ok(()) };
     let dir = match DataDir::open_existing(path) {
+        Ok(dir) => Arc::new(dir),
         Err(error @ StoreError::CorruptFormat { .. }) => {
             findings.report_error(&error.into());
             return findings.finish(path, "nothing else was checked, because the format is unknown");
         }
-        dir => Arc::new(dir?),
+        Err(error) => return Err(error.into()),
     };
     match check_store(&dir, &mut |finding| findings.report(&finding)) {
         Ok(checkpoint) => {
             let count_before = findings.corruption_count;
-            if let Err(error) = check_journal(&dir, checkpoint, &mut |finding| findings.report(&finding))
+            let checked = check_journal(&dir, checkpoint, &mut |finding| findings.report(&finding));
+            // Report the error only if the check has not already reported corruption.
+            if let Err(error) = checked
                 && findings.corruption_count == count_before
             {
                 findings.report_error(&error);

@@ -13,7 +13,8 @@ pub(super) fn require_address(style: Style, options: &Options, text: &str) -> Re
     if style == Style::Native || options.has("bootstrap-server") {
         return Ok(());
     }
-    reject_if(options.client()?.text("bootstrap.servers").is_none(), text)
+    let client = options.client()?;
+    reject_if(client.text("bootstrap.servers").is_none(), text)
 }
 
 /// Whether results are printed as a table, instead of in the sentences of Kafka's tool.

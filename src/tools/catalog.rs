@@ -13,7 +13,7 @@ use super::{
 /// A tool, which is a native command, a replacement for one of Kafka's scripts, or both.
 struct Tool {
     native: Option<NativeCommand>,
-    /// The spec under the name of Kafka's script. That name is its `command`.
+    /// The spec for calls under the name of Kafka's script. The spec's `command` field holds that name.
     kafka: Option<&'static CommandSpec>,
     handler: Handler,
 }
@@ -285,8 +285,9 @@ impl NativeCommand {
         }
     }
 
-    /// Whether only complete options precede the argument at `index`, and no option is an action. With an action, or
-    /// as the value of an option, the name of a subcommand is an ordinary word, such as a topic.
+    /// Whether the argument at `index` is the first positional argument, and no option selects an action.
+    ///
+    /// Only then does the argument name a subcommand. In `--topic offsets` or `--delete offsets`, it names a topic.
     fn has_only_options_before(&self, arguments: &[String], index: usize) -> bool {
         let (before, _) = arguments.split_at(index);
         let is_first_word = self.spec.parse(before).is_ok_and(|options| options.positional.is_empty());

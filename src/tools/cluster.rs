@@ -42,7 +42,8 @@ enum Action {
 /// Runs the tool.
 pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     let mut arguments: Vec<String> = invocation.arguments.iter().map(String::as_str).map(long_form).collect();
-    // Kafka's tool has these actions too. Their options would otherwise be reported first, as unknown.
+    // These actions of Kafka's tool are not supported. Drop their options, so that the error is about the action and
+    // not about an unknown option.
     if let Some("unregister" | "unregister-controller") = arguments.first().map(String::as_str) {
         arguments.truncate(1);
     }

@@ -11,6 +11,7 @@ use super::style::Style;
 use super::{GroupTool, ToolError, rules};
 use crate::client::admin::Admin;
 use crate::runtime::Clock;
+
 /// The Kafka release that these tools are compatible with.
 const KAFKA_VERSION: &str = "4.4.0";
 
@@ -86,7 +87,7 @@ impl<'a> Runner<'a> {
         })
     }
 
-    /// Like [`Runner::run`], but `execute` must check the rules.
+    /// Parses the options, calls `execute` and prints its output. `execute` must check the spec's rules itself.
     pub(super) fn run_without_rules(
         self,
         execute: impl FnOnce(Options, Output) -> Result<Output, ToolError>,
@@ -152,16 +153,7 @@ impl<'a> Runner<'a> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let config = ConnectionConfig::read(style, kind, self.client_id, &options);
         let (output, result) = match (config, runtime) {
-            (Ok(config), Ok(runtime)) => runtime.block_on(async {
-                match config.connect().await {
-                    Ok(admin) => {
-                        let mut session = Session { tool, options, admin, output, clock: Clock::system() };
-                        let outcome = execute(&mut session).await;
-                        (session.output, outcome)
-                    }
-                    Err(error) => (output, Err(error.into())),
-                }
-            }),
+            (Ok(config), Ok(runtime)) => runtime.block_on(run_session(config, tool, options, output, execute)),
             (Err(error), _) => (output, Err(error)),
             (_, Err(error)) => (output, Err(ToolError::failed(error.to_string()))),
         };
@@ -171,6 +163,23 @@ impl<'a> Runner<'a> {
             Err(usage) => Err(usage),
         }
     }
+}
+
+/// Connects and calls `execute`. Returns the output even after a failure.
+async fn run_session<T>(
+    config: ConnectionConfig,
+    tool: T,
+    options: Options,
+    output: Output,
+    execute: impl AsyncFnOnce(&mut Session<T>) -> Result<(), ToolError>,
+) -> (Output, Result<(), ToolError>) {
+    let admin = match config.connect().await {
+        Ok(admin) => admin,
+        Err(error) => return (output, Err(error.into())),
+    };
+    let mut session = Session { tool, options, admin, output, clock: Clock::system() };
+    let outcome = execute(&mut session).await;
+    (session.output, outcome)
 }
 
 fn output_format(options: &Options) -> Result<Format, ToolError> {

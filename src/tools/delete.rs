@@ -47,18 +47,18 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
 /// The client-side checks that Kafka's share and streams group tools make before deleting, with the same messages.
 fn check_deletable(tool: GroupTool, group_id: &str, details: Option<&GroupDetails>) -> Result<(), Failure> {
     let is_empty = details.is_none_or(|details| details.group.state == GroupState::Empty);
-    let (class, message) = match tool {
+    let reject = |class: &str, message: String| Err(Failure::exception(class, message));
+    match tool {
         GroupTool::Share if details.is_none() => {
-            (GROUP_ID_NOT_FOUND, format!("Group '{group_id}' is not a share group."))
+            reject(GROUP_ID_NOT_FOUND, format!("Group '{group_id}' is not a share group."))
         }
         GroupTool::Streams if details.is_none() => {
-            (ILLEGAL_ARGUMENT, format!("Group '{group_id}' does not exist or is not a streams group."))
+            reject(ILLEGAL_ARGUMENT, format!("Group '{group_id}' does not exist or is not a streams group."))
         }
-        GroupTool::Share if !is_empty => (GROUP_NOT_EMPTY, format!("Share group '{group_id}' is not EMPTY.")),
-        GroupTool::Streams if !is_empty => (GROUP_NOT_EMPTY, format!("Streams group '{group_id}' is not EMPTY.")),
-        _ => return Ok(()),
-    };
-    Err(Failure::exception(class, message))
+        GroupTool::Share if !is_empty => reject(GROUP_NOT_EMPTY, format!("Share group '{group_id}' is not EMPTY.")),
+        GroupTool::Streams if !is_empty => reject(GROUP_NOT_EMPTY, format!("Streams group '{group_id}' is not EMPTY.")),
+        _ => Ok(()),
+    }
 }
 
 fn report(session: &mut Session, failed: &BTreeMap<String, String>, deleted: &Deleted) {

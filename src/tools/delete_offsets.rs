@@ -17,7 +17,8 @@ type Results = BTreeMap<(String, Option<i32>), Result<(), AdminError>>;
 pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let topics = parse_topics(session.options.values(session.tool.topic_option()))?;
     let group_ids = session.group_ids().await?;
-    let Some((group_id, details)) = session.describe(&group_ids).await?.into_iter().next() else { return Ok(()) };
+    let groups = session.describe(&group_ids).await?;
+    let Some((group_id, details)) = groups.into_iter().next() else { return Ok(()) };
     let names: Vec<&str> = topics.iter().map(|topic| topic.topic.as_str()).collect();
     if session.tool == GroupTool::Share {
         return delete_share_offsets(session, &group_id, &names).await;

@@ -95,7 +95,7 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
     if session.tool == GroupTool::Groups && matches!(action, Action::Describe | Action::Delete) {
         // The first group's type selects the tool.
         let first = session.options.value("group").unwrap_or_default().to_owned();
-        let details = session.describe_one(&first).await?.ok_or_else(|| not_found(&first))?;
+        let Some(details) = session.describe_one(&first).await? else { return Err(not_found(&first)) };
         session.tool = GroupTool::for_group(&details);
     }
 

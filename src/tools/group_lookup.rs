@@ -36,7 +36,7 @@ impl Session<GroupTool> {
         Ok(groups)
     }
 
-    /// Describes one group, like [`Session::describe`].
+    /// Describes one group. Returns `None` if it does not exist, and an error if it has another type.
     pub(super) async fn describe_one(&mut self, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
         let mut described = self.describe(&[group_id.to_owned()]).await?;
         Ok(described.pop().and_then(|(_, details)| details))
@@ -55,7 +55,7 @@ impl Session<GroupTool> {
         Ok(groups)
     }
 
-    /// Like [`Session::describe`], but returns a separate result for each group.
+    /// Describes groups in the given order. Each group has its own result, so one error does not affect the others.
     pub(super) async fn describe_each(&mut self, group_ids: &[String]) -> Result<Vec<(String, Described)>, ToolError> {
         let ids: Vec<&str> = group_ids.iter().map(String::as_str).collect();
         let options =

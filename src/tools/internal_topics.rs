@@ -39,7 +39,7 @@ fn belongs_to(topic: &str, application_id: &str) -> bool {
     INTERNAL_SUFFIX.is_match(rest) || rest.starts_with("KTABLE-FK-JOIN-")
 }
 
-/// Whose topic it is, for a topic that has the name of one of an application's internal topics.
+/// The real role of a topic that is named like an internal topic of an application.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Ownership {
     Internal,
@@ -55,7 +55,8 @@ pub(super) struct Application {
     inputs: BTreeSet<String>,
     /// The internal topics in the topology. Empty with the classic protocol.
     declared: Vec<String>,
-    /// The groups whose topics can have this application's prefix, each with the internal topics in its topology.
+    /// The groups whose topics could be mistaken for this application's, because one ID is a prefix of the other. Each
+    /// entry has the group's ID and the internal topics in its topology.
     similar: Vec<(String, Vec<String>)>,
 }
 
@@ -68,8 +69,10 @@ impl Application {
     ) -> Result<Self, ToolError> {
         let mut inputs = BTreeSet::from_iter(input_topics(details));
         if details.is_some() {
-            // The classic protocol has no topology, but Kafka Streams commits offsets only for topics that it processes.
-            let committed = session.current_offsets_of(id).await?.into_keys().map(|partition| partition.topic);
+            // The classic protocol has no topology that lists the inputs. Kafka Streams commits offsets only for topics
+            // that it processes, so a `-changelog` topic with a committed offset is an input.
+            let offsets = session.current_offsets_of(id).await?;
+            let committed = offsets.into_keys().map(|partition| partition.topic);
             inputs.extend(committed.filter(|topic| topic.ends_with("-changelog")));
         }
 
@@ -120,8 +123,8 @@ pub(super) fn check(session: &Session, groups: &[(String, Option<GroupDetails>)]
     Ok(())
 }
 
-/// Returns the topics that `--delete-all-internal-topics` selects. As in Kafka, it keeps a topic that the topology
-/// declares under a name that Kafka Streams would not give it, because another application may own that topic.
+/// Returns the topics that `--delete-all-internal-topics` selects. As in Kafka, a topic of the topology is selected
+/// only if it is also named like an internal topic. With any other name, it may belong to another application.
 pub(super) fn select_all(session: &mut Session, details: &GroupDetails) -> Vec<String> {
     let group_id = &details.group.group_id;
     let mut selected = Vec::new();
@@ -147,7 +150,8 @@ pub(super) async fn delete_after_reset(session: &mut Session, details: &GroupDet
         of(Some(details)).into_iter().filter(|topic| named.contains(topic)).collect()
     };
     let group_id = &details.group.group_id;
-    if let Err(reason) = delete(session, &topics).await? {
+    let deleted = delete(session, &topics).await?;
+    if let Err(reason) = deleted {
         session.output.failure(format_args!("Deleting internal topics for group '{group_id}' failed due to {reason}"));
     }
     Ok(())

@@ -64,24 +64,27 @@ pub(super) fn write(
     decoded: Option<&Parts<Option<Decoded>>>,
     out: &mut Vec<u8>,
 ) -> Result<(), String> {
-    serde_json::to_writer(out, &JsonOutput(record, decoded))
+    serde_json::to_writer(out, &JsonOutput { fetched: record, decoded })
         .map_err(|error| format!("{}, offset {}: {error}", record.partition, record.offset))
 }
 
-struct JsonOutput<'a>(&'a FetchedRecord<'a>, Option<&'a Parts<Option<Decoded>>>);
+struct JsonOutput<'a> {
+    fetched: &'a FetchedRecord<'a>,
+    decoded: Option<&'a Parts<Option<Decoded>>>,
+}
 
 impl Serialize for JsonOutput<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let FetchedRecord { partition, offset, record, .. } = self.0;
+        let FetchedRecord { partition, offset, record, .. } = self.fetched;
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("topic", &partition.topic)?;
         map.serialize_entry("partition", &partition.partition)?;
         map.serialize_entry("offset", offset)?;
         map.serialize_entry("timestamp", &record.timestamp.0)?;
-        write_part(&mut map, Part::Key, record.key, self.1)?;
-        write_part(&mut map, Part::Value, record.value, self.1)?;
+        write_part(&mut map, Part::Key, record.key, self.decoded)?;
+        write_part(&mut map, Part::Value, record.value, self.decoded)?;
         if !record.headers.is_empty() {
-            let headers: Vec<_> = record.headers.clone().map(|(name, value)| HeaderOutput(name, value)).collect();
+            let headers: Vec<_> = record.headers.clone().map(|(name, value)| HeaderOutput { name, value }).collect();
             map.serialize_entry("headers", &headers)?;
         }
         map.end()
@@ -122,13 +125,16 @@ fn write_part<M: SerializeMap>(
     Ok(())
 }
 
-struct HeaderOutput<'a>(&'a [u8], Option<&'a [u8]>);
+struct HeaderOutput<'a> {
+    name: &'a [u8],
+    value: Option<&'a [u8]>,
+}
 
 impl Serialize for HeaderOutput<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut map = serializer.serialize_map(None)?;
-        write_key(&mut map, Some(self.0))?;
-        write_value(&mut map, self.1)?;
+        write_key(&mut map, Some(self.name))?;
+        write_value(&mut map, self.value)?;
         map.end()
     }
 }
@@ -230,7 +236,10 @@ fn read_header(header: HeaderInput<'_>) -> Result<(Bytes, Option<Bytes>), String
 fn read_schema_key(id: &RawValue) -> Option<SchemaKey> {
     match serde_json::from_str::<Value>(id.get()).ok()? {
         Value::String(guid) => guid.parse().ok().map(SchemaKey::Guid),
-        number => number.as_i64()?.try_into().ok().map(SchemaKey::Id),
+        other => {
+            let number = other.as_i64()?;
+            number.try_into().ok().map(SchemaKey::Id)
+        }
     }
 }
 

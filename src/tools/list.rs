@@ -30,8 +30,12 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut table = match session.tool {
         GroupTool::Consumer if with_state || with_type => {
             let mut columns = vec![("GROUP", Width::Fixed(longest + 10))];
-            columns.extend(with_type.then_some(("TYPE", Width::Fixed(20))));
-            columns.extend(with_state.then_some(("STATE", Width::Fixed(20))));
+            if with_type {
+                columns.push(("TYPE", Width::Fixed(20)));
+            }
+            if with_state {
+                columns.push(("STATE", Width::Fixed(20)));
+            }
             Table::new(&columns)
         }
         _ if with_state => Table::new(&[("GROUP", Width::Fixed(longest)), ("STATE", Width::Unpadded)]),

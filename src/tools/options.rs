@@ -66,6 +66,7 @@ impl Options {
     pub(super) fn for_same_command(&self) -> Self {
         Self::new(self.known_names.clone())
     }
+
     /// Returns the client properties. Their files are read only once, because they may be pipes.
     pub(super) fn client(&self) -> Result<&ClientProperties, ToolError> {
         if let Some(client) = self.client.get() {

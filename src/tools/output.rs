@@ -76,12 +76,12 @@ impl Output {
 
     /// Prints a table without its header row.
     pub(super) fn table_without_header(&mut self, table: &Table) {
-        let before = self.out.len();
-        self.table(table);
-        if self.format != Format::Json {
-            let printed = self.out.split_off(before);
-            self.out += printed.split_once('\n').map_or("", |(_, rows)| rows);
+        if self.format == Format::Json {
+            self.table(table);
+            return;
         }
+        let text = table.to_string();
+        self.out += text.split_once('\n').map_or("", |(_header, rows)| rows);
     }
 
     /// Appends an object to the JSON array.
@@ -133,7 +133,7 @@ impl Output {
         self.error(format_args!("\nError: {text}"));
     }
 
-    /// Like [`Output::failure`], but without the prefix.
+    /// Prints a notice without a prefix and sets the exit code to 1.
     pub(super) fn error(&mut self, text: impl Display) {
         self.has_failed = true;
         self.notice(abbreviated(&text.to_string(), MESSAGE_BYTES_MAX));

@@ -9,7 +9,8 @@ use super::options::Options;
 use crate::client::registry::RegistryConfig;
 use crate::schema::{SchemaType, wire};
 
-/// The default of Confluent's console tools. It applies only if one of their names or classes is used.
+/// The default URL of Confluent's console tools. It applies only if the command uses the name of such a tool, or one of
+/// Confluent's classes.
 const CONSOLE_URL: &str = "http://localhost:8081";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 const LANGUAGES: [Language; 3] = [
@@ -113,7 +114,8 @@ fn config(options: &Options, urls: &str, overrides: BTreeMap<String, String>) ->
     RegistryConfig::new(urls, properties, timeout).map_err(|error| ToolError::failed(error.to_string()))
 }
 
-/// The schema language of a Java class whose name, without its package, is `prefix`, the language and `suffix`.
+/// The schema language in the name of a Java class. Without its package, the name must be `{prefix}{language}{suffix}`,
+/// as in `KafkaAvroDeserializer`.
 pub(super) fn language_of_class(class: &str, prefix: &str, suffix: &str) -> Option<SchemaType> {
     let simple_name = class.trim().rsplit('.').next()?;
     let name = simple_name.strip_prefix(prefix)?.strip_suffix(suffix)?;

@@ -71,13 +71,13 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
     let groups = session.describe(&group_ids).await?;
     let mut eligible = Vec::new();
     for (group_id, details) in &groups {
-        if !is_export && !check_inactive(session, group_id, details.as_ref()) {
-            if session.tool == GroupTool::Share {
-                return Ok(());
-            }
-            continue;
+        // An export changes nothing, so the group may have members.
+        let is_eligible = if is_export { true } else { check_inactive(session, group_id, details.as_ref()) };
+        if is_eligible {
+            eligible.push((group_id.as_str(), details.as_ref()));
+        } else if session.tool == GroupTool::Share {
+            return Ok(());
         }
-        eligible.push((group_id.as_str(), details.as_ref()));
     }
     let planned = plan_groups(session, &eligible, &spec).await?;
 
@@ -87,7 +87,7 @@ pub(super) async fn run(session: &mut Session, action: Action) -> Result<(), Too
             if !group.offsets.is_empty() {
                 set_offsets(session, group).await?;
             } else if !spec.selects_all_topics() {
-                // The named partitions were not reset, so the state that was computed from them must stay.
+                // The named partitions were not reset, so keep the internal topics, which hold the derived state.
                 continue;
             }
             if let Some(details) = details {
@@ -168,7 +168,7 @@ async fn plan_groups(
     for (group_id, details) in groups {
         let current = current.remove(*group_id).transpose()?.unwrap_or_default();
         let exists = details.is_some() || !current.is_empty();
-        // With `--all-groups`, the group was deleted after it was listed.
+        // With `--all-groups`, a missing group is not an error: it was deleted after it was listed.
         if needs_group && !exists && !session.options.has("all-groups") {
             return Err(not_found(group_id));
         }
@@ -218,7 +218,13 @@ fn plan_offset(
     partition_offsets: Option<PartitionOffsets>,
     spec: &ResetSpec,
 ) -> Result<Option<i64>, ToolError> {
-    let row = spec.file.as_ref().and_then(|(file, rows)| Some((file, rows.get(group_id)?.get(partition)?)));
+    let mut row = None;
+    if let Some((file, rows)) = &spec.file
+        && let Some(group_rows) = rows.get(group_id)
+        && let Some(found) = group_rows.get(partition)
+    {
+        row = Some((file, found));
+    }
     let planned = match (partition_offsets, row, spec.target) {
         (Some(partition_offsets), Some((_, row)), _) => clamp_to_log(row.offset, partition, partition_offsets),
         (Some(partition_offsets), None, Some(target)) => self::plan(target, partition, partition_offsets)?,

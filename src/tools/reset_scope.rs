@@ -80,7 +80,8 @@ impl Session {
 
     /// Fetches the current offsets of one group.
     pub(super) async fn current_offsets_of(&mut self, group_id: &str) -> Result<CurrentOffsets, ToolError> {
-        let offsets = self.current_offsets(&[group_id]).await?.into_values().next();
+        let by_group = self.current_offsets(&[group_id]).await?;
+        let offsets = by_group.into_values().next();
         Ok(offsets.transpose()?.unwrap_or_default())
     }
 
@@ -117,8 +118,13 @@ impl Session {
         let specs = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         let mut listed: ByPartition<ListedOffset> = self.admin.list_offsets(&specs, Isolation::ReadUncommitted).await?;
         listed.retain(|_, result| !result.as_ref().is_err_and(is_missing));
-        let offsets = all(listed)?.into_iter().filter_map(|(partition, listed)| Some((partition, listed.found()?)));
-        Ok(offsets.collect())
+        let mut offsets = BTreeMap::new();
+        for (partition, listed_offset) in all(listed)? {
+            if let Some(offset) = listed_offset.found() {
+                offsets.insert(partition, offset);
+            }
+        }
+        Ok(offsets)
     }
 }
 

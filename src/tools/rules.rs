@@ -11,11 +11,11 @@ type Message = &'static str;
 pub(super) enum Rule {
     /// The option cannot be used with any of the others.
     Conflicts(Name, Names),
-    /// Like `Conflicts`, with its own message.
+    /// The option cannot be used with any of the others. The error is the given message.
     Excludes(Name, Names, Message),
     /// No two of the options can be used together.
     Exclusive(Names),
-    /// Like `Exclusive`, with its own message.
+    /// No two of the options can be used together. The error is the given message.
     AtMostOne(Names, Message),
     /// Exactly one of the options is required.
     ExactlyOne(Names, Message),
@@ -23,7 +23,7 @@ pub(super) enum Rule {
     Required(Names, Message),
     /// The option requires at least one of the others.
     TakesOneOf(Name, Names),
-    /// Like `TakesOneOf`, with its own message.
+    /// The option requires at least one of the others. The error is the given message.
     Requires(Name, Names, Message),
     /// Rules that apply only if the option is given.
     When(Name, &'static [Rule]),

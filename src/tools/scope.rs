@@ -21,7 +21,8 @@ pub(super) fn parse_topics(arguments: &[String]) -> Result<Vec<TopicArgument>, T
 
 /// Compiles a regex that must match a whole topic name.
 pub(super) fn whole_name_regex(pattern: &str) -> Result<Regex, regex::Error> {
-    // An invalid pattern such as `a)|(b` would be valid inside the group, and match parts of names.
+    // Validate the pattern on its own first. Inside the group, the invalid `a)|(b` would compile and match parts of
+    // names.
     Regex::new(pattern)?;
     Regex::new(&format!("^(?:{pattern})$"))
 }

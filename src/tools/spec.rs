@@ -140,8 +140,8 @@ impl CommandSpec {
         !self.command.starts_with("kafka-")
     }
 
-    /// Whether long options may be abbreviated. In `kafka-acls --remove`, taking `--user` for `--user-principal` would
-    /// remove the ACLs of all users.
+    /// Whether long options may be abbreviated. Two Kafka tools are excluded, because a wrong guess is destructive.
+    /// In `kafka-acls --remove`, taking `--user` for `--user-principal` would remove the ACLs of all users.
     pub(super) fn accepts_abbreviations(&self) -> bool {
         !self.is_native() && !["kafka-acls", "kafka-configs"].contains(&self.command)
     }

@@ -26,7 +26,8 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     let from = session.options.value("from").expect("the rules require --from").to_owned();
     let to = session.options.value("to").expect("the rules require --to without a target cluster").to_owned();
     let topics = parse_topics(session.options.values("topic"))?;
-    let mut groups = session.describe(&[from.clone(), to.clone()]).await?.into_iter().map(|(_, details)| details);
+    let described = session.describe(&[from.clone(), to.clone()]).await?;
+    let mut groups = described.into_iter().map(|(_, details)| details);
     let source = groups.next().flatten().ok_or_else(|| not_found(&from))?;
     let target = groups.next().flatten();
     session.tool = GroupTool::for_group(&source);
@@ -36,8 +37,13 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     check_inactive(&to, target.as_ref())?;
 
     let current = session.current_offsets_of(&from).await?;
-    let started = current.into_iter().filter_map(|(partition, offset)| Some((partition, offset?)));
-    let mut offsets: BTreeMap<TopicPartition, i64> = started.collect();
+    let mut offsets: BTreeMap<TopicPartition, i64> = BTreeMap::new();
+    for (partition, offset) in current {
+        // A share group has no offset in a partition that it has not started reading.
+        if let Some(offset) = offset {
+            offsets.insert(partition, offset);
+        }
+    }
     if !topics.is_empty() {
         let selected = session.partitions_of(&topics).await?;
         offsets.retain(|partition, _| selected.contains(partition));
@@ -66,15 +72,15 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
 
     let mut new_groups = Vec::new();
     let mut planned = Vec::new();
-    for ((group_id, rows), (_, details)) in rows.into_iter().zip(described) {
+    for ((group_id, group_rows), (_, details)) in rows.into_iter().zip(described) {
         check_inactive(&group_id, details.as_ref())?;
         if details.is_none() {
             new_groups.push(format!("'{group_id}'"));
         }
         // Committing offsets for an unknown group creates a simple consumer group.
         let tool = details.as_ref().map_or(GroupTool::Consumer, GroupTool::for_group);
-        let offsets = rows.iter().map(|(partition, row)| (partition.clone(), row.offset)).collect();
-        let line = |partition: &TopicPartition| rows.get(partition).map_or(0, |row| row.line);
+        let offsets = group_rows.iter().map(|(partition, row)| (partition.clone(), row.offset)).collect();
+        let line = |partition: &TopicPartition| group_rows.get(partition).map_or(0, |row| row.line);
         check_offsets(&log_offsets, &offsets, |partition| format!("{file}, line {}", line(partition)))?;
         planned.push((tool, GroupOffsets { group_id, offsets }));
     }

@@ -14,6 +14,7 @@ pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
     };
     dir.warn_of_discarded(&mut ProgressBar::unlimited())?;
     row("NUMBER", "TIME", "LSN", "SIZE")?;
+    // An unreadable manifest fails the command, but only after the other backups have been listed.
     let mut result = Ok(());
     for number in dir.numbers()? {
         match dir.manifest(number) {
@@ -32,6 +33,7 @@ pub(super) fn backups(dir: &BackupDir) -> Result<(), BackupError> {
 
 pub(super) fn contents(dir: &BackupDir, number: u64) -> Result<(), BackupError> {
     let manifest = dir.select(Some(number), &mut ProgressBar::unlimited())?;
+    // The listing shows no committed offsets, so the filter selects none.
     let contents = dir.contents(&manifest, &|_, _| false, &mut ProgressBar::unlimited())?;
     let bytes = manifest.bytes_by_topic();
     print_text(format_args!("backup {number} ({})\n", describe(&manifest)))?;

@@ -28,7 +28,7 @@ pub(super) use restore::{note_retention_hold, restore, verify};
 use session::BackupSession;
 pub(super) use undo::{UndoArguments, undo};
 
-/// The files from which the container image's `run` script takes settings, in its order.
+/// The settings files that the container image's `run` script looks for, in the order in which it tries them.
 const IMAGE_CONFIG_FILES: [&str; 3] = [
     "/mnt/shared/config/server.properties",
     "/bitnami/kafka/config/server.properties",
@@ -215,7 +215,8 @@ fn find_data_dir(arguments: &BackupArguments, settings: &[Setting]) -> Result<Pa
     Ok(if arguments.env { locate(dir, &IMAGE_WORKING_DIRS.map(Path::new)) } else { dir })
 }
 
-/// Resolves `dir` against the first working directory in which it is a data directory, starting with the current one.
+/// Looks for the data directory `dir` in the current directory, then in each of `working_dirs`. Returns the first
+/// match, or `dir` unchanged if there is none.
 fn locate(dir: PathBuf, working_dirs: &[&Path]) -> PathBuf {
     let mut candidates = std::iter::once(dir.clone()).chain(working_dirs.iter().map(|base| base.join(&dir)));
     candidates.find(|candidate| DataDir::exists(candidate)).unwrap_or(dir)
@@ -237,7 +238,7 @@ fn check_outside(destination: &Path, data_dir: &Path) -> Result<(), BackupError>
     Ok(())
 }
 
-/// Fails if the backup would go to the disk below a mount point.
+/// Fails if the destination is under a mount point whose file system is not mounted.
 fn check_mounted(destination: &Path) -> Result<(), BackupError> {
     let Some(mount_point) = existing_ancestor(destination).and_then(|dir| missing_mount(&dir)) else { return Ok(()) };
     Err(rejected(&format!(
@@ -248,7 +249,8 @@ fn check_mounted(destination: &Path) -> Result<(), BackupError> {
 
 /// The canonical form of the longest part of `path` that exists.
 fn existing_ancestor(path: &Path) -> Option<PathBuf> {
-    std::path::absolute(path).ok()?.ancestors().find_map(|dir| dir.canonicalize().ok())
+    let absolute = std::path::absolute(path).ok()?;
+    absolute.ancestors().find_map(|dir| dir.canonicalize().ok())
 }
 
 /// Fails if root would add private files to a directory of the broker's user, who could then neither back up nor
@@ -269,7 +271,8 @@ fn to_directory(arguments: &BackupArguments, broker: Broker, progress: &mut Prog
     let keep = arguments.keep.map(usize::from);
     let options = Options { keep, is_full: arguments.full, verifies: arguments.verify };
     let scrubbed = scrub_destination(destination, &broker, options, progress);
-    // A failure shows in the broker's metrics only once the session has begun.
+    // Begin the session before returning an error of the scrub. The broker's metrics show a failed backup only if its
+    // session has begun.
     let mut session = broker.begin_backup(progress)?;
     let (dir, scrub) = match scrubbed? {
         Some(scrubbed) => scrubbed,

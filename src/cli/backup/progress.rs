@@ -82,16 +82,21 @@ impl Progress for ProgressBar {
         self.draw();
     }
 
-    /// A slow step earns no credit, so the rate is also limited over short periods.
+    /// Sleeps as long as the rate limit requires for this step. A slow step does not shorten later sleeps, so the limit
+    /// also holds over short periods.
     #[allow(clippy::disallowed_methods, reason = "a rate limit has no condition to wait for")]
     fn advance(&mut self, bytes: u64) {
         self.bytes += bytes;
         self.has_progressed.store(true, Ordering::Relaxed);
         self.draw();
-        if let Some(micros) = bytes.saturating_mul(1_000_000).checked_div(self.rate_max) {
-            std::thread::sleep(Duration::from_micros(micros).saturating_sub(now() - self.resumed));
-            self.resumed = now();
+        if self.rate_max == 0 {
+            return;
         }
+
+        let time_at_limit = Duration::from_micros(bytes.saturating_mul(1_000_000) / self.rate_max);
+        let time_taken = now() - self.resumed;
+        std::thread::sleep(time_at_limit.saturating_sub(time_taken));
+        self.resumed = now();
     }
 
     fn warn(&mut self, message: &str) {
@@ -102,7 +107,8 @@ impl Progress for ProgressBar {
     fn deleted(&mut self, number: u64, manifest: Option<&Manifest>, reason: &str) {
         self.erase();
         let line = format!("deleted backup {number} ({}) {reason}", manifest.map_or("unreadable".to_owned(), describe));
-        if print(format_args!("{line}\n")).is_err() {
+        let printed = print(format_args!("{line}\n"));
+        if printed.is_err() {
             self.warn(&line);
         }
     }

@@ -34,7 +34,8 @@ pub(super) fn print_loss(Loss { topic, partition, offsets }: &Loss) -> Result<()
     ))
 }
 
-/// Scripts get no note. The broker logs the hold at startup.
+/// Tells a user at a terminal that retention is suspended after a restore. Scripts get no note, but the broker also
+/// logs the hold at startup.
 pub(in crate::cli) fn note_retention_hold() {
     if !io::stderr().is_terminal() {
         return;

@@ -60,21 +60,11 @@ impl BackupSession {
         let listing: Listing = parse(&body_of(response)?)?;
         let path = format!("{ROUTE}/{}", listing.session);
 
-        // The destination may block for a long time, for example while `ssh` asks for a password.
+        // A separate thread renews the session, because a write to the destination may block for a long time, for
+        // example while `ssh` asks for a password.
         let renew_path = format!("{path}/renew");
         let (renewing, stopped) = mpsc::sync_channel(0);
-        let mut stalled = Duration::ZERO;
-        let renew = move || {
-            while stalled < STALL_TIMEOUT && stopped.recv_timeout(RENEW_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                stalled = if has_progressed.swap(false, Ordering::Relaxed) {
-                    Duration::ZERO
-                } else {
-                    stalled + RENEW_INTERVAL
-                };
-                // If the session has ended, the next read reports it.
-                let _ = renewer.request(&Method::POST, &renew_path, RENEW_INTERVAL);
-            }
-        };
+        let renew = move || keep_renewing(&mut renewer, &renew_path, &stopped, &has_progressed);
         std::thread::Builder::new().name("renew".to_owned()).spawn(renew).map_err(|error| rejected(&error))?;
         let reader = Reader { connection, path, retry_pauses: if is_remote { &RETRY_PAUSES } else { &[] } };
         Ok(Self { listing, reader, is_complete: false, _renewing: renewing })
@@ -83,7 +73,23 @@ impl BackupSession {
     /// Reports to the broker that the backup has succeeded.
     pub(super) fn complete(mut self, corrupt_files: usize) -> Result<(), BackupError> {
         self.is_complete = true;
-        self.reader.request(&Method::POST, &format!("complete?corruptFiles={corrupt_files}")).map(drop)
+        self.reader.request(&Method::POST, &format!("complete?corruptFiles={corrupt_files}"))?;
+        Ok(())
+    }
+}
+
+/// Renews a session until the sender of `stopped` is dropped or the backup has stalled.
+fn keep_renewing(connection: &mut Connection, path: &str, stopped: &mpsc::Receiver<()>, has_progressed: &AtomicBool) {
+    let mut stalled_for = Duration::ZERO;
+    while stalled_for < STALL_TIMEOUT {
+        let received = stopped.recv_timeout(RENEW_INTERVAL);
+        if received != Err(RecvTimeoutError::Timeout) {
+            return;
+        }
+        let is_progressing = has_progressed.swap(false, Ordering::Relaxed);
+        stalled_for = if is_progressing { Duration::ZERO } else { stalled_for + RENEW_INTERVAL };
+        // If the session has ended, the next read reports it.
+        let _ = connection.request(&Method::POST, path, RENEW_INTERVAL);
     }
 }
 
@@ -99,14 +105,14 @@ impl Reader {
     #[allow(clippy::disallowed_methods, reason = "a back-off has no condition to wait for")]
     fn request(&mut self, method: &Method, route: &str) -> Result<Bytes, BackupError> {
         let path = format!("{}/{route}", self.path);
-        let mut pauses = self.retry_pauses.iter();
-        loop {
-            match (self.connection.request(method, &path, TIMEOUT), pauses.next()) {
-                (Ok(response), _) => return body_of(response),
-                (Err(error), None) => return Err(rejected(&error)),
-                (Err(_), Some(pause)) => std::thread::sleep(*pause),
+        for pause in self.retry_pauses {
+            match self.connection.request(method, &path, TIMEOUT) {
+                Ok(response) => return body_of(response),
+                Err(_) => std::thread::sleep(*pause),
             }
         }
+        let last_attempt = self.connection.request(method, &path, TIMEOUT);
+        body_of(last_attempt.map_err(|error| rejected(&error))?)
     }
 }
 
@@ -129,12 +135,13 @@ fn body_of((status, body): (StatusCode, Bytes)) -> Result<Bytes, BackupError> {
     if status == StatusCode::OK {
         return Ok(body);
     }
-    Err(rejected(&match serde_json::from_slice(&body) {
+    let reason = match serde_json::from_slice(&body) {
         Ok(Failure { error }) => format!("the backup failed: {error}"),
         Err(_) => {
             format!("the server responded with {status}; check that it is a broker of a version that offers backups")
         }
-    }))
+    };
+    Err(rejected(&reason))
 }
 
 fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, BackupError> {

@@ -32,8 +32,9 @@ pub(super) fn listeners(arguments: &ServeArguments, config: &Config) -> Result<V
         let is_optional =
             !config.is_plaintext(&name) && resolved.first().is_some_and(|first| config.is_plaintext(&first.name));
         match resolve_advertised(listener, &host) {
+            Ok(listener) => resolved.push(listener),
             Err(error) if is_optional => tracing::error!("skipping listener {name}: {error}"),
-            listener => resolved.push(listener?),
+            Err(error) => return Err(error),
         }
     }
     Ok(resolved)

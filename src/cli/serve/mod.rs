@@ -61,8 +61,9 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
 
     let has_https = config.explicit_text("http.ssl.enable").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     let durability = if arguments.ephemeral { Durability::Ephemeral } else { Durability::configured(&config) };
+    let builder = builder(&arguments, config)?;
     let server = tokio::select! {
-        started = builder(&arguments, config)?.start() => started?,
+        started = builder.start() => started?,
         () = signals.received() => return Ok(()),
     };
     log_if_unoptimized();

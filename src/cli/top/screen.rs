@@ -26,7 +26,8 @@ struct Screen {
 }
 
 pub(super) fn run(arguments: TopArguments) -> Result<(), ExplainError> {
-    let view = fetch_view(&arguments, terminal::size().1 + ROWS_AHEAD)?;
+    let (_, height) = terminal::size();
+    let view = fetch_view(&arguments, height + ROWS_AHEAD)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let outcome = runtime.block_on(Screen { arguments, view, failure: None, cursor: 0 }.run());
     // Do not wait for blocking tasks, which may be stuck reading a key or waiting for a hung broker.
@@ -47,7 +48,12 @@ impl Screen {
                 _ = signals.received() => return Ok(()),
                 key = keys.recv() => match key {
                     None | Some(Key::Quit) => return Ok(()),
-                    Some(key) => if self.handle_key(key) { next_fetch.set(self.fetch_after(Duration::ZERO)) },
+                    Some(key) => {
+                        let needs_fetch = self.handle_key(key);
+                        if needs_fetch {
+                            next_fetch.set(self.fetch_after(Duration::ZERO));
+                        }
+                    }
                 },
                 result = &mut next_fetch => {
                     match result {
@@ -65,11 +71,13 @@ impl Screen {
 
     fn fetch_after(&self, delay: Duration) -> impl Future<Output = Result<View, String>> + use<> {
         let arguments = self.arguments.clone();
-        let row_count = self.cursor + terminal::size().1 + ROWS_AHEAD;
+        let (_, height) = terminal::size();
+        let row_count = self.cursor + height + ROWS_AHEAD;
         async move {
             tokio::time::sleep(delay).await;
-            let result = tokio::task::spawn_blocking(move || fetch_view(&arguments, row_count)).await;
-            result.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+            let joined = tokio::task::spawn_blocking(move || fetch_view(&arguments, row_count)).await;
+            let fetched = joined.map_err(|error| error.to_string())?;
+            fetched.map_err(|error| error.to_string())
         }
     }
 

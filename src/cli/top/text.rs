@@ -155,6 +155,7 @@ impl Lines {
         let header = (Style::Header, titles.map(|title| title.trim_start_matches('>').to_owned()));
         let rows = rows.map(|(style, cells)| (style, cells.map(|cell| printable(&cell))));
         let rows: Vec<_> = std::iter::once(header).chain(rows).collect();
+        // The last column keeps the width 0, so it is neither padded nor truncated.
         let mut widths = [0; N];
         for (_, cells) in &rows {
             for (width, cell) in widths.iter_mut().zip(cells).take(N - 1) {
@@ -164,17 +165,20 @@ impl Lines {
 
         self.push(Style::Plain, "");
         for (style, cells) in rows {
-            let cells = cells.into_iter().zip(widths).zip(titles).map(|((cell, width), title)| {
-                let cell =
-                    if self.long_cells == LongCells::Truncate && width > 0 { truncate(&cell, width) } else { cell };
-                if title.starts_with('>') { format!("{cell:>width$}") } else { format!("{cell:width$}") }
-            });
-            self.lines.push(Line { text: cells.collect::<Vec<_>>().join("  "), style });
+            let mut padded = Vec::with_capacity(N);
+            for ((mut cell, width), title) in cells.into_iter().zip(widths).zip(titles) {
+                if self.long_cells == LongCells::Truncate && width > 0 {
+                    cell = truncate(&cell, width);
+                }
+                padded.push(if title.starts_with('>') { format!("{cell:>width$}") } else { format!("{cell:width$}") });
+            }
+            self.lines.push(Line { text: padded.join("  "), style });
         }
     }
 
     fn push_omitted_count<T>(&mut self, listing: &Listing<T>) {
-        if let more @ 1.. = listing.total.saturating_sub(listing.rows.len()) {
+        let more = listing.total.saturating_sub(listing.rows.len());
+        if more > 0 {
             self.push(Style::Plain, &format!("and {more} more"));
         }
     }

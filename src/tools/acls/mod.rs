@@ -34,7 +34,8 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         Style::Kafka => Runner::new(invocation, "kafka-acls", only_cluster_name),
         Style::Native => Runner::new(invocation, "streamkeeper-acls", short_form),
     };
-    // Kafka's tool looks for the address before it checks the rules, and has its own prefix for a failure to do so.
+    // `usage::check` checks the rules, because Kafka's tool looks for the address first. A failure of that lookup gets
+    // the same prefix as a failure of the command.
     runner.run_without_rules(|options, mut output| {
         let (mut output, result) = match usage::check(invocation, &options, &mut output) {
             Ok(action) => runner.with_admin(style, options, output, async |session| execute(session, &action).await)?,
@@ -76,14 +77,18 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
     options.add(action, []);
     let principals = std::mem::take(&mut options.positional);
     match principal_option {
-        Some(option) if !principals.is_empty() => options.add(option, principals),
-        _ => {
+        Some(_) if principals.is_empty() => {
+            reject_if(word != "list", &format!("'{word}' must be followed by a principal"))
+        }
+        Some(option) => {
+            options.add(option, principals);
+            Ok(())
+        }
+        None => {
             let text = format!("'{word}' takes principals as --allow-principal or --deny-principal");
-            reject_if(!principals.is_empty(), &text)?;
-            reject_if(word != action, &format!("'{word}' must be followed by a principal"))?;
+            reject_if(!principals.is_empty(), &text)
         }
     }
-    Ok(())
 }
 
 async fn execute(session: &mut Session, action: &Action) -> Result<(), ToolError> {
@@ -125,6 +130,7 @@ async fn list(
         let own = found.extract_if(.., |(_, entry)| entry.principal == *principal);
         session.output.data(&text::listing(&by_resource(own)));
     }
+    // If principals were given, the loop has taken every entry.
     session.output.data(&text::listing(&by_resource(found)));
     Ok(())
 }

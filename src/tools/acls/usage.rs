@@ -76,7 +76,8 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
             has_no_principal && options.has("add"),
             "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.",
         )?;
-        // Kafka's tool ignores these options without a principal, and removes every ACL on the resource.
+        // Without a principal, Kafka's tool ignores these options and removes every ACL on the resource. Reject them
+        // instead.
         let narrowing = ["operation", "allow-host", "deny-host", "producer", "consumer"];
         if let Some(option) = options.given(&narrowing).first()
             && has_no_principal
@@ -89,7 +90,7 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
     };
 
     for (option, reason) in ignored(options, pattern) {
-        // Kafka's tool ignores these options too, but a native command has no existing scripts to keep working.
+        // Kafka's tool ignores these options, so existing scripts may pass them. A native command can reject them.
         reject_if(style == Style::Native, &format!("--{option} cannot be used {reason}"))?;
         output.warning(format_args!("WARN --{option} has no effect {reason}"));
     }
@@ -232,8 +233,9 @@ fn operations(style: Style, options: &Options, resource_type: ResourceType) -> R
             Style::Native => value.split(',').map(|name| name.trim().replace(['_', '-'], "")).collect(),
         };
         for name in names {
-            let operation = supported.iter().find(|known| format!("{known:?}").eq_ignore_ascii_case(&name));
-            operations.insert(*operation.ok_or_else(|| unsupported_operation(resource_type, supported))?);
+            let found = supported.iter().find(|known| format!("{known:?}").eq_ignore_ascii_case(&name));
+            let Some(operation) = found else { return Err(unsupported_operation(resource_type, supported)) };
+            operations.insert(*operation);
         }
     }
     Ok(operations)

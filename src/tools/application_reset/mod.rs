@@ -34,11 +34,12 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
     };
     runner.run(|mut options, mut output| {
         let request = match usage::read(style, &mut options, &mut output, Clock::system().wall()) {
+            Ok(request) => request,
             Err(ToolError::Failed(failure)) => {
                 output.stderr_error(format_args!("ERROR: {}", failure.text(style)));
                 return Ok(output);
             }
-            request => request?,
+            Err(error) => return Err(error),
         };
         let (mut output, result) =
             runner.with_admin(GroupTool::Groups, options, output, async |session| reset(session, &request).await)?;
@@ -82,8 +83,11 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
     plan.apply(session, is_dry_run).await?;
     let selection = if request.internal_topics.is_empty() { "inferred" } else { "specified" };
     session.output.notice(format_args!("Deleting {selection} internal topics [{}]", internal.join(", ")));
-    if !is_dry_run && let Err(reason) = internal_topics::delete(session, &internal).await? {
-        return Err(ToolError::failed(format!("Encountered an error deleting one or more topics: {reason}")));
+    if !is_dry_run {
+        let deleted = internal_topics::delete(session, &internal).await?;
+        if let Err(reason) = deleted {
+            return Err(ToolError::failed(format!("Encountered an error deleting one or more topics: {reason}")));
+        }
     }
     for topic in internal {
         session.output.object(json!({ "action": "delete", "topic": topic }));
@@ -120,13 +124,15 @@ fn describe_member(member: &MemberDetails) -> String {
     format!("(memberId={member_id}, groupInstanceId={instance_id}, clientId={client_id}, host={host})")
 }
 
-/// Checks the permissions on the topics. Without them, the reset would apply to some topics and not to others.
+/// Checks the permissions on all topics up front. Otherwise a missing permission would leave the reset half done.
 async fn check_permissions(admin: &mut Admin, request: &ResetRequest, internal: &[String]) -> Result<(), ToolError> {
     let read: BTreeSet<&str> =
         request.input_topics.iter().chain(&request.intermediate_topics).map(String::as_str).collect();
     let mut forbidden = admin.forbidden_topics(&read, AclOperation::Read).await;
-    // A client with all permissions on the cluster, which include `ClusterAction`, may delete any topic.
-    if admin.is_forbidden_on_cluster(AclOperation::ClusterAction).await {
+    // A client with all permissions on the cluster may delete any topic. Check each topic only if the client lacks
+    // `ClusterAction`, which is one of those permissions.
+    let lacks_cluster_action = admin.is_forbidden_on_cluster(AclOperation::ClusterAction).await;
+    if lacks_cluster_action {
         let deleted = internal.iter().map(String::as_str).collect();
         forbidden.extend(admin.forbidden_topics(&deleted, AclOperation::Delete).await);
     }

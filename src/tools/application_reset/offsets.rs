@@ -28,10 +28,11 @@ impl OffsetPlan {
         existing: &BTreeMap<String, TopicDescription>,
     ) -> Result<Self, ToolError> {
         let ResetRequest { application_id, input_topics, intermediate_topics, .. } = request;
-        let inputs = partitions("input", input_topics, existing)?;
-        let intermediates = &partitions("intermediate", intermediate_topics, existing)? - &inputs;
-        let inputs = log_offsets(session, request, &inputs).await?;
-        let intermediates = log_offsets(session, request, &intermediates).await?;
+        let input_partitions = partitions("input", input_topics, existing)?;
+        let mut intermediate_partitions = partitions("intermediate", intermediate_topics, existing)?;
+        intermediate_partitions.retain(|partition| !input_partitions.contains(partition));
+        let inputs = log_offsets(session, request, &input_partitions).await?;
+        let intermediates = log_offsets(session, request, &intermediate_partitions).await?;
 
         let mut offsets = BTreeMap::new();
         let mut report = Vec::new();
@@ -109,8 +110,8 @@ fn partitions(
     let mut partitions = BTreeSet::new();
     for name in topics {
         let missing = || ToolError::failed(format!("The {kind} topic '{name}' was not found. Nothing was changed."));
-        let indexes = existing.get(name).ok_or_else(missing)?.partitions.keys();
-        partitions.extend(indexes.map(|index| TopicPartition::new(name, *index)));
+        let topic = existing.get(name).ok_or_else(missing)?;
+        partitions.extend(topic.partitions.keys().map(|index| TopicPartition::new(name, *index)));
     }
     Ok(partitions)
 }
@@ -150,7 +151,8 @@ async fn log_offsets(
 fn target(request: &ResetRequest, partition: &TopicPartition, log: PartitionOffsets) -> Result<ResetTarget, ToolError> {
     if let Some((path, rows)) = &request.file {
         let missing = || ToolError::failed(format!("{path} has no row for the input partition {partition}"));
-        return Ok(ResetTarget::Offset(rows.get(partition).ok_or_else(missing)?.offset));
+        let row = rows.get(partition).ok_or_else(missing)?;
+        return Ok(ResetTarget::Offset(row.offset));
     }
     let ResetTarget::ShiftBy(shift) = request.target else { return Ok(request.target) };
     let position = match (log.committed, request.initial_position) {

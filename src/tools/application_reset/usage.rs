@@ -29,7 +29,7 @@ pub(super) struct ResetRequest {
     pub(super) target: ResetTarget,
     /// The path and rows of `--from-file`, which replaces `target`.
     pub(super) file: Option<(String, BTreeMap<TopicPartition, Row>)>,
-    /// Where `--shift-by` starts in a partition without a committed offset (`auto.offset.reset`).
+    /// Where `--shift-by` starts in a partition without a committed offset. `None` with `auto.offset.reset=none`.
     pub(super) initial_position: Option<ResetTarget>,
     pub(super) isolation: Isolation,
 }
@@ -65,7 +65,8 @@ pub(super) fn read(
 
     let mut file = None;
     if let Some(path) = options.value("from-file") {
-        let mut rows = read_offsets(path, &read_file(path)?, std::slice::from_ref(&application_id))?;
+        let text = read_file(path)?;
+        let mut rows = read_offsets(path, &text, std::slice::from_ref(&application_id))?;
         file = Some((path.to_owned(), rows.remove(&application_id).unwrap_or_default()));
     }
     let target = ResetTarget::read(options, now)?.unwrap_or(ResetTarget::Earliest);
@@ -96,6 +97,7 @@ fn topic_list(options: &Options, name: &str) -> Result<Vec<String>, ToolError> {
 fn consumer_properties(options: &Options, now: TimestampMs) -> Result<(Option<ResetTarget>, Isolation), ToolError> {
     let client = options.client()?;
     let expected = "earliest, latest, none or a duration such as by_duration:PT1H";
+    // The closure returns `None` for an invalid value, and `Some(None)` for the valid value `none`.
     let position = client.parse("auto.offset.reset", expected, |value| match value {
         "none" => Some(None),
         _ => OffsetReset::parse(value).map(|reset| Some(target_of(reset, now))),

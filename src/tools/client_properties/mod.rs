@@ -95,7 +95,7 @@ impl ClientProperties {
     /// Fails if ignoring a property would have irreversible effects, such as writing records to the wrong partitions.
     pub(super) fn check(&self, kind: ClientKind) -> Result<Vec<String>, ToolError> {
         let protocol = SecurityProtocol::from_name(self.text("security.protocol").unwrap_or("PLAINTEXT")).ok();
-        // An invalid protocol is an error of its own, and causes no warnings.
+        // An invalid protocol is reported elsewhere. Here it counts as having TLS and SASL, so it causes no warnings.
         let has_tls = protocol.is_none_or(|protocol| protocol.has_tls);
         let has_sasl = protocol.is_none_or(|protocol| protocol.has_sasl);
         let mut warnings = Vec::new();

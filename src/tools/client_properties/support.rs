@@ -38,8 +38,8 @@ pub(super) fn classify(key: &str, value: &str, kind: ClientKind) -> Support {
         .unwrap_or(Support::Unknown)
 }
 
-/// Returns `Irrelevant` if the value is empty or listed in `equivalent`, and `otherwise` if not. Class names are
-/// compared without their package.
+/// Returns `Irrelevant` if the value is empty or listed in `equivalent`. Any other value yields `otherwise`. Class
+/// names are compared without their package.
 fn irrelevant_or(value: &str, equivalent: &[&str], otherwise: Support) -> Support {
     let name = value.rsplit('.').next().unwrap_or(value);
     let is_equivalent = value.is_empty() || equivalent.iter().any(|candidate| candidate.eq_ignore_ascii_case(name));

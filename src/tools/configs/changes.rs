@@ -85,7 +85,8 @@ fn read(options: &Options) -> Result<Vec<Change>, ToolError> {
 
     let is_valid = |char: char| char.is_ascii_alphanumeric() || "$._-".contains(char);
     if let Some(name) = pairs.keys().find(|name| !name.chars().all(is_valid)) {
-        // If a separator was mistyped, as in `SCRAM-SHA-256:[password=…]`, the value is part of the name.
+        // Show only the start of the name. After a mistyped separator, as in `SCRAM-SHA-256:[password=…]`, the rest
+        // is the value, which may be a secret.
         let shown = name.split_inclusive(['[', '=', ':']).next().unwrap_or(name);
         return Err(ToolError::Usage(format!("Invalid character found for config key: {shown}")));
     }
@@ -108,7 +109,7 @@ fn parse_list(list: &str) -> Result<Vec<(&str, &str)>, ToolError> {
             ));
         };
         let value = without_brackets(value.trim()).trim();
-        // Kafka's tool drops such brackets, and so stores a different password or regex.
+        // Kafka's tool drops brackets inside a value, and so stores a different password or regex. Reject them instead.
         reject_if(
             value.contains(['[', ']']),
             "A value in --add-config cannot contain brackets, except for one pair around it; use --add-config-file",
@@ -189,6 +190,7 @@ fn credential(mechanism: &str, text: &str, output: &mut Output) -> Result<NewCre
     };
     let minimum = *NewCredential::ITERATIONS.start();
     let (iterations, rest) = match text.strip_prefix("iterations=").and_then(|rest| rest.split_once(',')) {
+        // A count of -1 selects the default.
         Some(("-1", rest)) => (minimum, rest),
         Some((count, rest)) => (count.parse().map_err(|_| invalid())?, rest),
         None => (minimum, text),

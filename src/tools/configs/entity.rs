@@ -171,35 +171,37 @@ impl Target {
     fn check_name(&self, is_alter: bool) -> Result<(), ToolError> {
         let EntityType { plural, kind, defaults_option, .. } = self.entity_type;
         let has_defaults = defaults_option.is_some();
-        let problem = match (&self.name, kind) {
+        let invalid = |problem: String| Err(ToolError::Usage(problem));
+        match (&self.name, kind) {
             (Some(EntityName::Named(name)), Kind::Resource(ConfigResourceType::Topic)) if !is_alter => {
-                let Some(reason) = topic_names::validation_error(name) else { return Ok(()) };
-                format!("Topic name is invalid: {reason}")
+                match topic_names::validation_error(name) {
+                    Some(reason) => invalid(format!("Topic name is invalid: {reason}")),
+                    None => Ok(()),
+                }
             }
             (Some(EntityName::Named(name)), Kind::Resource(resource))
                 if resource.is_per_broker() && name.parse::<i32>().is_err() =>
             {
-                format!("The entity name for {plural} must be a valid integer broker id, but it is: {name}")
+                invalid(format!("The entity name for {plural} must be a valid integer broker id, but it is: {name}"))
             }
             (Some(EntityName::Named(name)), _) if self.entity_type == IPS && !is_host(name) => {
-                format!("The entity name for ips must be a valid IP or resolvable host, but it is: {name}")
+                invalid(format!("The entity name for ips must be a valid IP or resolvable host, but it is: {name}"))
             }
-            (Some(EntityName::Named(_)), _) => return Ok(()),
-            (None, _) if is_alter && has_defaults => {
+            (Some(EntityName::Named(_)), _) => Ok(()),
+            (None, _) if is_alter && has_defaults => invalid(
                 "An entity-name or default entity must be specified with --alter of users, clients, brokers or ips"
-                    .to_owned()
-            }
-            _ if has_defaults => return Ok(()),
-            _ if is_alter => format!("An entity name must be specified with --alter of {plural}"),
+                    .to_owned(),
+            ),
+            _ if has_defaults => Ok(()),
+            _ if is_alter => invalid(format!("An entity name must be specified with --alter of {plural}")),
             (Some(EntityName::Default), _) => {
-                format!("--entity-default must not be specified with --describe of {plural}")
+                invalid(format!("--entity-default must not be specified with --describe of {plural}"))
             }
             (None, Kind::Resource(ConfigResourceType::BrokerLogger)) => {
-                format!("An entity name must be specified with --describe of {plural}")
+                invalid(format!("An entity name must be specified with --describe of {plural}"))
             }
-            (None, _) => return Ok(()),
-        };
-        Err(ToolError::Usage(problem))
+            (None, _) => Ok(()),
+        }
     }
 
     /// Whether the entity is a client ID, alone or together with a user.

@@ -111,7 +111,8 @@ fn short_form(options: &mut Options) -> Result<(), ToolError> {
 /// Checks that the options give an address and select a valid entity.
 pub(super) fn check_entity(style: Style, options: &Options) -> Result<(), ToolError> {
     require_address(style, options, "Either --bootstrap-server or --bootstrap-controller must be specified.")?;
-    Target::parse(style, options).map(drop)
+    Target::parse(style, options)?;
+    Ok(())
 }
 
 /// Returns the changes of `--alter`, or `None` for `--describe`.
@@ -134,7 +135,7 @@ async fn describe(session: &mut Session, entity: &Target) -> Result<(), ToolErro
 
 async fn alter(session: &mut Session, entity: &Target, changes: &Changes) -> Result<(), ToolError> {
     let name = entity.name.as_ref().and_then(EntityName::text);
-    // Kafka's tool reports some of the failed checks of the cluster's state with a bare message.
+    // A rejection is the reason why the changes were not sent. Kafka's tool prints it without the usual error prefix.
     let rejection = match changes {
         Changes::Configs(resource_type, changes) => {
             resources::alter(session, *resource_type, name.unwrap_or_default(), changes).await?

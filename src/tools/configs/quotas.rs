@@ -42,7 +42,7 @@ pub(super) async fn describe(session: &mut Session, entity: &Target) -> Result<(
     Ok(())
 }
 
-/// Prints the configs of one entity as a sentence, or adds them to the table if there is to be one.
+/// Prints the configs of one entity as a sentence. If the command prints a table, adds them to `table` instead.
 fn print(
     session: &mut Session,
     table: &mut Table,

@@ -50,25 +50,19 @@ pub(super) async fn describe(
 ) -> Result<(), ToolError> {
     let shows_all = session.options.has("all");
     let singular = entity.entity_type.singular();
-    // A gateway does not list a group that has configs but does not exist yet.
-    let skips_lookup = shows_all || (session.tool == Style::Native && resource_type == ConfigResourceType::Group);
-    let names = match entity.name.as_ref().map(|name| name.text().unwrap_or_default()) {
-        None => list(session, resource_type).await?.names,
-        Some(name) if skips_lookup || name.is_empty() || may_exist(session, resource_type, name).await? => {
-            check_broker(session, resource_type, name)?;
-            vec![name.to_owned()]
+    let names = if let Some(entity_name) = &entity.name {
+        let name = entity_name.text().unwrap_or_default();
+        // A gateway does not list a group that has configs but does not exist yet, so a lookup would miss that group.
+        let is_native_group = session.tool == Style::Native && resource_type == ConfigResourceType::Group;
+        let skips_lookup = shows_all || is_native_group || name.is_empty();
+        let is_describable = if skips_lookup { true } else { may_exist(session, resource_type, name).await? };
+        if !is_describable {
+            return report_missing(session, singular, name);
         }
-        Some(name) if session.tool == Style::Native => {
-            return Err(ToolError::failed(format!(
-                "The {singular} '{name}' does not exist, or you may not describe it."
-            )));
-        }
-        Some(name) => {
-            session
-                .output
-                .notice(format_args!("The {singular} '{name}' doesn't exist and doesn't have dynamic config."));
-            return Ok(());
-        }
+        check_broker(session, resource_type, name)?;
+        vec![name.to_owned()]
+    } else {
+        list(session, resource_type).await?.names
     };
 
     let mut described = session.admin.describe_configs(resource_type, &names).await?;
@@ -92,6 +86,15 @@ pub(super) async fn describe(
     if prints_table(session) {
         session.output.table(&table);
     }
+    Ok(())
+}
+
+/// Reports an entity that does not exist. A native command fails, whereas Kafka's tool only prints a notice.
+fn report_missing(session: &mut Session, singular: &str, name: &str) -> Result<(), ToolError> {
+    if session.tool == Style::Native {
+        return Err(ToolError::failed(format!("The {singular} '{name}' does not exist, or you may not describe it.")));
+    }
+    session.output.notice(format_args!("The {singular} '{name}' doesn't exist and doesn't have dynamic config."));
     Ok(())
 }
 
@@ -136,6 +139,7 @@ async fn list(session: &mut Session, resource_type: ConfigResourceType) -> Resul
     let names = match resource_type {
         ConfigResourceType::Topic => admin.list_topics().await?.into_keys().collect(),
         ConfigResourceType::Broker | ConfigResourceType::BrokerLogger => {
+            // The empty name stands for the defaults of all brokers.
             admin.nodes().keys().map(ToString::to_string).chain([String::new()]).collect()
         }
         ConfigResourceType::ClientMetrics => admin.list_config_resources(resource_type).await?.into_iter().collect(),

@@ -15,9 +15,9 @@ use crate::tools::registry::{Part, Parts};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Decoding {
     Never,
-    /// Those that name a schema.
+    /// Data is decoded only if it names a schema.
     IfFramed,
-    /// All. One that does not name a schema is an error.
+    /// All data is decoded. Data that does not name a schema is an error.
     Always,
 }
 
@@ -71,18 +71,21 @@ impl Decoder {
             return Ok(None);
         }
         let location = || format!("{part} of {}, offset {}", fetched.partition, fetched.offset);
-        let header = fetched.record.headers.clone().filter(|(name, _)| *name == part.header()).last();
-        let header = header.and_then(|(_, value)| value);
-        let (key, payload) = match (wire::split(data, header), decoding) {
-            (None, Decoding::Always) => {
+        let schema_header = fetched.record.headers.clone().filter(|(name, _)| *name == part.header()).last();
+        let header = schema_header.and_then(|(_, value)| value);
+        let Some((key, payload)) = wire::split(data, header) else {
+            if decoding == Decoding::Always {
                 return Err(FormatError::Invalid(format!("{}: it does not start with a schema id", location())));
             }
-            // Ids start at 1, so this is other data, such as a small long.
-            (None, _) | (Some((SchemaKey::Id(..=0), _)), Decoding::IfFramed) => return Ok(None),
-            (Some(framed), _) => framed,
+            return Ok(None);
         };
+        // Ids start at 1, so a lower one indicates other data, such as a small long.
+        if decoding == Decoding::IfFramed && matches!(key, SchemaKey::Id(..=0)) {
+            return Ok(None);
+        }
 
-        // A large long, such as a timestamp, looks like a schema id followed by three bytes.
+        // A large long, such as a timestamp, looks like a schema id followed by three bytes. A key of that size is
+        // therefore decoded only if the topic has a key subject.
         let may_be_long = header.is_none() && data.len() == size_of::<i64>();
         if may_be_long && part == Part::Key && decoding == Decoding::IfFramed {
             let topic = &fetched.partition.topic;
@@ -114,21 +117,21 @@ impl Decoder {
         FormatError::Deferred
     }
 
-    /// Does the lookup that the last deferred record needs. Returns whether there was one.
+    /// Does the lookup that the last deferred record needs. Returns whether a lookup was pending.
     pub(super) async fn load_missing(&mut self) -> Result<bool, String> {
         let Some((missing, location)) = self.missing.take() else { return Ok(false) };
-        let result = match missing {
-            Missing::Schema(key) => self.client.schema(key).await.map(drop),
+        let error = match missing {
+            Missing::Schema(key) => self.client.schema(key).await.err(),
             Missing::KeySubject { topic } => {
                 let lookup = self.client.has_subject(&Part::Key.subject(&topic)).await;
                 if let Ok(exists) = lookup {
                     self.has_key_subject.insert(topic, exists);
                 }
-                lookup.map(drop)
+                lookup.err()
             }
         };
-        match result {
-            Err(RegistryError::Failed(reason)) => Err(format!("{location}: {reason}")),
+        match error {
+            Some(RegistryError::Failed(reason)) => Err(format!("{location}: {reason}")),
             // Other errors are cached, and reported when the record is read again.
             _ => Ok(true),
         }

@@ -47,7 +47,10 @@ impl RecordFormatter {
     }
 
     fn write(&mut self, record: &FetchedRecord<'_>, out: &mut Vec<u8>) -> Result<(), FormatError> {
-        let decoded = self.decoder.as_mut().map(|decoder| decoder.decode(record)).transpose()?;
+        let decoded = match &mut self.decoder {
+            Some(decoder) => Some(decoder.decode(record)?),
+            None => None,
+        };
         match &self.format {
             RecordFormat::Json => {
                 json_record::write(record, decoded.as_ref(), out).map_err(FormatError::Invalid)?;
@@ -61,7 +64,7 @@ impl RecordFormatter {
         Ok(())
     }
 
-    /// Loads the schema of a deferred record. Returns whether there was one.
+    /// Loads the schema of a deferred record. Returns whether a record was deferred.
     pub(super) async fn load_missing(&mut self) -> Result<bool, ToolError> {
         match &mut self.decoder {
             Some(decoder) => decoder.load_missing().await.map_err(ToolError::failed),

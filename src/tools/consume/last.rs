@@ -90,7 +90,8 @@ pub(super) async fn read(
 
         let has_enough = |(partition, start): (&TopicPartition, &i64)| {
             let count = by_partition.get(partition).map_or(0, |entry| entry.count);
-            count >= limit || first.get(partition).is_none_or(|first| start <= first)
+            let is_read_in_full = first.get(partition).is_none_or(|log_start| start <= log_start);
+            count >= limit || is_read_in_full
         };
         if starts.iter().all(has_enough) {
             if plan.follows {

@@ -84,9 +84,8 @@ async fn consume(session: &mut Session<ConsumePlan>) -> Result<(), ToolError> {
     };
 
     let ConsumerState { mut printer, reader, mut group } = state;
-    if printer.flush()
-        && let Some(group) = &mut group
-    {
+    let is_flushed = printer.flush();
+    if is_flushed && let Some(group) = &mut group {
         group.mark_printed(&reader);
     }
     let leave_result = match group {
@@ -116,7 +115,8 @@ async fn read(
             let records = last::read(admin, plan, &partitions, count, reader, &mut printer.formatter).await?;
             // Stop as soon as the printer accepts no more records.
             for record in &records {
-                if printer.print_formatted(record).is_break() {
+                let flow = printer.print_formatted(record);
+                if flow.is_break() {
                     break;
                 }
             }
@@ -127,7 +127,7 @@ async fn read(
 
     let wait = if admin.nodes().len() > 1 { MULTI_BROKER_FETCH_WAIT } else { FETCH_WAIT };
     let mut last_record_at = clock.now();
-    let mut count = printer.count;
+    let mut previous_count = printer.count;
     let mut refreshed_at = Instant::now();
     loop {
         if let Some(group) = group {
@@ -158,15 +158,15 @@ async fn read(
             tokio::time::sleep(wait.min(throttle)).await;
             last_record_at = clock.now();
         }
-        if printer.flush()
-            && let Some(group) = group
-        {
+        let is_flushed = printer.flush();
+        if is_flushed && let Some(group) = group {
             group.mark_printed(reader);
         }
         // Time spent waiting for a schema does not count as idle.
-        if printer.formatter.load_missing().await? || printer.count > count {
+        let waited_for_schema = printer.formatter.load_missing().await?;
+        if waited_for_schema || printer.count > previous_count {
             last_record_at = clock.now();
-            count = printer.count;
+            previous_count = printer.count;
         }
     }
 }
@@ -180,6 +180,7 @@ async fn poll(
     printer: &mut Printer,
 ) -> Result<(), ToolError> {
     let resets = match reader.poll(admin, wait, |record| printer.print(record)).await {
+        Ok(resets) => resets,
         // A regex subscription continues when a matching topic is deleted.
         Err(ReadError::Admin(error))
             if start::is_unknown_topic(&error) && matches!(plan.subscription, Subscription::Pattern(_)) =>
@@ -187,7 +188,7 @@ async fn poll(
             tokio::time::sleep(wait).await;
             return start::drop_deleted(admin, plan, reader).await;
         }
-        polled => polled.map_err(read_error)?,
+        Err(error) => return Err(read_error(error)),
     };
     for reset in resets {
         let partition = reset.partition;

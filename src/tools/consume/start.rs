@@ -26,10 +26,11 @@ pub(super) async fn partitions(admin: &mut Admin, plan: &ConsumePlan) -> Result<
                     described.map(|topics| topics.into_values().collect())
                 };
                 match described {
+                    Ok(found) => topics.extend(found),
                     Err(error) if is_unknown_topic(&error) && plan.follows && !plan.consumer.creates_topics => {
                         output::eprint_now(format_args!("WARN Topic {name} does not exist; waiting for it"));
                     }
-                    described => topics.extend(described.map_err(admin_error)?),
+                    Err(error) => return Err(admin_error(error)),
                 }
             }
         }
@@ -129,8 +130,8 @@ pub(super) async fn assign(
     reader: &mut RecordReader,
 ) -> Result<(), ToolError> {
     let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
-    // With `read_committed`, `end` is the last stable offset. A committed offset beyond it is still valid, and starting
-    // before that offset would rewind the group.
+    // With `read_committed`, `end` is the last stable offset. A committed offset between `end` and the log end offset
+    // is valid, and clamping it would rewind the group. Fetch the log end offsets to recognize this case.
     let mut log_ends = BTreeMap::new();
     if plan.isolation == Isolation::ReadCommitted && !plan.follows && !committed.is_empty() {
         [_, log_ends] =
@@ -155,7 +156,7 @@ pub(super) async fn assign(
                 offsets_for_time.get(partition).and_then(ListedOffset::found).unwrap_or(*end)
             }
         };
-        // When following the log, the first fetch detects an offset that is beyond the log end.
+        // When following the log, assume that the offset is in the log. The first fetch detects if it is not.
         let is_in_log = plan.follows || log_ends.get(partition).is_some_and(|log_end| requested <= *log_end);
         let position = if committed.contains_key(partition) && is_in_log {
             requested.max(*first)

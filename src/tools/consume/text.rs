@@ -161,9 +161,10 @@ impl TextFormatter {
     ) -> Result<(), String> {
         let mut is_first = true;
         let mut separate = |out: &mut Vec<u8>| {
-            if !std::mem::take(&mut is_first) {
+            if !is_first {
                 out.extend_from_slice(self.separator.as_bytes());
             }
+            is_first = false;
         };
 
         for field in self.metadata_fields(fetched) {

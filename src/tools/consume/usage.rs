@@ -65,6 +65,7 @@ pub(super) struct ConsumerConfig {
 impl ConsumerConfig {
     fn read(client: &ClientProperties) -> Result<Self, ToolError> {
         let commit_interval = client.millis("auto.commit.interval.ms")?.unwrap_or(COMMIT_INTERVAL);
+        // The three switches are on by default, as in Kafka's consumer.
         let commits = client.boolean("enable.auto.commit")?.unwrap_or(true);
         Ok(Self {
             commit_interval: commits.then_some(commit_interval),
@@ -203,13 +204,13 @@ fn limit(options: &Options, name: &str) -> Result<Option<u64>, ToolError> {
 
 fn offset_reset(client: &ClientProperties, now: TimestampMs) -> Result<Option<StartPosition>, ToolError> {
     client.parse("auto.offset.reset", "earliest, latest, none or a duration such as by_duration:PT1H", |value| {
-        Some(match OffsetReset::parse(value) {
-            Some(OffsetReset::Earliest) => StartPosition::Beginning,
-            Some(OffsetReset::Latest) => StartPosition::End,
-            Some(OffsetReset::ByDuration(ms)) => StartPosition::Time(now.0.saturating_sub(ms).max(0)),
-            None if value == "none" => StartPosition::Committed,
-            None => return None,
-        })
+        match OffsetReset::parse(value) {
+            Some(OffsetReset::Earliest) => Some(StartPosition::Beginning),
+            Some(OffsetReset::Latest) => Some(StartPosition::End),
+            Some(OffsetReset::ByDuration(ms)) => Some(StartPosition::Time(now.0.saturating_sub(ms).max(0))),
+            None if value == "none" => Some(StartPosition::Committed),
+            None => None,
+        }
     })
 }
 
@@ -222,6 +223,7 @@ fn parse_start(text: &str, now: TimestampMs) -> Result<StartPosition, String> {
         "beginning" | "earliest" => Some(StartPosition::Beginning),
         "end" | "latest" => Some(StartPosition::End),
         _ if text.bytes().all(|byte| byte.is_ascii_digit()) => text.parse().ok().map(StartPosition::Offset),
+        // A date alone means midnight. An age may omit the ISO 8601 prefix, as in `30m` or `2d`.
         _ => time(text)
             .or_else(|| time(&format!("{text}T00:00:00")))
             .or_else(|| ago(text))
@@ -335,7 +337,7 @@ fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>
     Ok((RecordFormat::Text(text), registry.map(|registry| DecodePlan { registry, parts })))
 }
 
-/// Returns the deserializer that an option or else a property selects. The property is removed.
+/// Returns the deserializer of a key or value. The option overrides the property, which is removed in either case.
 fn console_deserializer(
     options: &Options,
     properties: &mut BTreeMap<String, String>,

@@ -41,7 +41,8 @@ fn from_header(row: &SheetRow) -> Option<Layout> {
         let mut columns = names.iter().enumerate().filter(|(_, name)| accepted.contains(&name.as_str()));
         let (column, _) = columns.next()?;
         // Two matching columns are ambiguous.
-        columns.next().is_none().then_some(column)
+        let is_unique = columns.next().is_none();
+        is_unique.then_some(column)
     };
     Some(Layout {
         group: column(GROUP),

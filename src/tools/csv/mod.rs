@@ -138,10 +138,10 @@ fn read_row(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<Pars
     if topic.is_empty() {
         return Err(invalid(layout.topic, "topic", "is not a valid topic"));
     }
-    let partition =
-        number::parse(row.field(layout.partition)).and_then(|number| i32::try_from(number).map_err(|_| None));
-    let partition = partition
-        .map_err(|reason| invalid(layout.partition, "partition", reason.unwrap_or("is not a valid partition")))?;
+    let invalid_partition =
+        |reason: Option<&str>| invalid(layout.partition, "partition", reason.unwrap_or("is not a valid partition"));
+    let index = number::parse(row.field(layout.partition)).map_err(invalid_partition)?;
+    let partition = i32::try_from(index).map_err(|_| invalid_partition(None))?;
     let offset = number::parse(row.field(layout.offset))
         .map_err(|reason| invalid(layout.offset, "offset", reason.unwrap_or("is not a valid offset")))?;
     Ok(ParsedRow { group_id: group_id.to_owned(), partition: TopicPartition::new(topic, partition), offset })
@@ -163,8 +163,8 @@ fn check_width(row: &SheetRow, layout: Layout, group_ids: &[String]) -> Result<(
     Ok(())
 }
 
-/// Returns the group ID of a row. Surrounding spaces are part of the ID, unless the other columns are padded too. In
-/// that case the ID must be quoted or match one of `group_ids`.
+/// Returns the group ID of a row. Surrounding spaces are normally part of the ID. If other columns are padded too, the
+/// spaces are ambiguous, so the ID must be quoted or match one of `group_ids`.
 fn group_id<'a>(
     row: &'a SheetRow,
     column: usize,

@@ -26,11 +26,11 @@ pub(super) fn parse(field: &str) -> Result<i64, Option<&'static str>> {
     let separators: Vec<char> = text.chars().filter(|char| !char.is_ascii_digit()).collect();
     let Some((first, others)) = separators.split_first() else { return Err(None) };
     let parts: Vec<&str> = text.split(|char: char| !char.is_ascii_digit()).collect();
-    let (head, tail) = parts.split_first().ok_or(None)?;
+    let Some((head, tail)) = parts.split_first() else { return Err(None) };
     let is_grouped = (1..=3).contains(&head.len()) && tail.iter().all(|part| part.len() == 3);
     let is_decimal = matches!(first, '.' | ',');
     match tail {
-        // A floating-point column writes 12 as 12.0.
+        // A floating-point column writes 12 as 12.0. Three zeros are excluded, because 12.000 may mean 12000.
         [decimals] if is_decimal && !matches!(decimals.len(), 0 | 3) && is_all_zeros(decimals) => {
             let number = head.parse().map_err(|_| None)?;
             if number < INEXACT_MIN { Ok(number) } else { Err(Some(ROUNDED)) }
@@ -68,7 +68,7 @@ fn scientific(text: &str) -> Option<Result<i64, &'static str>> {
         return Some(Ok(0));
     }
 
-    // A fraction with fewer digits than the power lacks the last digits of the integer.
+    // If the fraction has fewer digits than the exponent, as in `1.23E+11`, the integer's last digits are lost.
     let Some((shown, decimals)) = fraction.split_at_checked(power) else { return Some(Err(ROUNDED)) };
     if !is_all_zeros(decimals) {
         return Some(Err(ROUNDED));

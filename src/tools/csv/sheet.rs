@@ -77,11 +77,12 @@ fn split(text: &str, separator: u8) -> Vec<SheetRow> {
     let mut counted_up_to = 0;
     // Reading cannot fail: the input is valid UTF-8 and rows may differ in length.
     while reader.read_record(&mut record).unwrap_or(false) {
-        let begin =
+        let reported_begin =
             record.position().and_then(|position| usize::try_from(position.byte()).ok()).unwrap_or(counted_up_to);
-        let rest = text.get(begin..).unwrap_or_default();
+        let rest = text.get(reported_begin..).unwrap_or_default();
         // The CSV reader's position for a row includes the blank lines before it.
-        let begin = begin + rest.len() - rest.trim_start_matches(['\r', '\n']).len();
+        let blank_len = rest.len() - rest.trim_start_matches(['\r', '\n']).len();
+        let begin = reported_begin + blank_len;
         line += count_line_ends(text.get(counted_up_to..begin).unwrap_or_default());
         counted_up_to = begin;
         let row = SheetRow {
@@ -101,6 +102,7 @@ fn split(text: &str, separator: u8) -> Vec<SheetRow> {
 fn up_to_quote(text: &str) -> String {
     let mut parts = text.split('"');
     let mut quoted = parts.next().unwrap_or_default().to_owned();
+    // An empty part lies between the two quotes of an escaped quote.
     while let (Some(""), Some(next)) = (parts.next(), parts.next()) {
         quoted.push('"');
         quoted.push_str(next);
@@ -110,7 +112,8 @@ fn up_to_quote(text: &str) -> String {
 
 /// Unquotes a field like ` "orders"`. The CSV reader treats its quotes as literal text because of the leading space.
 fn unquote_padded(field: &str) -> Option<String> {
-    let quoted = field.strip_prefix(' ')?.trim().strip_prefix('"')?.strip_suffix('"')?;
+    let trimmed = field.strip_prefix(' ')?.trim();
+    let quoted = trimmed.strip_prefix('"')?.strip_suffix('"')?;
     Some(quoted.replace("\"\"", "\""))
 }
 

@@ -26,7 +26,8 @@ pub(super) fn read(path: &str) -> Result<Offsets, [String; 2]> {
     for (index, entry) in entries.iter().enumerate() {
         let (partition, offset) = read_entry(entry)
             .map_err(|message| located(message, &format!(", entry {} of \"partitions\"", index + 1)))?;
-        if offsets.insert(partition.clone(), offset).is_some() {
+        let earlier = offsets.insert(partition.clone(), offset);
+        if earlier.is_some() {
             duplicates.insert(partition.to_string());
         }
     }
@@ -57,7 +58,8 @@ fn read_entry(entry: &Value) -> Result<(TopicPartition, i64), String> {
     let offset = field("offset")?;
     let topic = topic.as_str().ok_or_else(|| expected("`String` value", topic))?;
     let partition = TopicPartition::new(topic, integer(partition)?);
-    Ok((partition, offset.as_i64().ok_or_else(|| expected("`Long` value", offset))?))
+    let offset = offset.as_i64().ok_or_else(|| expected("`Long` value", offset))?;
+    Ok((partition, offset))
 }
 
 fn object(value: &Value) -> Result<&Map<String, Value>, String> {

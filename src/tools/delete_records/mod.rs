@@ -78,10 +78,10 @@ async fn delete(session: &mut Session<()>, offsets: &Offsets) -> Result<(), Tool
 
 /// Returns the errors that the deletion would have, without deleting anything.
 async fn check(session: &mut Session<()>, offsets: &Offsets) -> Result<ByPartition<i64>, ToolError> {
-    // No record precedes offset 0, but the broker still checks the permission and the topic's cleanup policy.
+    // A deletion up to offset 0 deletes nothing, but the broker still checks the permission and the cleanup policy.
     let zeros = offsets.keys().map(|partition| (partition.clone(), 0)).collect();
     let mut rejected = session.admin.delete_records(&zeros).await?;
-    // Offset 0 itself may be out of range. The range of the real offset is checked below.
+    // Keep only the errors. Ignore `OffsetOutOfRange`, which is about offset 0: the real offset is checked below.
     rejected.retain(|_, result| result.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::OffsetOutOfRange)));
     for (partition, result) in &rejected {
         if result.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::PolicyViolation)) {

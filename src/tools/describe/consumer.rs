@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::{Offsets, View, assigned_partitions, assignment_cell, coordinator_cell, offset_of, partition_count};
-use crate::client::admin::{CommittedOffset, GroupDetails, GroupState, MemberDetails, TopicPartition};
+use crate::client::admin::{GroupDetails, GroupState, MemberDetails, TopicPartition};
 use crate::tools::ToolError;
 use crate::tools::output::Output;
 use crate::tools::table::{Cell, Table, Width};
@@ -64,7 +64,7 @@ fn offsets_table(group: &GroupDetails, verbose: bool, offsets: &mut Offsets) -> 
         let current = committed.get(&partition);
         let end = offset_of(&offsets.latest, &partition);
         let lag = current.zip(end).map(|(current, end)| end.saturating_sub(current.offset));
-        let epoch = current.and_then(|current: &CommittedOffset| current.leader_epoch);
+        let epoch = current.and_then(|current| current.leader_epoch);
         let mut cells: Vec<Cell> = vec![group_id.into(), partition.topic.into(), partition.partition.into()];
         if verbose {
             cells.push(epoch.into());

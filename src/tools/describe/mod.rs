@@ -45,8 +45,11 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     let mut group_ids = session.group_ids().await?;
     group_ids.sort_unstable();
     let described = session.describe(&group_ids).await?;
-    let groups = described.into_iter().map(|(group_id, details)| details.ok_or_else(|| not_found(&group_id)));
-    let groups = groups.collect::<Result<Vec<GroupDetails>, _>>()?;
+    let mut groups = Vec::new();
+    for (group_id, details) in described {
+        let Some(details) = details else { return Err(not_found(&group_id)) };
+        groups.push(details);
+    }
 
     let mut offsets = if view == View::Offsets { Offsets::fetch(session, &groups).await? } else { Offsets::default() };
     for group in &groups {
@@ -84,7 +87,9 @@ impl Offsets {
             partitions.extend(offsets.sources.values().flatten().cloned());
             offsets.earliest = list_offsets(session, &partitions, OffsetSpec::Earliest).await?;
         } else {
-            partitions.extend(offsets.committed.values().flatten().flat_map(BTreeMap::keys).cloned());
+            for committed in offsets.committed.values().filter_map(|result| result.as_ref().ok()) {
+                partitions.extend(committed.keys().cloned());
+            }
             let members = groups.iter().flat_map(|group| &group.members);
             partitions.extend(members.flat_map(|member| assigned_partitions(&member.assignment)));
         }

@@ -81,13 +81,16 @@ pub(super) struct Alignment {
     pub(super) margin: usize,
 }
 
-/// Translates the source offset `committed`. The source's tail must include all records from that offset, and must
-/// have been delimited after the target's, so that it includes everything that the mirror has copied since.
+/// Translates the source offset `committed`.
+///
+/// The source's tail must include all records from that offset. The source's end offset must have been fetched after
+/// the target's, so that the target's tail has no copy of a record beyond the source's tail.
 pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: bool) -> Result<Alignment, Mismatch> {
     if source.records.is_empty() && source.is_complete() {
         // Nothing is left to process or to compare, as in a repartition topic that has been purged.
         return Ok(Alignment { translation: Translation { offset: target.log.end, ..Default::default() }, margin: 0 });
     }
+    // The index of the first target record with each content. In reverse order, an earlier index replaces a later one.
     let first_copies: HashMap<u128, usize> =
         target.records.iter().enumerate().rev().map(|(index, record)| (record.content, index)).collect();
     let processed = source.count_before(committed);
@@ -103,7 +106,12 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
     let mut later_keys = HashSet::new();
     let mut oldest_compacted = None;
     for (index, record) in source.records.iter().enumerate().take(mirrored).skip(first).rev() {
-        let is_superseded = is_compacted && !later_keys.insert(record.key);
+        let mut is_superseded = false;
+        if is_compacted {
+            let is_newest_of_key = later_keys.insert(record.key);
+            is_superseded = !is_newest_of_key;
+        }
+        // Find the record's last copy before the cursor. `distance` is the number of target records in between.
         let candidates = first_copies.get(&record.content).and_then(|first| target.records.get(*first..cursor));
         let distance =
             candidates.and_then(|copies| copies.iter().rev().position(|copy| copy.content == record.content));
@@ -137,9 +145,9 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
 struct Progress {
     /// The number of source records up to the newest one that has a copy. No later record has been mirrored.
     mirrored: usize,
-    /// The index of the first source record that is identical to that newest one.
+    /// The index of the first source record that is identical to the newest mirrored record.
     first_identical: usize,
-    /// The number of target records up to the last copy of that newest one.
+    /// The number of target records up to the last copy of the newest mirrored record.
     target_len: usize,
 }
 
@@ -156,8 +164,8 @@ fn progress(source: &Tail, target: &Tail, first_copies: &HashMap<u128, usize>) -
     Some(Progress { mirrored: last + 1, first_identical, target_len: index + 1 })
 }
 
-/// Whether the target's tail starts before the unprocessed records. Only then is a record that it lacks known to be
-/// compacted, as opposed to being just before the tail.
+/// Whether the target's tail starts before the unprocessed records. If it does, a record that the tail lacks has been
+/// compacted. If it does not, the record may lie just before the tail.
 fn reaches_processed(source: &Tail, processed: usize, target: &Tail, resume_at: usize) -> bool {
     let mut only_processed: HashSet<u128> =
         source.records.iter().take(processed).map(|record| record.content).collect();

@@ -80,9 +80,11 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
             rows.push(Row { pair, committed, translation });
         }
     }
-    // Reading may have taken a while, and a consumer that assigns its own partitions is not a member of its group.
+    // Reading may have taken a while, so check the groups again.
     clusters.check_groups().await?;
-    if committed_offsets(clusters.source, &clusters.from).await? != all_offsets {
+    // A consumer that assigns its own partitions is not a member of its group. Only its commits reveal it.
+    let latest_offsets = committed_offsets(clusters.source, &clusters.from).await?;
+    if latest_offsets != all_offsets {
         return Err(ToolError::failed(format!("Group {} is still committing offsets; stop it first", clusters.from)));
     }
     let previous = committed_offsets(&mut clusters.target, &clusters.to).await.map_err(on(Side::Target))?;
@@ -111,7 +113,7 @@ impl<'a> Clusters<'a> {
     /// source group.
     async fn check_groups(&mut self) -> Result<GroupDetails, ToolError> {
         let from = &self.from;
-        let source = self.source.describe_one(from).await?.ok_or_else(|| not_found(from))?;
+        let Some(source) = self.source.describe_one(from).await? else { return Err(not_found(from)) };
         let tool = GroupTool::for_group(&source);
         let state = source.group.state;
         if tool == GroupTool::Share {
@@ -123,7 +125,8 @@ impl<'a> Clusters<'a> {
             return Err(ToolError::failed(format!("Group {from} is active on the source (state {state}); {advice}")));
         }
 
-        if let Some(target) = self.target.describe_one(&self.to).await.map_err(on(Side::Target))? {
+        let target = self.target.describe_one(&self.to).await.map_err(on(Side::Target))?;
+        if let Some(target) = target {
             check_inactive(&self.to, Some(&target)).map_err(on(Side::Target))?;
             // An empty classic group changes its type when a member joins. Other groups keep theirs.
             let required = if target.group.group_type == GroupType::Classic { GroupTool::Consumer } else { tool };
@@ -158,7 +161,8 @@ impl<'a> Clusters<'a> {
         let is_internal = |topic: &String| {
             is_named_internal(topic, &self.from) && application.ownership(topic) == Ownership::Internal
         };
-        Ok(self.source.admin.list_topics().await?.into_keys().filter(is_internal).collect())
+        let topics = self.source.admin.list_topics().await?;
+        Ok(topics.into_keys().filter(is_internal).collect())
     }
 
     /// Commits the translated offsets. The metadata, where Kafka Streams keeps its stream time, is copied. The leader
@@ -170,7 +174,8 @@ impl<'a> Clusters<'a> {
             offsets
                 .insert(pair.target.clone(), CommittedOffset { metadata, ..CommittedOffset::new(translation.offset) });
         }
-        check_altered(&self.target.admin.alter_offsets(&self.to, &offsets).await?)
+        let results = self.target.admin.alter_offsets(&self.to, &offsets).await?;
+        check_altered(&results)
     }
 }
 

@@ -36,7 +36,7 @@ impl Clusters<'_> {
             |source: &TopicPartition| TopicPartition::new(self.prefix.clone() + &source.topic, source.partition);
         let targets: Vec<TopicPartition> = sources.iter().map(mirror).collect();
         let compacted = compacted_topics(&mut self.target.admin, &targets).await.map_err(on(Side::Target))?;
-        // The target comes first, so that it has no copy of a record beyond the end of the source.
+        // Fetch the target's offsets first, so that its range has no copy of a record beyond the source's range.
         let target_logs = logs(&mut self.target.admin, &targets, Isolation::ReadCommitted).await;
         let target_logs = target_logs.map_err(on(Side::Target))?;
         let unstable_logs = logs(&mut self.source.admin, &sources, Isolation::ReadUncommitted).await?;
@@ -45,8 +45,9 @@ impl Clusters<'_> {
         let mut pairs = Vec::new();
         for (source, target) in sources.into_iter().zip(targets) {
             let source_log = log_of(&source_logs, &source)?;
+            let unstable_log = log_of(&unstable_logs, &source)?;
             pairs.push(Pair {
-                has_open_transaction: log_of(&unstable_logs, &source)?.end > source_log.end,
+                has_open_transaction: unstable_log.end > source_log.end,
                 target_log: log_of(&target_logs, &target)?,
                 is_compacted: compacted.contains(&target.topic),
                 source_log,
@@ -85,7 +86,7 @@ impl Clusters<'_> {
             margin: MARGIN,
             limit: self.scan_limit,
         };
-        let reason = loop {
+        loop {
             match search.step() {
                 Step::Read(side, offsets) => {
                     let (admin, partition) = match side {
@@ -97,24 +98,25 @@ impl Clusters<'_> {
                 }
                 Step::Found(translation) => return Ok(translation),
                 Step::Failed(Mismatch::Behind) => {
-                    break format!("the mirror has not caught up with offset {committed}; wait for MirrorMaker");
+                    return failed(&format!(
+                        "the mirror has not caught up with offset {committed}; wait for MirrorMaker"
+                    ));
                 }
                 Step::Failed(Mismatch::Missing(offset)) => {
-                    break format!(
+                    return failed(&format!(
                         "the target lacks the unprocessed record at offset {offset}; either the mirror has not caught \
                          up, or the target has deleted the record"
-                    );
+                    ));
                 }
                 Step::LimitReached => {
-                    break format!(
+                    return failed(&format!(
                         "offset {committed} was not found within the last {} offsets of both clusters; wait for \
                          MirrorMaker, reduce the group's lag or raise --scan-limit",
                         self.scan_limit
-                    );
+                    ));
                 }
             }
-        };
-        failed(&reason)
+        }
     }
 }
 

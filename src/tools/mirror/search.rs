@@ -83,7 +83,8 @@ impl Search {
 
     /// Returns the read that doubles a tail, unless the tail is complete or at the limit.
     fn extend(&self, side: Side, tail: &Tail) -> Option<Step> {
-        // Leave room for transaction markers, which have offsets too.
+        // The first read covers the group's lag and the margin. It allows four offsets for each record of the margin,
+        // because transaction markers have offsets too.
         let initial = (self.source.log.end - self.committed).saturating_add(4 * i64::from(self.margin) + 1);
         let len = (tail.log.end - tail.start).saturating_mul(2).max(initial).min(self.limit);
         let start = (tail.log.end - len).max(tail.log.start);

@@ -84,13 +84,15 @@ impl Encoder {
     ) -> Result<(), String> {
         let data = if part == Part::Key { &mut record.key } else { &mut record.value };
         let choice = &self.parts.get(part).schema;
-        let registered = match (&form.schema, choice) {
+        let lookup = match (&form.schema, choice) {
             (InputSchema::Raw, _) | (_, SchemaChoice::Plain) | (InputSchema::None, SchemaChoice::Default) => None,
             (InputSchema::Named(key), SchemaChoice::Default) => Some(self.client.schema(*key).await),
             (InputSchema::Unspecified | InputSchema::None, _) if data.is_none() => None,
             _ => self.resolve(topic, part).await.transpose(),
         };
-        let Some(registered) = registered.transpose().map_err(|error| error.to_string())? else { return Ok(()) };
+        // Without a schema, the data is written unchanged.
+        let Some(lookup) = lookup else { return Ok(()) };
+        let registered = lookup.map_err(|error| error.to_string())?;
 
         let json = match (data.as_deref().map(str::from_utf8), &form.schema) {
             (None, _) => Cow::Borrowed("null"),
@@ -111,7 +113,7 @@ impl Encoder {
         let own_message = if schema.schema_type() == SchemaType::Protobuf { form.message.as_deref() } else { None };
         let message = self.parts.get(part).message.as_deref().or(own_message);
         let payload = schema.encode(&json, message).map_err(|error| format!("schema {key}: {error}"))?;
-        // A copied header would name another schema.
+        // Remove any schema header that the input record has, because it would name another schema.
         record.headers.retain(|(name, _)| name != part.header());
         *data = Some(match *key {
             SchemaKey::Id(id) => wire::frame(id, &payload).into(),

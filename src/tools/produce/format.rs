@@ -57,6 +57,7 @@ impl LineFormat {
     /// Parses a line. Returns `None` for a blank line that this format skips.
     pub(super) fn read(&self, line: &Bytes, number: u64, now: TimestampMs) -> Result<Option<InputRecord>, String> {
         match self {
+            // JSON input always skips blank lines.
             Self::Json | Self::Text(TextFormat { skips_blank: true, .. }) if line.trim_ascii().is_empty() => Ok(None),
             Self::Json => {
                 let invalid = |error: String| format!("line {number} is not a valid JSON record: {error}");

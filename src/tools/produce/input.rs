@@ -57,7 +57,7 @@ struct StdinReader {
     has_requested_topic_limit: bool,
 }
 
-/// A maximum line length. Of two limits, the lower one is the lesser.
+/// A maximum line length. Limits are ordered by `bytes`, so `min` selects the stricter one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct LineLimit {
     bytes: usize,
@@ -85,10 +85,12 @@ impl StdinReader {
     fn read_all(mut self, stdin: &mut impl Read) {
         let mut buffer = vec![0; READ_BYTES];
         loop {
-            let (is_eof, result) = match stdin.read(&mut buffer) {
+            let read = stdin.read(&mut buffer);
+            let is_eof = matches!(read, Ok(0));
+            let result = match read {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                Err(error) => (true, Err(format!("cannot read stdin: {error}"))),
-                Ok(len) => (len == 0, self.feed(buffer.get(..len).unwrap_or_default())),
+                Err(error) => Err(format!("cannot read stdin: {error}")),
+                Ok(len) => self.feed(buffer.get(..len).unwrap_or_default()),
             };
             let is_done = is_eof || result.is_err();
             self.chunk.error = result.err();

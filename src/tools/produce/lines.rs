@@ -125,9 +125,11 @@ impl LineSplitter {
     }
 }
 
-/// Detects UTF-16 without a byte order mark. Binary lines must pass unchanged, so the input is converted only if it
-/// decodes to mostly ASCII characters. If it decodes to other text with a line break, it could be either UTF-16 or
-/// binary data. Such input is rejected, unless it is also valid UTF-8 text.
+/// Detects UTF-16 without a byte order mark.
+///
+/// Binary lines must pass unchanged, so a sample counts as UTF-16 only if it decodes to mostly ASCII characters. A
+/// sample that decodes to other text with a line break could be either UTF-16 or binary data. It passes unchanged if it
+/// is also valid UTF-8 text, and is rejected otherwise.
 fn detect(sample: &[u8]) -> Result<Encoding, String> {
     let is_text = |char: char| !char.is_control() || char.is_ascii_whitespace();
     let is_utf8_text = str::from_utf8(sample).is_ok_and(|text| text.chars().all(|char| char == '\0' || is_text(char)));
@@ -139,7 +141,8 @@ fn detect(sample: &[u8]) -> Result<Encoding, String> {
         if units.len() < 2 || !text.chars().all(is_text) {
             continue;
         }
-        if 2 * text.chars().filter(char::is_ascii).count() > units.len() {
+        let is_mostly_ascii = 2 * text.chars().filter(char::is_ascii).count() > units.len();
+        if is_mostly_ascii {
             return Ok(Encoding::Utf16(read));
         }
         if text.contains(['\r', '\n']) && !is_utf8_text {

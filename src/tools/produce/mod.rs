@@ -56,6 +56,12 @@ struct Progress {
     pending: u64,
 }
 
+/// How the writing of the records ended.
+enum Outcome {
+    Finished(Result<(), ToolError>),
+    Interrupted { exit_code: u8 },
+}
+
 async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     let failed = |error: std::io::Error| ToolError::failed(error.to_string());
     let mut signals = Signals::new().map_err(failed)?;
@@ -64,16 +70,16 @@ async fn produce(session: &mut Session<ProducePlan>) -> Result<(), ToolError> {
     }
     let mut progress = Progress::default();
     let outcome = tokio::select! {
-        result = write_all(session, &mut progress) => Ok(result),
-        exit_code = signals.received() => Err(exit_code),
+        result = write_all(session, &mut progress) => Outcome::Finished(result),
+        exit_code = signals.received() => Outcome::Interrupted { exit_code },
     };
     let Progress { acknowledged, pending } = progress;
     let message =
         format!("{acknowledged} record(s) were acknowledged; some of the next {pending} may not have been written");
     match outcome {
-        Ok(Err(error)) if pending > 0 => Err(ToolError::failed(format!("{error}; {message}"))),
-        Ok(result) => result,
-        Err(exit_code) => {
+        Outcome::Finished(Err(error)) if pending > 0 => Err(ToolError::failed(format!("{error}; {message}"))),
+        Outcome::Finished(result) => result,
+        Outcome::Interrupted { exit_code } => {
             session.output.set_signal(exit_code);
             if pending > 0 { Err(ToolError::failed(format!("interrupted; {message}"))) } else { Ok(()) }
         }
@@ -96,7 +102,8 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
         }
         let mut error = chunk.error;
         for (number, line) in chunk.lines {
-            if let Err(message) = add(&mut producer, admin, plan, encoder.as_mut(), line).await {
+            let added = add(&mut producer, admin, plan, encoder.as_mut(), line).await;
+            if let Err(message) = added {
                 error = Some(format!("line {number}: {message}"));
                 break;
             }
@@ -105,13 +112,15 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
                 flush(&mut producer, admin, progress).await?;
             }
         }
-        // The length of a line says little about the size of its encoded record.
+        // With an encoder, the reader gets no limit, because a line's length says little about its encoded size.
         if let Some(request) = chunk.topic_limit_request
             && error.is_none()
             && encoder.is_none()
-            && let Some(max) = topic_limit(admin, plan).await
         {
-            let _ = request.send(max);
+            let limit = topic_limit(admin, plan).await;
+            if let Some(max) = limit {
+                let _ = request.send(max);
+            }
         }
         // Flush when no more input is pending, so that slow input is sent immediately and fast input in large batches.
         if chunks.is_empty() || error.is_some() {
@@ -137,7 +146,7 @@ async fn topic_limit(admin: &mut Admin, plan: &ProducePlan) -> Option<usize> {
     let topic = plan.topic.as_deref()?;
     admin.open_topic(topic).await.ok()?;
     let mut by_topic = admin.topic_configs(&[topic]).await.ok()?;
-    let configs = by_topic.remove(topic)?.ok()?;
+    let Some(Ok(configs)) = by_topic.remove(topic) else { return None };
     let config = configs.into_iter().find(|config| config.name == "max.message.bytes")?;
     config.value?.parse().ok()
 }
@@ -164,9 +173,13 @@ async fn add(
     let own_partition = if plan.keeps_partitions { line.partition } else { None };
     let partition = plan.partition.or(own_partition);
     let InputRecord { record, forms, .. } = &mut line;
-    record.key = plan.key.clone().or(record.key.take());
+    if let Some(key) = &plan.key {
+        record.key = Some(key.clone());
+    }
     record.headers.extend_from_slice(&plan.headers);
-    record.value.take_if(|value| plan.empty_is_null && value.is_empty());
+    if plan.empty_is_null {
+        record.value.take_if(|value| value.is_empty());
+    }
 
     let names_schema = [&forms.key, &forms.value]
         .iter()

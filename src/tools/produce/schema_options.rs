@@ -30,7 +30,8 @@ pub(super) fn native(options: &Options) -> Result<Option<EncodePlan>, ToolError>
 
 /// Validates the values of the options that select the schema of keys.
 pub(in crate::tools) fn check_key_schema(options: &Options) -> Result<(), ToolError> {
-    native_part(options, Part::Key).map(drop)
+    native_part(options, Part::Key)?;
+    Ok(())
 }
 
 fn native_part(options: &Options, part: Part) -> Result<PartPlan, ToolError> {

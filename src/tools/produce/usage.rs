@@ -54,14 +54,21 @@ pub(super) fn native(options: &Options) -> Result<ProducePlan, ToolError> {
         ..TextFormat::default()
     };
     let format = if options.has("json") { LineFormat::Json } else { LineFormat::Text(check_separators(text)?) };
+    let partition = options.number("partition")?;
+    let mut headers = Vec::new();
+    for argument in options.values("header") {
+        headers.push(header(argument)?);
+    }
+    let codec_override = options.value("codec").map(|name| codec("codec", name)).transpose()?;
+    let base = base_plan(options, codec_override, format)?;
     Ok(ProducePlan {
-        partition: options.number("partition")?,
+        partition,
         keeps_partitions: !options.has("by-key"),
         key: options.value("key").map(bytes),
-        headers: options.values("header").iter().map(|text| header(text)).collect::<Result<_, _>>()?,
+        headers,
         empty_is_null: options.has("tombstone"),
         encoding,
-        ..base_plan(options, options.value("codec").map(|name| codec("codec", name)).transpose()?, format)?
+        ..base
     })
 }
 
@@ -72,7 +79,6 @@ fn base_plan(
     format: LineFormat,
 ) -> Result<ProducePlan, ToolError> {
     let client = options.client()?;
-    let configured_codec = || codec("compression.type", client.text("compression.type").unwrap_or("none"));
     let metadata_max_age = options.number("metadata-expiry-ms")?.map(Duration::from_millis);
     Ok(ProducePlan {
         topic: options.value("topic").map(str::to_owned),
@@ -84,7 +90,10 @@ fn base_plan(
         ignores_keys: client.boolean("partitioner.ignore.keys")?.unwrap_or(false) && !options.has("by-key"),
         record_bytes_max: client.parse("max.request.size", "a number of bytes", |value| value.parse().ok())?,
         metadata_max_age: metadata_max_age.or(client.millis("metadata.max.age.ms")?).unwrap_or(METADATA_MAX_AGE),
-        codec: codec_override.map_or_else(configured_codec, Ok)?,
+        codec: match codec_override {
+            Some(compression) => compression,
+            None => codec("compression.type", client.text("compression.type").unwrap_or("none"))?,
+        },
         format: Some(format),
         encoding: None,
     })
@@ -133,7 +142,8 @@ pub(super) fn console(options: &Options) -> Result<ProducePlan, ToolError> {
     let mut properties = options.properties("reader-config", &["property", "reader-property"])?;
     let encoding = schema_options::console(options, &mut properties)?;
     let mut text = text_format(&properties)?;
-    text.skips_blank = encodes_values(encoding.as_ref()) && text.null_marker.as_deref() != Some("");
+    let blank_is_null = text.null_marker.as_deref() == Some("");
+    text.skips_blank = encodes_values(encoding.as_ref()) && !blank_is_null;
     let has_key_schema =
         |plan: &EncodePlan| !matches!(plan.parts.key.schema, SchemaChoice::Default | SchemaChoice::Plain);
     if !text.has_key && encoding.as_ref().is_some_and(has_key_schema) {

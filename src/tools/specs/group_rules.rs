@@ -1,5 +1,6 @@
-//! The rules for the options of the group tools. The messages and their precedence match Kafka's. `--export-offsets`,
-//! and `--by-duration` and `--shift-by` for share groups, follow KIP-1359.
+//! The rules for the options of the group tools. The messages and their precedence match Kafka's.
+//!
+//! `--export-offsets` follows KIP-1359. So do `--by-duration` and `--shift-by` for share groups.
 
 use crate::tools::options::Options;
 use crate::tools::rules::Rule::{

@@ -30,7 +30,8 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
         let configs = configs.remove(&topic.name).unwrap_or_default();
         let overrides: Vec<&ConfigEntry> = configs.iter().filter(|config| !config.is_default).collect();
         let min_isr_config = configs.iter().find(|config| config.name == "min.insync.replicas");
-        let min_isr = min_isr_config.and_then(|config| config.value.as_ref()?.parse().ok()).unwrap_or(1);
+        let min_isr_text = min_isr_config.and_then(|config| config.value.as_ref());
+        let min_isr: usize = min_isr_text.and_then(|text| text.parse().ok()).unwrap_or(1);
         let partitions: Vec<(&i32, &PartitionDescription)> = topic
             .partitions
             .iter()

@@ -87,7 +87,8 @@ async fn execute(session: &mut Session, action: Action) -> Result<(), ToolError>
 async fn list(session: &mut Session) -> Result<(), ToolError> {
     let mut table = Table::new(&[("TOPIC", Width::Unpadded)]);
     let all_topics = session.admin.list_topics().await?;
-    for topic in match_topics(all_topics, session.options.values("topic"))?.into_values().flatten() {
+    let matched = match_topics(all_topics, session.options.values("topic"))?;
+    for topic in matched.into_values().flatten() {
         if !(topic.is_internal && session.options.has("exclude-internal")) {
             table.row([topic.name.into()]);
         }
@@ -149,6 +150,7 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
     let all_topics = session.admin.list_topics().await?;
     let mut topics = BTreeMap::new();
     for (argument, matched) in match_topics(all_topics, session.options.values("topic"))? {
+        // The empty argument stands for all topics, of which there may be none.
         if matched.is_empty() && !session.options.has("if-exists") && !argument.is_empty() {
             return Err(ToolError::failed(format!("Topic '{argument}' does not exist as expected")));
         }

@@ -111,8 +111,8 @@ async fn list(session: &mut Session) -> Result<(), ToolError> {
 async fn set_password(session: &mut Session, selection: &Selection) -> Result<(), ToolError> {
     let user = selection.user.as_str();
     let is_create = session.options.has("create");
-    let current: BTreeMap<_, _> =
-        session.admin.describe_credentials(Some(user)).await?.remove(user).unwrap_or_default();
+    let mut by_user = session.admin.describe_credentials(Some(user)).await?;
+    let current: BTreeMap<_, _> = by_user.remove(user).unwrap_or_default();
     let exists = !current.is_empty();
     if is_create && exists {
         if session.options.has("if-not-exists") {
@@ -135,7 +135,8 @@ async fn set_password(session: &mut Session, selection: &Selection) -> Result<()
             let iterations = selection.iterations.or(current.get(&mechanism).copied());
             let iterations = iterations.unwrap_or(*NewCredential::ITERATIONS.start());
             let change = (mechanism, Some(NewCredential { password: password.clone(), iterations }));
-            if let Err(error) = session.admin.alter_credentials(user, &[change]).await {
+            let altered = session.admin.alter_credentials(user, &[change]).await;
+            if let Err(error) = altered {
                 if let Some(name) = changed.first() {
                     session.output.warning(format_args!("WARN The password was set only for {name}."));
                 }

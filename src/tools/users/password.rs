@@ -41,8 +41,8 @@ fn read_line(input: impl Read) -> io::Result<String> {
 fn prompt_twice(user: &str) -> io::Result<String> {
     let mode = InputMode::hidden_lines()?;
     let first = prompt(&format!("Password for {}: ", printable(user)), &mode)?;
-    let is_confirmed = prompt("Repeat the password: ", &mode)? == first;
-    if is_confirmed { Ok(first) } else { Err(io::Error::other("the two entries differ")) }
+    let second = prompt("Repeat the password: ", &mode)?;
+    if first == second { Ok(first) } else { Err(io::Error::other("the two entries differ")) }
 }
 
 fn prompt(text: &str, mode: &InputMode) -> io::Result<String> {

@@ -108,9 +108,11 @@ impl Backup {
 
 /// Describes a topic of the running broker, if it exists.
 async fn describe_topic(admin: &mut Admin, name: &str) -> Result<Option<TopicDescription>, BackupError> {
-    match admin.describe_topics(&[name]).await?.remove(name) {
-        Some(Err(error)) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => Ok(None),
-        described => Ok(described.transpose()?),
+    let mut described = admin.describe_topics(&[name]).await?;
+    match described.remove(name) {
+        Some(Ok(topic)) => Ok(Some(topic)),
+        Some(Err(error)) if error.code() != Some(ErrorCode::UnknownTopicOrPartition) => Err(error.into()),
+        Some(Err(_)) | None => Ok(None),
     }
 }
 

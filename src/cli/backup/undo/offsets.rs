@@ -17,7 +17,7 @@ type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
 /// Sets a group's offsets to those in the backup.
 pub(super) async fn restore_group(admin: &mut Admin, backup: &Backup, group_id: &str) -> Result<(), BackupError> {
-    let group = backup.contents.groups.get(group_id).expect("opening the backup has checked the group");
+    let group = backup.contents.groups.get(group_id).expect("`Backup::open` has checked that the group exists");
     let names: BTreeSet<_> = group.offsets.keys().map(|(topic, _)| topic).collect();
     let mut offsets = Offsets::new();
     for topic in names.into_iter().filter_map(|name| backup.contents.topics.get(name)) {
@@ -49,8 +49,10 @@ pub(super) async fn restore_group(admin: &mut Admin, backup: &Backup, group_id: 
     commit(admin, group_id, group, &offsets).await
 }
 
-/// Commits the offsets of all groups in a topic that has just been restored. A group keeps an offset if it has consumed
-/// restored records since. Other offsets are from the time when the topic was empty.
+/// Commits the backup's offsets of all groups in a topic that has just been restored.
+///
+/// A group keeps its current offset in a partition where it has already consumed restored records. Any other current
+/// offset dates from when the topic was empty, and is overwritten.
 pub(super) async fn restore_in_topic(admin: &mut Admin, backup: &Backup, survey: &Survey) -> Result<(), BackupError> {
     let mut failure_count = 0;
     for (group_id, group) in backup.contents.groups.iter().filter(|(_, group)| !group.offsets.is_empty()) {
@@ -79,7 +81,9 @@ async fn restore_group_in_topic(
         let written = survey.partitions.get(&partition.partition).map_or(0, |surveyed| surveyed.written);
         current.get(partition).is_some_and(|offset| (1..=written).contains(offset))
     };
-    let kept = offsets.extract_if(.., |partition, _| has_consumed(partition)).count();
+    let count_before = offsets.len();
+    offsets.retain(|partition, _| !has_consumed(partition));
+    let kept = count_before - offsets.len();
     if kept > 0 {
         let id = printable(group_id);
         print_text(format_args!("group {id} keeps its current offsets in {kept} of the topic's partitions\n"))?;
@@ -93,8 +97,8 @@ impl Survey {
     }
 }
 
-/// The group's offsets for which `new_offset` has a result. The metadata, where Kafka Streams keeps its stream time, is
-/// kept.
+/// Maps the group's offsets through `new_offset`, and omits those for which it returns `None`. Each offset keeps its
+/// metadata, where Kafka Streams stores its stream time.
 fn translate(group: &StoredGroup, new_offset: impl Fn(&str, i32, i64) -> Option<i64>) -> Offsets {
     let mut offsets = Offsets::new();
     for ((topic, index), (offset, metadata)) in &group.offsets {
@@ -111,18 +115,24 @@ async fn current_offsets(
     group: &StoredGroup,
 ) -> Result<BTreeMap<TopicPartition, i64>, AdminError> {
     if !group.is_share_group {
-        let offsets = all(admin.committed_offsets(&[id], None).await?)?.into_values().flatten();
+        let by_group = all(admin.committed_offsets(&[id], None).await?)?;
+        let offsets = by_group.into_values().flatten();
         return Ok(offsets.map(|(partition, committed)| (partition, committed.offset)).collect());
     }
-    let offsets = match all(admin.share_group_offsets(&[id], None).await?) {
+
+    let results = admin.share_group_offsets(&[id], None).await?;
+    let by_group = match all(results) {
+        Ok(by_group) => by_group,
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => BTreeMap::new(),
-        offsets => offsets?,
+        Err(error) => return Err(error),
     };
-    Ok(offsets
-        .into_values()
-        .flatten()
-        .filter_map(|(partition, offset)| Some((partition, offset.start_offset?)))
-        .collect())
+    let mut start_offsets = BTreeMap::new();
+    for (partition, offset) in by_group.into_values().flatten() {
+        if let Some(start_offset) = offset.start_offset {
+            start_offsets.insert(partition, start_offset);
+        }
+    }
+    Ok(start_offsets)
 }
 
 /// Moves each offset into its log, because a consumer would otherwise fall back to `auto.offset.reset`.

@@ -18,7 +18,7 @@ use crate::types::TimestampMs;
 #[derive(Default)]
 pub(super) struct Survey {
     pub(super) partitions: BTreeMap<i32, PartitionSurvey>,
-    /// Whether the broker's topic has records that did not come from the backup, in place of those that did.
+    /// Whether the broker's topic has other records at offsets where the backup's records belong.
     pub(super) differs: bool,
     /// Whether the records get other offsets than they had.
     pub(super) is_renumbered: bool,
@@ -38,7 +38,7 @@ pub(super) struct PartitionSurvey {
 }
 
 impl Survey {
-    /// `target` is the broker's topic, if it exists. Fails if records are unreadable and must not be given up.
+    /// `target` is the broker's topic, if it exists. Fails if records are unreadable, unless `--give-up` is set.
     pub(super) async fn take(
         admin: &mut Admin,
         backup: &Backup,
@@ -63,10 +63,11 @@ impl Survey {
             }
         }
 
-        // Newer records may follow the restored ones only after all partitions are complete.
+        // The broker's topic may have more records than the backup only if they follow a complete restore.
         let has_newer = survey.partitions.values().any(|partition| partition.written > partition.count);
         let has_common = survey.partitions.values().any(|partition| partition.written.min(partition.count) > 0);
-        survey.differs |= has_newer && !(has_common && survey.is_complete());
+        let is_restored = has_common && survey.is_complete();
+        survey.differs |= has_newer && !is_restored;
         match survey.losses.first() {
             Some(Loss { topic, partition, offsets }) if !backup.gives_up => Err(rejected(&format!(
                 "the records of {topic}-{partition} at offsets {} are unreadable in backup {}; pass --give-up to skip all \

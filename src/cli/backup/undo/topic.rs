@@ -47,6 +47,7 @@ pub(super) async fn restore(
         Some(target) if target.topic_id == topic.id => {
             return conflict("has not been deleted since this backup; select an older backup with --number");
         }
+        // Partitions are numbered from 0, so this index is the first that the backup lacks.
         Some(target) if target.partitions.contains_key(&topic.partition_count) => {
             return conflict("exists and has more partitions than in the backup");
         }
@@ -63,19 +64,21 @@ pub(super) async fn restore(
     let source = format!("backup {} ({})", backup.manifest.number, describe(&backup.manifest));
     survey.losses.iter().try_for_each(print_loss)?;
 
-    // An empty cleanup policy is left by an attempt that was interrupted.
-    let needs_restore = is_empty || !survey.is_complete() || config(admin, name, CLEANUP_POLICY).await?.is_empty();
+    let mut needs_restore = is_empty || !survey.is_complete();
+    if !needs_restore {
+        // An attempt that was interrupted after its last record has left the cleanup policy empty.
+        let cleanup_policy = config(admin, name, CLEANUP_POLICY).await?;
+        needs_restore = cleanup_policy.is_empty();
+    }
     if needs_restore {
         prepare(admin, topic, name, target.as_ref()).await?;
-        let filled = async {
-            copy_records(admin, backup, topic, name, &survey).await?;
-            finish_configs(admin, topic, name, &survey).await
-        };
-        filled.await.map_err(|error| {
+        let partly_restored = |error: BackupError| {
             rejected(&format!(
                 "topic {name} is partly restored, and has no retention until you run the command again or delete it: {error}"
             ))
-        })?;
+        };
+        copy_records(admin, backup, topic, name, &survey).await.map_err(partly_restored)?;
+        finish_configs(admin, topic, name, &survey).await.map_err(partly_restored)?;
         let numbering = if survey.is_renumbered { "numbered from offset 0" } else { "at their original offsets" };
         print_text(format_args!("restored topic {name} from {source} with {records}, {numbering}\n"))?;
     } else {
@@ -151,7 +154,7 @@ async fn copy_records(
     )))
 }
 
-/// Applies the topic's own configs. If retention would then delete restored records at once, it is extended.
+/// Applies the topic's own configs. Raises `retention.ms` if it would delete restored records at once.
 async fn finish_configs(
     admin: &mut Admin,
     topic: &StoredTopic,
@@ -160,6 +163,7 @@ async fn finish_configs(
 ) -> Result<(), BackupError> {
     let original = |key: &str| topic.configs.get(key).map(String::as_str);
     let mut configs = BTreeMap::from(CONFIGS_WHILE_COPYING.map(|(key, _)| (key, original(key))));
+    // A negative retention is unlimited.
     let retention_ms: i64 = config(admin, name, RETENTION_MS).await?.parse().unwrap_or(-1);
     let age_ms = survey.oldest_timestamp.map_or(0, |oldest| Clock::system().wall().0.saturating_sub(oldest.0));
     let deletes = original(CLEANUP_POLICY).is_none_or(|policy| policy.contains("delete"));
@@ -180,6 +184,7 @@ async fn finish_configs(
 
 /// The effective value of a topic's config.
 async fn config(admin: &mut Admin, topic: &str, key: &str) -> Result<String, BackupError> {
-    let mut entries = all(admin.topic_configs(&[topic]).await?)?.into_values().flatten();
-    Ok(entries.find(|entry| entry.name == key).and_then(|entry| entry.value).unwrap_or_default())
+    let by_topic = all(admin.topic_configs(&[topic]).await?)?;
+    let entry = by_topic.into_values().flatten().find(|entry| entry.name == key);
+    Ok(entry.and_then(|entry| entry.value).unwrap_or_default())
 }
