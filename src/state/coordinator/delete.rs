@@ -19,7 +19,8 @@ pub(super) fn decide(
     let mut results = Vec::new();
     let mut deleted = Vec::new();
     for name in &context.request.groups_names {
-        if !seen.insert(&**name) {
+        let is_first_mention = seen.insert(&**name);
+        if !is_first_mention {
             continue;
         }
         let code = validate_deletion(soft, name, coordinator.find(soft, name));

@@ -159,7 +159,8 @@ pub(super) fn shares(
         if group_id.is_empty() {
             return Err(ErrorCode::InvalidGroupId.into());
         }
-        Ok(share::describe::group(share::find_existing(coordinator, soft, group_id)?, &env.image))
+        let group = share::find_existing(coordinator, soft, group_id)?;
+        Ok(share::describe::group(group, &env.image))
     };
     let groups = describe_each!(DescribedShareGroup, env, request.group_ids, describe);
     let response = message!(ShareGroupDescribeResponse { groups: groups });

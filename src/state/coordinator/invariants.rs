@@ -1,7 +1,7 @@
 //! The invariants of groups of all types, and of their offsets.
 //!
-//! Stored data may hold any state, so no assertion here requires the state before a decision to be valid. Each one
-//! requires that the decision does not make the state worse.
+//! Stored data may be invalid, so the assertions here do not check the state before a decision. They check only that
+//! the decision does not make the state worse.
 
 use std::collections::BTreeSet;
 

@@ -77,7 +77,7 @@ impl Meter {
         if member_epoch >= JOIN_EPOCH { Some(self) } else { None }
     }
 
-    /// Whether a record of an input with this meter counts toward it.
+    /// Whether `record` increments this meter, given that the record's input selected the meter.
     const fn counts(self, record: &Record) -> bool {
         match self {
             // `SyncGroup` writes a record only when the leader submits the assignment.

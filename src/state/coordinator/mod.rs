@@ -190,8 +190,8 @@ impl Soft {
     }
 }
 
-/// Identifies a timer. If a timer applies to one epoch only, the group's soft state stores that epoch, and it is
-/// checked when the timer fires.
+/// Identifies a timer. Some timers apply to one epoch only. The group's soft state stores that epoch, which is checked
+/// when the timer fires.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TimerKey {
     /// The session timeout of a member of any group type.
@@ -201,8 +201,8 @@ pub(crate) enum TimerKey {
     Rebalance(GroupId, MemberId),
     /// The initial rebalance delay, which postpones a streams group's first assignment.
     StreamsInitialRebalance(GroupId),
-    /// The end of a streams member's held join. It has the deadline of the initial rebalance delay, and fires after
-    /// that timer because it sorts after it.
+    /// The end of a streams member's held join. It has the same deadline as `StreamsInitialRebalance`, and fires second
+    /// because this variant sorts later.
     StreamsHeldJoin(GroupId, MemberId),
     /// The deadline for the members of a classic group to send `JoinGroup`.
     ClassicJoin(GroupId),
@@ -293,7 +293,7 @@ pub(crate) enum Input {
 }
 
 impl Input {
-    /// Whether this is one of the frequent inputs that cannot change a group's state or a counter without a record.
+    /// Whether this is a frequent input that always writes a record if it changes a group's state or a counter.
     pub(crate) fn changes_only_by_records(&self) -> bool {
         matches!(
             self,
@@ -378,7 +378,7 @@ impl StateMachine for Coordinator {
         convert::replace_empty_group(self, soft, &mut decision.records);
         convert::downgrade(self, soft, env, &mut decision.records);
         self.assert_valid_changes(&decision.records);
-        // The scan deletes the groups that it drains.
+        // The retention scan itself deletes the groups that it drains, so those groups need no tracking.
         if !is_retention_scan {
             soft.drained_groups.observe(self, &decision.records);
         }

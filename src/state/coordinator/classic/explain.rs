@@ -93,11 +93,15 @@ pub(in crate::state::coordinator) fn findings(group_id: &GroupId, soft: &Soft, e
     for (member_id, member) in live.members() {
         let assignment = &member.metadata.assignment;
         let decoded_assignment = assigned_partitions(&Bytes::copy_from_slice(assignment));
-        match decoded_assignment.map(|topics| topics.values().map(Vec::len).sum::<usize>()) {
-            Some(count @ 1..) => findings.assigned_count += count,
+        if decoded_assignment.is_none() && !assignment.is_empty() {
             // The assignment is in a format the coordinator cannot decode.
-            None if !assignment.is_empty() => {}
-            Some(0) | None => findings.idle_members.add(member_id),
+            continue;
+        }
+
+        let partition_count: usize = decoded_assignment.unwrap_or_default().values().map(Vec::len).sum();
+        findings.assigned_count += partition_count;
+        if partition_count == 0 {
+            findings.idle_members.add(member_id);
         }
     }
     findings
@@ -111,11 +115,11 @@ pub(in crate::state::coordinator) fn group(
     env: &Env,
 ) -> ExplainedClassicGroup {
     let live = soft.classic.get(group_id);
-    let generation = stored.metadata.as_ref().map_or(0, |metadata| metadata.generation);
+    let stored_generation = stored.metadata.as_ref().map_or(0, |metadata| metadata.generation);
     let members = live.map(members).unwrap_or_default();
     ExplainedClassicGroup {
         state: live.map_or(Empty, |live| live.state),
-        generation: live.map_or(generation, |live| live.generation),
+        generation: live.map_or(stored_generation, |live| live.generation),
         leader: live.and_then(|live| live.leader.clone()),
         protocol: live.and_then(|live| live.protocol.clone()),
         is_revoking: live.is_some_and(|live| is_revoking(live, &members)),
@@ -163,9 +167,8 @@ fn is_revoking(live: &LiveGroup, members: &[ExplainedClassicMember]) -> bool {
     false
 }
 
-/// Returns the partitions that a consumer owns. Once the member has synced a non-empty assignment, they come from that
-/// assignment. Before that, and while the member is rejoining, they come from the owned partitions in its `JoinGroup`
-/// subscription.
+/// Returns the partitions that a consumer owns. They come from its assignment if the member has synced, has no parked
+/// request, and the assignment is not empty. Otherwise they come from its `JoinGroup` subscription.
 fn partitions(live: &LiveGroup, member: &Member) -> Option<BTreeMap<String, Vec<i32>>> {
     if live.protocol_type != CONSUMER {
         return None;

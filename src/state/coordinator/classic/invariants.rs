@@ -7,7 +7,7 @@ use super::{ClassicGroup, ClassicGroupState};
 use crate::state::coordinator::members::invariants::{Violation, require};
 use crate::state::coordinator::{Record, TimerKey};
 
-/// A stored generation above this one may be followed by a smaller one, because generations wrap around.
+/// Generations wrap around, so a generation above this value may be followed by a smaller generation.
 const WRAPPING_GENERATION: i32 = i32::MAX / 2;
 
 impl ClassicGroup {

@@ -21,8 +21,8 @@ const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 300_000;
 /// The maximum number of pending members in a group.
 const PENDING_MEMBERS_MAX: usize = 10_000;
-/// The maximum total size of a group's protocol metadata and, separately, of its assignments. The limit exists because
-/// the whole group is stored in one record.
+/// The maximum total size of a group's protocol metadata. Its assignments have a separate limit of the same size. The
+/// limit exists because the whole group is stored in one record.
 pub(super) const GROUP_BYTES_MAX: usize = 32 << 20;
 /// The maximum length of the client id prefix in a generated member id. The member id has to fit in a response.
 const CLIENT_ID_CHARS_MAX: usize = 1_000;
@@ -163,15 +163,15 @@ impl GroupUpdate<'_> {
         match self.group.state {
             // The previous response may have been lost, so send it again.
             CompletingRebalance if is_unchanged => self.send_join_response(caller, &member_id, JoinResponseKind::Full),
-            // A follower with unchanged metadata needs no rebalance. The leader always triggers one, because it rejoins
-            // to recompute the assignment, for example after partitions were added.
+            // A follower with unchanged metadata needs no rebalance. The leader always triggers a rebalance, because it
+            // rejoins to recompute the assignment, for example after partitions were added.
             Stable if is_unchanged && !is_leader => {
                 self.send_join_response(caller, &member_id, JoinResponseKind::WithoutMembers);
             }
             PreparingRebalance | CompletingRebalance | Stable => {
                 if self.group.state != PreparingRebalance {
-                    let member_id = truncated_id(&member_id);
-                    let cause = if is_unchanged { Cause::LeaderRejoined(member_id) } else { Cause::Changed(member_id) };
+                    let short_id = truncated_id(&member_id);
+                    let cause = if is_unchanged { Cause::LeaderRejoined(short_id) } else { Cause::Changed(short_id) };
                     self.record_cause(cause);
                 }
                 self.update_member(context, caller, &member_id);
@@ -268,7 +268,8 @@ impl GroupUpdate<'_> {
             return self.rebalance();
         }
 
-        // No rebalance is needed: the member keeps its assignment.
+        // No rebalance is needed: the member keeps its assignment. Unpark the request that `update_member` has parked,
+        // and respond to it now.
         self.group.take_join(member_id);
         self.group.update_subscription();
         self.record = Some(self.group.to_record());

@@ -87,7 +87,8 @@ impl GroupUpdate<'_> {
             return Ok(());
         }
         let member_id = MemberId::from(&*identity.member_id);
-        if self.group.pending_members.remove(&member_id) {
+        let was_pending = self.group.pending_members.remove(&member_id);
+        if was_pending {
             self.cancel_session(&member_id);
             self.maybe_complete_join();
             return Ok(());

@@ -52,7 +52,7 @@ impl Member {
         self.metadata.supported_protocols.iter().map(|(name, _)| name)
     }
 
-    /// Like [`Member::protocol_names`], but a protocol that the member lists twice occurs once.
+    /// The names of the member's supported protocols, without duplicates.
     fn distinct_protocol_names(&self) -> BTreeSet<&String> {
         self.protocol_names().collect()
     }
@@ -76,8 +76,9 @@ pub(crate) struct LiveGroup {
     pub(super) remaining_delay_ms: i64,
     pub(super) protocol_type: String,
     pub(super) generation: i32,
-    /// After a downgrade from a consumer group (KIP-848) that needs a rebalance, the last member epoch of each member.
-    /// A member uses that epoch as its generation until it rejoins. Cleared when the next join phase completes.
+    /// Each member's last epoch in the consumer group (KIP-848) that this group was downgraded from. Set only if the
+    /// downgrade needs a rebalance. A member uses that epoch as its generation until it rejoins. Cleared when the next
+    /// join phase completes.
     pub(super) member_epochs: BTreeMap<MemberId, i32>,
     pub(super) protocol: Option<String>,
     pub(super) leader: Option<MemberId>,
@@ -318,30 +319,34 @@ impl LiveGroup {
         member_id: &str,
         caller: Caller<JoinGroupRequest>,
     ) -> Option<Caller<JoinGroupRequest>> {
-        let previous_caller = self.members.get_mut(member_id)?.awaiting_join.replace(caller);
+        let member = self.members.get_mut(member_id)?;
+        let previous_caller = member.awaiting_join.replace(caller);
         self.awaiting_join_count += usize::from(previous_caller.is_none());
         previous_caller
     }
 
     /// Takes a member's parked `JoinGroup` request, which must then be given a response.
     pub(super) fn take_join(&mut self, member_id: &str) -> Option<Caller<JoinGroupRequest>> {
-        let caller = self.members.get_mut(member_id)?.awaiting_join.take()?;
+        let member = self.members.get_mut(member_id)?;
+        let caller = member.awaiting_join.take()?;
         self.awaiting_join_count -= 1;
         Some(caller)
     }
 
-    /// Like [`LiveGroup::park_join`], for `SyncGroup`.
+    /// Parks a member's `SyncGroup` request. Returns the previously parked request, if any.
     pub(super) fn park_sync(
         &mut self,
         member_id: &str,
         caller: Caller<SyncGroupRequest>,
     ) -> Option<Caller<SyncGroupRequest>> {
-        self.members.get_mut(member_id)?.awaiting_sync.replace(caller)
+        let member = self.members.get_mut(member_id)?;
+        member.awaiting_sync.replace(caller)
     }
 
-    /// Like [`LiveGroup::take_join`], for `SyncGroup`.
+    /// Takes a member's parked `SyncGroup` request, which must then be given a response.
     pub(super) fn take_sync(&mut self, member_id: &str) -> Option<Caller<SyncGroupRequest>> {
-        self.members.get_mut(member_id)?.awaiting_sync.take()
+        let member = self.members.get_mut(member_id)?;
+        member.awaiting_sync.take()
     }
 
     /// Elects a new leader if the current one has not rejoined. Returns `false` if no member has joined.

@@ -59,6 +59,8 @@ pub(in crate::state::coordinator) fn retention_start(
         // In a stable group of consumers, offsets of unsubscribed topics expire based on their commit time alone.
         Some(live) if live.state == Stable && live.protocol_type == CONSUMER => Some(TimestampMs(0)),
         Some(_) => None,
+        // The group is empty. If it has never had a member, its offsets also expire based on their commit time.
+        // Otherwise retention starts when the group became empty.
         None if stored.protocol_type().is_empty() => Some(TimestampMs(0)),
         None => Some(stored.metadata.as_ref().map_or(TimestampMs(0), |metadata| metadata.current_state_timestamp)),
     }

@@ -2,9 +2,9 @@
 //! the assignment and all members fetch it with `SyncGroup`. Kafka's counterpart is
 //! `GroupMetadataManager.prepareRebalance` and the methods that follow it.
 //!
-//! A join phase that starts from `Stable` or `CompletingRebalance` lasts until every member has rejoined, at most for
-//! the longest rebalance timeout of any member. One that starts from `Empty` lasts for the initial rebalance delay,
-//! which is extended while new members keep arriving.
+//! A join phase that starts from `Stable` or `CompletingRebalance` lasts until every member has rejoined. Its time
+//! limit is the longest rebalance timeout of any member. A join phase that starts from `Empty` lasts for the initial
+//! rebalance delay, which is extended while new members keep arriving.
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::live::Member;
@@ -85,8 +85,11 @@ impl GroupUpdate<'_> {
         }
 
         let has_members = !self.group.members().is_empty();
-        if has_members && !self.group.elect_leader() {
-            return self.wait_for_joins();
+        if has_members {
+            let has_leader = self.group.elect_leader();
+            if !has_leader {
+                return self.wait_for_joins();
+            }
         }
         self.group.generation = self.group.generation.checked_add(1).unwrap_or(1);
         self.group.member_epochs.clear();
@@ -164,7 +167,8 @@ impl GroupUpdate<'_> {
 
     /// Handles the session timeout of a member or a pending member.
     pub(in crate::state::coordinator) fn on_session_timeout(&mut self, member_id: &MemberId) {
-        if self.group.pending_members.remove(member_id) {
+        let was_pending = self.group.pending_members.remove(member_id);
+        if was_pending {
             return self.maybe_complete_join();
         }
         let Some(member) = self.group.members().get(member_id) else { return };

@@ -21,8 +21,8 @@ pub(super) enum JoinResponseKind<'a> {
     WithoutMembers,
     /// For a rejoining static leader: includes the member list and sets `skip_assignment` (KIP-814).
     SkipAssignment,
-    /// Like [`JoinResponseKind::WithoutMembers`], but reports the static leader's previous member id as the leader.
-    /// Clients older than KIP-814 then act as followers and do not compute an assignment.
+    /// For a rejoining static leader: omits the member list and reports its previous member id as the leader. Clients
+    /// older than KIP-814 then act as followers and do not compute an assignment.
     PreviousLeader(&'a str),
 }
 

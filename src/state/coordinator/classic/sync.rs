@@ -79,8 +79,8 @@ impl GroupUpdate<'_> {
     fn assign(&mut self, request: &SyncGroupRequest) {
         let assignments = request.assignments.iter().map(|entry| (&*entry.member_id, &entry.assignment));
         let by_member: BTreeMap<_, _> = assignments.collect();
-        let bytes: usize = by_member.values().map(|bytes| bytes.len()).sum();
-        if bytes > GROUP_BYTES_MAX {
+        let total_bytes: usize = by_member.values().map(|bytes| bytes.len()).sum();
+        if total_bytes > GROUP_BYTES_MAX {
             // Kafka returns the same error when the group's record is too large.
             self.reset_assignments(ErrorCode::UnknownServerError);
             return self.rebalance();
@@ -98,9 +98,9 @@ impl LiveGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         if self.member_epochs.contains_key(&*request.member_id) {
-            // The member last joined before the downgrade, and the consumer group told it to use its own preferred
-            // protocol. The classic group may have selected a different one. Clients treat a protocol mismatch as
-            // fatal, so make the member rejoin instead.
+            // The member last joined before the downgrade, so it uses its own preferred protocol, as the consumer group
+            // told it to. The classic group may have selected a different protocol. Clients treat a protocol mismatch
+            // as fatal, so make the member rejoin instead.
             return Err(ErrorCode::RebalanceInProgress);
         }
         if !has_protocol(request, &self.protocol_type, self.protocol.as_deref()) {

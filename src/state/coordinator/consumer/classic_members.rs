@@ -101,7 +101,8 @@ pub(in crate::state::coordinator) fn join(
 }
 
 /// Parses a `JoinGroup` request. Returns `None` if the sender is not a consumer, its subscription is malformed, or it
-/// has no protocol in common with the classic members. As in Kafka, those include the sender, if it has joined before.
+/// has no protocol in common with the classic members. As in Kafka, a sender that has joined before counts as one of
+/// the classic members.
 fn parse_join(
     group: &ConsumerGroup,
     image: &MetadataImage,
@@ -112,7 +113,8 @@ fn parse_join(
     if *request.protocol_type != *CONSUMER {
         return None;
     }
-    let member_subscription = subscription(&request.protocols.first()?.metadata)?;
+    let preferred_protocol = request.protocols.first()?;
+    let member_subscription = subscription(&preferred_protocol.metadata)?;
 
     // One protocol must be common to all classic members, or they could not form a group after a downgrade.
     let mut common_protocols: BTreeSet<&str> = request.protocols.iter().map(|protocol| &*protocol.name).collect();
@@ -186,7 +188,8 @@ pub(in crate::state::coordinator) fn sync(
     }
 
     let group_id = GroupId::from(&*request.group_id);
-    // A revoking member is always behind the assignment epoch, and needs this response to learn what to revoke.
+    // A member that is behind the assignment epoch must rejoin. A revoking member is exempt: it is always behind, and
+    // it needs this response to learn what to revoke.
     if group.epoch_of(member_id) < group.assignment_epoch() && !group.is_revoking(member_id) {
         arm_join_timeout(group, soft, env, &group_id, member_id);
         return Err(ErrorCode::RebalanceInProgress);
@@ -244,8 +247,8 @@ fn validate_member<'a>(
 
 /// Whether the member must rejoin to advance its epoch, revoke partitions or receive newly released ones.
 ///
-/// A new group epoch alone is no reason. The member would give up its partitions for nothing until the target
-/// assignment of that epoch exists (KAFKA-20272).
+/// A new group epoch alone does not make the member rejoin. Until that epoch has a target assignment, a rejoin would
+/// revoke the member's partitions needlessly (KAFKA-20272).
 fn must_rejoin(group: &ConsumerGroup, env: &Env, group_id: &GroupId, member_id: &MemberId) -> bool {
     let Some(current) = group.current.get(member_id) else { return true };
     if current.member_epoch < group.assignment_epoch() || assignment_awaits_join(group, env, group_id) {
@@ -265,8 +268,8 @@ fn must_rejoin(group: &ConsumerGroup, env: &Env, group_id: &GroupId, member_id: 
     }
 }
 
-/// Whether a target assignment is due that only a `JoinGroup` can trigger, because no KIP-848 member sends heartbeats.
-/// Kafka 4.4.0 leaves the partitions of a departed member unassigned in that case.
+/// Whether a target assignment is due and no KIP-848 member is present to trigger it with a heartbeat. Only a
+/// `JoinGroup` can then trigger it. Kafka 4.4.0 leaves the partitions of a departed member unassigned in that case.
 fn assignment_awaits_join(group: &ConsumerGroup, env: &Env, group_id: &GroupId) -> bool {
     if group.epoch() <= group.assignment_epoch() {
         return false;
@@ -370,15 +373,21 @@ pub(in crate::state::coordinator) fn reconciled_member_records(
 }
 
 impl ConsumerGroup {
-    /// The hash of the subscribed topics, provided that each of their partitions is assigned to exactly one subscriber.
+    /// Returns the hash of the subscribed topics. Returns `None` unless each of their partitions is assigned to exactly
+    /// one subscriber.
     pub(in crate::state::coordinator) fn hash_if_fully_assigned(&self, image: &MetadataImage) -> Option<i64> {
         let topics = SubscribedTopics { group: self, resolved_regex: None };
         let mut assigned = Partitions::default();
         for (member_id, metadata) in &self.members {
-            for (topic_id, partition) in self.target_of(member_id)?.iter() {
+            let target = self.target_of(member_id)?;
+            for (topic_id, partition) in target.iter() {
                 let is_valid = image.has_partition(TopicPartition { topic_id: *topic_id, partition })
                     && topics.is_subscribed(metadata, image, *topic_id);
-                if !is_valid || !assigned.insert(topic_id, partition) {
+                if !is_valid {
+                    return None;
+                }
+                let is_first_owner = assigned.insert(topic_id, partition);
+                if !is_first_owner {
                     return None;
                 }
             }

@@ -100,7 +100,8 @@ fn held_partitions(current: &ConsumerGroupCurrentMemberAssignmentValue) -> impl 
 
 /// The member epoch, if the member is in the `Stable` state.
 fn reconciled_epoch(current: Option<&ConsumerGroupCurrentMemberAssignmentValue>) -> Option<i32> {
-    let Some(current) = current else { return reconciled_epoch(Some(&initial_assignment())) };
+    let initial = initial_assignment();
+    let current = current.unwrap_or(&initial);
     let is_stable = current.state == MemberState::Stable.to_byte();
     is_stable.then_some(current.member_epoch)
 }

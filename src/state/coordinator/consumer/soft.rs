@@ -21,6 +21,6 @@ pub(crate) struct SoftGroup {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct RegexVersions {
     pub(super) topics_version: u64,
-    /// The newest ACL version that any of its subscribers has had.
+    /// The newest ACL version seen in a heartbeat from any subscriber of the regex.
     pub(super) acls_lsn: Option<Lsn>,
 }

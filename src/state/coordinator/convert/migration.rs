@@ -208,8 +208,8 @@ pub(in crate::state::coordinator) fn downgrade(
         members.iter().map(|member| (member.member_id.clone(), remaining.epoch_of(&member.member_id))).collect();
     let value = GroupMetadataValue {
         protocol_type: CONSUMER.to_owned(),
-        // Start from the group epoch before `records`. If a leave caused the downgrade, it bumped the epoch, but no
-        // member has seen the new value.
+        // The generation is the highest of the member epochs and the group epoch before `records`. A leave in `records`
+        // bumps the group epoch, but no member has seen that new epoch.
         generation: member_epochs.values().copied().fold(group.epoch(), i32::max),
         protocol,
         leader,

@@ -50,7 +50,8 @@ pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, re
             streams_tombstones(group_id)
         }
     };
-    if records.iter().all(|record| record.group_type() != Some(group.kind.group_type())) {
+    let has_old_type_records = records.iter().any(|record| record.group_type() == Some(group.kind.group_type()));
+    if !has_old_type_records {
         records.splice(0..0, tombstones);
     }
 }

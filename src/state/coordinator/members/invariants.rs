@@ -33,8 +33,9 @@ impl EpochChanges {
 /// What a member holds: the partitions or active tasks that are assigned to it, and those pending revocation.
 pub(in crate::state::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
 
-/// Checks that nothing gains a second owner when members give up the `released` claims and make the `acquired` ones.
-/// A partition may already have two, if the leader of a classic group assigned it twice before the group was upgraded.
+/// Checks that no partition or task gains a second owner when members drop the `released` claims and make the
+/// `acquired` claims. A partition may already have two owners, if the leader of a classic group assigned it twice
+/// before the group was upgraded.
 pub(in crate::state::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: Ord + Clone>(
     holders: &Holders<K, H>,
     released: impl Iterator<Item = Claims<'a, K>>,

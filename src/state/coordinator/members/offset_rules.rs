@@ -88,8 +88,8 @@ pub(in crate::state::coordinator) fn validate_fetch(
     find_member: impl FnOnce(&str) -> Option<StoredMember>,
 ) -> Result<(), GroupError> {
     let Some(member_id) = member_id else {
-        // For an epoch without a member id, a streams group of Kafka 4.4.0 returns `UNKNOWN_SERVER_ERROR`, which
-        // clients treat as fatal.
+        // An epoch without a member id gets `UNKNOWN_MEMBER_ID`. A streams group of Kafka 4.4.0 returns
+        // `UNKNOWN_SERVER_ERROR` instead, which clients treat as fatal.
         return if member_epoch < 0 { Ok(()) } else { Err(unknown_member("")) };
     };
     let Some(member) = find_member(member_id) else { return Err(unknown_member(member_id)) };

@@ -18,7 +18,7 @@ pub(in crate::state::coordinator) fn check_not_blank(field: &str, text: &str) ->
     Ok(())
 }
 
-/// Like [`check_not_blank`], for a field that may be null.
+/// Rejects a request because of a blank field, but accepts a null field.
 pub(in crate::state::coordinator) fn check_null_or_not_blank(
     field: &str,
     text: Option<&str>,

@@ -93,7 +93,8 @@ impl<'a> CommitHandler<'a> {
         self.lookup.find(&self.env.image, &topic.name, topic_id(topic.topic_id)).map(|image| &**image)
     }
 
-    /// Whether the request names at least one existing partition. If not, the transaction is not verified, as in Kafka.
+    /// Whether the request names at least one existing partition. As in Kafka, a transaction is verified only for such
+    /// a request.
     pub(super) fn has_known_partition(&self) -> bool {
         self.known_partitions().next().is_some()
     }

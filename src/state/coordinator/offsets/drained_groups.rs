@@ -16,7 +16,7 @@ const GROUPS_MAX: usize = 10_000;
 #[derive(Debug, Default)]
 pub(crate) struct DrainedGroups {
     /// The simple groups that may be drained: those that have had an offset deleted, and those whose pending offsets
-    /// may be aborted. A group in this set counts as drained only while it does not exist in the hard state.
+    /// may be aborted. A group in this set is drained if it is absent from the hard state.
     ids: BTreeSet<GroupId>,
     /// The empty simple group returned for every id.
     empty_group: Group,
@@ -60,9 +60,8 @@ impl DrainedGroups {
     /// Deletes as many drained groups as the step allows, and stops tracking the groups that still exist. A drained
     /// group has no stored state, but readers of `__consumer_offsets` need its tombstone.
     pub(super) fn expire(&mut self, coordinator: &Coordinator, step: &mut Step) {
-        while !step.is_exhausted()
-            && let Some(id) = self.ids.pop_first()
-        {
+        while !step.is_exhausted() {
+            let Some(id) = self.ids.pop_first() else { break };
             if !coordinator.groups.contains_key(&id) {
                 step.remove_group(id);
             }

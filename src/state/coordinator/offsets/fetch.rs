@@ -45,10 +45,11 @@ pub(crate) fn decide(
     let mut groups = Vec::with_capacity(requested.len());
     for request in requested.iter() {
         required_lsn = required_lsn.max(coordinator.lsn_of(&request.group_id));
-        groups.push(match fetcher.fetch_group(request, &mut meter) {
+        let group = match fetcher.fetch_group(request, &mut meter) {
             Ok(topics) => message!(OffsetFetchResponseGroup { group_id: request.group_id.clone(), topics: topics }),
             Err(code) => group_error_response(request, context.version, code),
-        });
+        };
+        groups.push(group);
     }
     Decision::respond(context, build_response(groups, context.version), required_lsn)
 }
@@ -173,14 +174,14 @@ impl OffsetFetcher<'_> {
                 // into one.
                 Some(last) if *last.name == *key.name => last.partitions.extend(partitions),
                 _ => {
-                    let mut topic = meter.add(|| {
+                    let mut entry = meter.add(|| {
                         message!(OffsetFetchResponseTopics {
                             name: StrBytes::from(&*key.name),
                             topic_id: wire_uuid(topic.id),
                         })
                     })?;
-                    topic.partitions = partitions;
-                    topics.push(topic);
+                    entry.partitions = partitions;
+                    topics.push(entry);
                 }
             }
         }

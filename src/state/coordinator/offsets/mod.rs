@@ -51,7 +51,7 @@ pub(super) fn replay(
     }
 }
 
-/// The part of [`replay`] that applies to an existing group: it neither creates nor removes one.
+/// Applies an offset record or its tombstone to an existing group. The caller creates or removes the group.
 pub(super) fn replay_in_group(
     group: &mut super::Group,
     offset_index: &mut OffsetIndex,

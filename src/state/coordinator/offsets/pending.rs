@@ -28,7 +28,7 @@ impl PendingOffsets {
     /// Whether the partition has a pending offset under the topic's current id.
     pub(super) fn contains(&self, topic: &TopicImage, partition: i32) -> bool {
         let by_producer = self.0.get(&(topic.name.clone(), partition));
-        by_producer.is_some_and(|pending| pending.values().any(|pending| pending.value.topic_id == topic.id))
+        by_producer.is_some_and(|by_producer| by_producer.values().any(|pending| pending.value.topic_id == topic.id))
     }
 
     /// Whether the partition has a pending offset under this topic name, for any topic id.

@@ -142,7 +142,8 @@ impl GroupOffsets {
 
     fn get_mut(&mut self, name: &TopicName, id: TopicId, partition: i32) -> Option<&mut CommittedOffset> {
         let index = self.position(name, id).ok()?;
-        self.topics.get_mut(index)?.1.get_mut(partition)
+        let (_, offsets) = self.topics.get_mut(index)?;
+        offsets.get_mut(partition)
     }
 
     fn insert(
@@ -182,7 +183,8 @@ impl GroupOffsets {
 
     fn remove(&mut self, offset_index: &mut OffsetIndex, (group, name, partition): OffsetKey<'_>) {
         for index in self.index_range(name).rev() {
-            let (_, offsets) = self.topics.get_mut(index).expect("only later entries have been removed");
+            let (_, offsets) =
+                self.topics.get_mut(index).expect("the index is valid, as only later entries were removed");
             let was_removed = offsets.remove(partition);
             if offsets.is_empty() {
                 self.topics.remove(index);

@@ -8,7 +8,7 @@ use crate::types::{GroupId, TopicName};
 pub(super) const STEP_WORK_MAX: usize = 10_000;
 /// The cost of one removal.
 const REMOVAL_WORK: usize = 10;
-/// Long names make larger records, so a removal costs one more unit for each this many bytes of its names.
+/// Long names make larger records, so a removal also costs the length of its names divided by this value.
 const NAME_BYTES_PER_WORK: usize = 32;
 
 /// One step of a sweep: its remaining budget and the tombstones it has produced.

@@ -88,7 +88,8 @@ impl TopicOffsets {
     }
 
     pub(super) fn get(&self, partition: i32) -> Option<&CommittedOffset> {
-        self.0.get(self.position(partition).ok()?)
+        let index = self.position(partition).ok()?;
+        self.0.get(index)
     }
 
     pub(super) fn get_mut(&mut self, partition: i32) -> Option<&mut CommittedOffset> {

@@ -54,7 +54,8 @@ pub(crate) fn decide(
     let mut records: Vec<_> = records.collect();
     if !coordinator.open_transactions.has_capacity(producer_id, &records) {
         records.clear();
-        response = commit.evaluate(Some(ErrorCode::InvalidCommitOffsetSize)).0;
+        let (rejection, _) = commit.evaluate(Some(ErrorCode::InvalidCommitOffsetSize));
+        response = rejection;
     }
     Decision { records, ..Decision::respond(context, to_txn_response(response), required_lsn) }
 }

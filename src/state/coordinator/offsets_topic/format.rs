@@ -20,7 +20,8 @@ const EXPIRING_OFFSET_VERSION: i16 = 1;
 /// The length prefix of a null string.
 const NULL_LENGTH: i16 = -1;
 
-/// The largest group metadata that includes the members. Kafka's default `message.max.bytes` is about the same.
+/// The maximum size of a group's metadata. A larger group is encoded without its members. Kafka's default
+/// `message.max.bytes` is about the same.
 const GROUP_BYTES_MAX: usize = 1 << 20;
 
 /// A record's key.
@@ -87,7 +88,7 @@ pub(super) fn offset_value(offset: &CommittedOffset) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// Encodes a classic group. If its members do not fit, they and the leader are left out.
+/// Encodes a classic group. If the members do not fit, the result has neither members nor a leader.
 pub(super) fn group_value(group: &GroupMetadataValue) -> Option<Vec<u8>> {
     encode_group(group, group.leader.as_deref(), &group.members).or_else(|| encode_group(group, None, &[]))
 }
@@ -100,7 +101,8 @@ fn encode_group(group: &GroupMetadataValue, leader: Option<&str>, members: &[Mem
     put_string(&mut out, group.protocol.as_deref())?;
     put_string(&mut out, leader)?;
     out.put_i64(group.current_state_timestamp.0);
-    out.put_i32(i32::try_from(members.len()).ok()?);
+    let member_count = i32::try_from(members.len()).ok()?;
+    out.put_i32(member_count);
     for member in members {
         put_string(&mut out, Some(&member.member_id))?;
         put_string(&mut out, member.group_instance_id.as_deref())?;
@@ -114,7 +116,8 @@ fn encode_group(group: &GroupMetadataValue, leader: Option<&str>, members: &[Mem
             if out.len() + bytes.len() > GROUP_BYTES_MAX {
                 return None;
             }
-            out.put_i32(i32::try_from(bytes.len()).ok()?);
+            let len = i32::try_from(bytes.len()).ok()?;
+            out.put_i32(len);
             out.put_slice(bytes);
         }
     }
@@ -126,13 +129,15 @@ fn put_string(out: &mut Vec<u8>, text: Option<&str>) -> Option<()> {
         out.put_i16(NULL_LENGTH);
         return Some(());
     };
-    out.put_i16(i16::try_from(text.len()).ok()?);
+    let len = i16::try_from(text.len()).ok()?;
+    out.put_i16(len);
     out.put_slice(text.as_bytes());
     Some(())
 }
 
 fn take_string<'a>(bytes: &mut &'a [u8]) -> Option<&'a str> {
-    let len = usize::try_from(bytes.try_get_i16().ok()?).ok()?;
+    let prefix = bytes.try_get_i16().ok()?;
+    let len = usize::try_from(prefix).ok()?;
     let (text, rest) = bytes.split_at_checked(len)?;
     *bytes = rest;
     std::str::from_utf8(text).ok()

@@ -37,13 +37,13 @@ pub(crate) struct Cursor {
     offset: Option<(TopicKey, i32)>,
 }
 
-/// The keys in a range of one partition that need a tombstone if they have been deleted since.
+/// The keys read from a range of one partition. A key needs a tombstone if the coordinator no longer has it.
 #[derive(Debug, Default)]
 pub(crate) struct SeenKeys {
     /// The keys whose last record has a value.
     with_value: BTreeSet<Vec<u8>>,
-    /// The groups with a record of an offset that no group tombstone follows. Readers know these groups, although most
-    /// of them have no group record.
+    /// The groups that have had an offset record since their last group tombstone. Readers know these groups, although
+    /// most of them have no group record.
     groups: BTreeSet<GroupId>,
     bytes: usize,
 }
@@ -146,7 +146,8 @@ impl Page {
                 self.add_group(id, Some(metadata));
             }
             for (topic, offset) in group.offsets.iter_from(first) {
-                if !self.add_offset(id, &topic.name, offset) {
+                let fits = self.add_offset(id, &topic.name, offset);
+                if !fits {
                     return Some(Cursor { group: id.clone(), offset: Some((topic.clone(), offset.partition)) });
                 }
             }
@@ -154,8 +155,8 @@ impl Page {
         None
     }
 
-    /// Adds a tombstone to `partition` for each of its `keys` that no longer has a value there, and for each group that
-    /// no longer exists. Offsets come first, because their keys sort first.
+    /// Adds the tombstones that `partition` lacks for the `keys` read from it. A key gets a tombstone if it has been
+    /// deleted or if its group has moved to another partition. Offsets come first, because their keys sort first.
     pub(crate) fn add_missed_tombstones(&mut self, coordinator: &Coordinator, partition: i32, keys: SeenKeys) {
         let mut candidates = keys.with_value;
         let deleted_groups = keys.groups.iter().filter(|id| !coordinator.groups.contains_key(*id));
@@ -174,7 +175,8 @@ impl Page {
         self.bytes >= PAGE_BYTES
     }
 
-    /// As in Kafka, the tombstones of the offsets precede that of the group.
+    /// Adds the tombstones of a group's offsets and then, for a classic group, the group's tombstone. Kafka uses the
+    /// same order. Returns `false` if they do not all fit.
     fn add_tombstones_of(&mut self, id: &GroupId, group: &Group) -> bool {
         for (key, offset) in group.offsets.iter_from(None) {
             let fits = self.add(Key::Offset { group: id, topic: &key.name, partition: offset.partition }, None);

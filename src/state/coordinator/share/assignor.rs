@@ -33,7 +33,8 @@ pub(super) fn assign<'a>(
             continue;
         }
         for (member, assigned) in spread(group, members, partitions) {
-            targets.entry(member).or_default().extend(&assigned.into_iter().collect());
+            let assigned: Partitions = assigned.into_iter().collect();
+            targets.entry(member).or_default().extend(&assigned);
         }
     }
     targets
@@ -67,14 +68,15 @@ fn spread<'a>(
             if assigned.len() == quota(rank) {
                 break;
             }
-            if slots.take(partition) {
+            let was_free = slots.take(partition);
+            if was_free {
                 assigned.push(partition);
             }
         }
     }
 
-    // Each member fills its quota with partitions that it does not have yet. A partition with a single slot is free
-    // only if no member has it, which saves the search.
+    // Each member fills its quota with partitions that it does not have yet. If each partition has a single slot, no
+    // member has a free partition, so the search in `assigned` is skipped.
     for (rank, (_, assigned)) in assignments.iter_mut().enumerate() {
         let free = slots.0.keys().copied().filter(|free| slots_per_partition == 1 || !assigned.contains(free));
         let additional: Vec<_> = free.take(quota(rank) - assigned.len()).collect();

@@ -31,17 +31,20 @@ pub(in crate::state::coordinator) fn decide(
     let request = &context.request;
     let required_lsn = coordinator.lsn_of(&request.group_id).max(env.image.lsn);
     let mut decision = Decision { required_lsn, ..Decision::empty() };
-    let response = handle(coordinator, soft, env, context, &mut decision).unwrap_or_else(|error| {
-        if request.member_epoch == JOIN_EPOCH
-            && let Some(group) = soft.shares.get_mut(&*request.group_id)
-        {
-            group.history.record_rejected_join(env.now, &request.member_id, &error);
+    let response = match handle(coordinator, soft, env, context, &mut decision) {
+        Ok(response) => response,
+        Err(error) => {
+            if request.member_epoch == JOIN_EPOCH
+                && let Some(group) = soft.shares.get_mut(&*request.group_id)
+            {
+                group.history.record_rejected_join(env.now, &request.member_id, &error);
+            }
+            message!(ShareGroupHeartbeatResponse {
+                error_code: error.code.code(),
+                error_message: error.message.map(Into::into),
+            })
         }
-        message!(ShareGroupHeartbeatResponse {
-            error_code: error.code.code(),
-            error_message: error.message.map(Into::into),
-        })
-    });
+    };
     decision.replies.push(context.reply(response));
     decision
 }
@@ -74,7 +77,7 @@ fn handle(
     let empty_assignment = ShareGroupCurrentMemberAssignmentValue::default();
     let current = group.current.get(member_id).unwrap_or(&empty_assignment);
     let stored_epochs = MemberEpochs { current: current.member_epoch, previous: current.previous_member_epoch };
-    // Partitions are shared, so a member that missed a response cannot own one that it must not have.
+    // Partitions are shared, so it is harmless if a member that missed a response still reads its old partitions.
     let owns_only_assigned = || true;
     let accepted =
         epochs::accept_or_fence(GroupType::Share.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
@@ -184,13 +187,13 @@ impl<'a> Heartbeat<'a> {
             soft.history.push(HistoryEntry { at: env.now, epoch, causes, is_assigned });
         }
 
-        let (member_epoch, assigned_partitions) = if is_assigned {
-            (epoch, self.write_target(epoch))
-        } else if subscription_changed || current.member_epoch != group.target.assignment_epoch {
-            (group.target.assignment_epoch, self.subscribed_part_of_target())
-        } else {
+        let is_outdated = subscription_changed || current.member_epoch != group.target.assignment_epoch;
+        if !is_assigned && !is_outdated {
             return None;
-        };
+        }
+
+        let member_epoch = if is_assigned { epoch } else { group.target.assignment_epoch };
+        let assigned_partitions = if is_assigned { self.write_target(epoch) } else { self.subscribed_part_of_target() };
         let previous_member_epoch =
             if member_epoch == current.member_epoch { current.previous_member_epoch } else { current.member_epoch };
         let value =

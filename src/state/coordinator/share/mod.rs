@@ -36,7 +36,8 @@ pub(super) struct SoftGroup {
     /// The topics version and group epoch at which the group's metadata hash was last found to be up to date. `None` if
     /// the last check initialized partitions, which changes the hash.
     verified_at: Option<(u64, i32)>,
-    /// If the last hash check initialized partitions, the hash that includes them and the group epoch of that check.
+    /// Set if the last hash check initialized partitions. Holds the hash that includes those partitions, and the group
+    /// epoch of that check.
     initialized_at: Option<(i64, i32)>,
     pub(super) history: History,
 }
@@ -55,11 +56,12 @@ pub(super) fn find<'a>(
     }
 }
 
-/// Like [`find`], but fails if the group does not exist.
+/// Looks up a share group. Fails if the id is unused or belongs to another type.
 pub(super) fn find_existing<'a>(
     coordinator: &'a Coordinator,
     soft: &Soft,
     group_id: &str,
 ) -> Result<&'a ShareGroup, GroupError> {
-    find(coordinator, soft, group_id)?.ok_or_else(|| GroupError::group_not_found(group_id))
+    let group = find(coordinator, soft, group_id)?;
+    group.ok_or_else(|| GroupError::group_not_found(group_id))
 }

@@ -125,8 +125,8 @@ fn requested_start_offsets(
     (responses, starts.into_iter().collect())
 }
 
-/// Checks that the group can be altered, and adds the start offsets to `decision`. A request without an existing topic
-/// succeeds without looking at the group.
+/// Checks that the group can be altered, and adds the start offsets to `decision`. If none of the request's topics
+/// exists, the request succeeds regardless of the group's state.
 fn store_start_offsets(
     coordinator: &Coordinator,
     soft: &Soft,
@@ -216,7 +216,7 @@ fn find_deletable<'a>(coordinator: &'a Coordinator, soft: &Soft, group_id: &str)
     Ok(group)
 }
 
-/// Returns the id of a topic that has share state in the group, and otherwise the error message for the client.
+/// Returns the topic's id if the group has share state for the topic. The error is the message for the client.
 fn initialized_topic_id(group: &ShareGroup, image: &MetadataImage, name: &str) -> Result<TopicId, &'static str> {
     let topic = image.topic(name).ok_or(UNKNOWN_PARTITION_MESSAGE)?;
     if group.initialized.of_key(&topic.id).is_empty() {

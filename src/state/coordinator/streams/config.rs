@@ -22,8 +22,8 @@ pub(super) fn effective(env: &Env, group_id: &str, group: &StreamsGroup) -> Grou
     if group.uses_draft() { effective_in_draft(env, group_id) } else { group_config(env, group_id) }
 }
 
-/// Returns the effective config of a group that uses the KIP-1071 draft dialect, for which the draft's names for broker
-/// settings apply too. Group-level overrides take precedence.
+/// Returns the effective config of a group that uses the KIP-1071 draft dialect. Such a group also reads the broker
+/// settings under their draft names. Group-level overrides take precedence.
 pub(super) fn effective_in_draft(env: &Env, group_id: &str) -> GroupConfig {
     let mut config = group_config(env, group_id);
     let is_overridden = |key| env.image.group_config(group_id, key).is_some();

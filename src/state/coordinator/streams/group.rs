@@ -138,8 +138,9 @@ impl StreamsGroup {
 
     /// Returns the stored description if it belongs to the group's current topology epoch.
     pub(super) fn current_description(&self) -> Option<&StreamsGroupTopologyDescriptionValue> {
-        let described_epoch = self.metadata.as_ref()?.stored_description_topology_epoch;
-        if described_epoch != self.topology.as_ref()?.epoch {
+        let metadata = self.metadata.as_ref()?;
+        let topology = self.topology.as_ref()?;
+        if metadata.stored_description_topology_epoch != topology.epoch {
             return None;
         }
         self.topology_description.as_ref()

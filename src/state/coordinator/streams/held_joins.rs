@@ -1,12 +1,12 @@
 //! Holds the response to a join until a short initial rebalance delay ends. Kafka has no counterpart.
 //!
-//! Kafka responds during that delay without tasks, so the member gets them only one heartbeat interval later. Here the
-//! join takes effect immediately too, and only its response waits. When the delay ends, the member is reconciled as if
-//! it had sent its next heartbeat. Members that start together thus share the first assignment, and each gets its tasks
-//! in its first response.
+//! During that delay, Kafka responds without tasks, so the member gets its tasks one heartbeat interval later. Here, as
+//! in Kafka, the join takes effect immediately, but its response waits. When the delay ends, the member is reconciled
+//! as if it had sent its next heartbeat. Members that start together thus share the first assignment, and each gets its
+//! tasks in its first response.
 //!
-//! If the member sends another heartbeat or is removed in the meantime, the join gets the response that it would have
-//! got immediately. Every held join has its own timer, so it gets a response even if its group is deleted.
+//! If the member sends another heartbeat or is removed in the meantime, the join gets the response that was computed
+//! when it arrived. Every held join has its own timer, so it gets a response even if its group is deleted.
 
 use std::sync::Arc;
 
@@ -22,7 +22,8 @@ use crate::state::coordinator::{Coordinator, Soft, TimerKey};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{GroupId, MemberId, TimestampMs};
 
-/// The longest time for which a response is held. A broker whose initial rebalance delay is longer holds none.
+/// The longest time for which a response is held. If the broker's initial rebalance delay is longer, no response is
+/// held.
 const HOLD_MS_MAX: i64 = 500;
 /// The maximum number of held joins in all groups. Further joins get their response immediately.
 const HELD_JOINS_MAX: usize = 1_000;
@@ -58,13 +59,13 @@ pub(in crate::state::coordinator) fn join(
     decision
 }
 
-/// Whether the hold has kept an earlier join with this member id from getting its response. The member then retries
-/// after a disconnect or a restart, and must not be rejected because it already owns its instance id.
+/// Whether an earlier join with this member id was held and never got its response. The member retries such a join
+/// after a disconnect or a restart. The retry must be accepted even though the member already owns its instance id.
 fn is_unanswered(coordinator: &Coordinator, soft: &Soft, group_id: &GroupId, member_id: &MemberId) -> bool {
     if timers::initial_delay_is_running(soft, group_id) {
         return soft.held_joins.0.contains_key(&(group_id.clone(), member_id.clone()));
     }
-    // Only a restart ends the delay without an assignment.
+    // The delay is over. If the group still has no assignment, a restart ended the delay and lost the held joins.
     coordinator.streams_group(group_id).is_some_and(|group| group.assignment_timestamp() == TimestampMs(0))
 }
 
@@ -104,7 +105,8 @@ pub(in crate::state::coordinator) fn release(
     decision
 }
 
-/// Adds to a heartbeat's response what the join's response had and the coordinator does not send twice.
+/// Merges the held `join` response into the `next` heartbeat response. The coordinator sends tasks and description
+/// requests only once, so `next` may lack them.
 fn merge(
     join: StreamsGroupHeartbeatResponse,
     mut next: StreamsGroupHeartbeatResponse,
@@ -121,7 +123,8 @@ fn merge(
 impl HeldJoin {
     fn new(join: &RequestContext<StreamsGroupHeartbeatRequest>, mut response: StreamsGroupHeartbeatResponse) -> Self {
         // Do not keep the endpoints of the whole group for every member. The next heartbeat gets the current ones.
-        if response.partitions_by_user_endpoint.take().is_some() {
+        if response.partitions_by_user_endpoint.is_some() {
+            response.partitions_by_user_endpoint = None;
             response.endpoint_information_epoch = NO_ENDPOINT_EPOCH;
         }
         let request = message!(StreamsGroupHeartbeatRequest {

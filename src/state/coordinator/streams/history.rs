@@ -101,10 +101,11 @@ fn metadata_causes(before: &StreamsGroupMetadataValue, after: &StreamsGroupMetad
         causes.push(Cause::TopicsChanged);
     }
 
-    let before = &before.last_assignment_configs;
-    let after = &after.last_assignment_configs;
-    let names = before.keys().chain(after.keys().filter(|name| !before.contains_key(*name)));
-    let changed = names.filter(|name| before.get(*name) != after.get(*name));
+    let old_configs = &before.last_assignment_configs;
+    let new_configs = &after.last_assignment_configs;
+    let added_names = new_configs.keys().filter(|name| !old_configs.contains_key(*name));
+    let names = old_configs.keys().chain(added_names);
+    let changed = names.filter(|name| old_configs.get(*name) != new_configs.get(*name));
     causes.extend(changed.cloned().map(Cause::ConfigChanged));
     causes
 }

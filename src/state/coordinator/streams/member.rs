@@ -61,7 +61,9 @@ pub(super) fn updated(
     if rebalance_timeout_ms != NO_REBALANCE_TIMEOUT && stored.rebalance_timeout_ms != rebalance_timeout_ms {
         next.to_mut().rebalance_timeout_ms = rebalance_timeout_ms;
     }
-    let (topology_epoch, topology_id) = match (&request.topology, topology_id.or(stored.topology_id.as_deref())) {
+    // A join with a topology uses the released protocol. A draft member's epoch follows from its topology id.
+    let draft_id = topology_id.or(stored.topology_id.as_deref());
+    let (topology_epoch, topology_id) = match (&request.topology, draft_id) {
         (Some(topology), _) if is_join => (topology.epoch, None),
         (_, Some(topology_id)) => (group.epoch_of_topology(topology_id), Some(topology_id)),
         (_, None) => (stored.topology_epoch, None),

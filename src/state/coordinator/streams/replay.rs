@@ -67,7 +67,8 @@ impl StreamsGroup {
 
 /// Returns the member epoch if the member is `Stable`.
 fn stable_epoch(current: Option<&StreamsGroupCurrentMemberAssignmentValue>) -> Option<i32> {
-    let Some(current) = current else { return stable_epoch(Some(&initial_assignment())) };
+    let initial = initial_assignment();
+    let current = current.unwrap_or(&initial);
     let is_stable = current.state == MemberState::Stable.to_byte();
     is_stable.then_some(current.member_epoch)
 }

@@ -69,7 +69,7 @@ pub(super) fn resolve(
 
 /// Returns the subtopology's first regex if no topic matches its regexes and it has no other input.
 pub(super) fn unmatched_regex(subtopology: &Subtopology) -> Option<&str> {
-    let has_input = subtopology.sources().next().is_some() || !subtopology.repartition_source_topics.is_empty();
+    let has_input = subtopology.inputs().next().is_some();
     if has_input {
         return None;
     }

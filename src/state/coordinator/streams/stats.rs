@@ -170,9 +170,12 @@ fn restores(
 ) -> impl Iterator<Item = Restore> {
     soft_member.task_end_offsets.iter().filter_map(move |(task, end_offset)| {
         let (subtopology, partition) = task;
+        let role = Role::of(assigned, subtopology, *partition)?;
+        let offset = soft_member.task_offsets.get(task)?;
+        let lag = assignor::lag(*offset, *end_offset)?;
         Some(Restore {
-            role: Role::of(assigned, subtopology, *partition)?,
-            lag: assignor::lag(*soft_member.task_offsets.get(task)?, *end_offset)?,
+            role,
+            lag,
             subtopology: SubtopologyId::clone(subtopology),
             partition: *partition,
             process_id: process_id.clone(),

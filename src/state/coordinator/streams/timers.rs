@@ -84,7 +84,8 @@ pub(in crate::state::coordinator) fn initial_delay_expired(
     env: &Env,
     group_id: &GroupId,
 ) -> Decision<Coordinator> {
-    // A held join is released next. It computes the assignment, and also sees the topics created during the delay.
+    // If the group has a held join, leave the assignment to that join's release, which comes next. The release also
+    // sees the topics that were created during the delay.
     if initial_delay_is_running(soft, group_id) || soft.held_joins.has_group(group_id) {
         return Decision::empty();
     }
@@ -105,7 +106,8 @@ fn first_assignment(
     if group.is_empty() || metadata.epoch <= group.assignment_epoch() {
         return None;
     }
-    let configured = &soft?.configured.as_ref()?.topology;
+    let cached = soft?.configured.as_ref()?;
+    let configured = &cached.topology;
     let config = config::effective(env, group_id, group);
     let candidates = target::candidates(group, soft);
     let Ok(Some(target)) = target::build(&candidates, configured, metadata, &config, env.wall()) else { return None };

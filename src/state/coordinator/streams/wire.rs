@@ -20,11 +20,10 @@ pub(super) const NO_ENDPOINT_EPOCH: i32 = -1;
 
 /// Returns the tasks that a member reports as owned, or `None` unless all three roles are present.
 pub(super) fn owned_tasks(request: &StreamsGroupHeartbeatRequest) -> Option<Tasks> {
-    Some(Tasks {
-        active: task_set(request.active_tasks.as_ref()?),
-        standby: task_set(request.standby_tasks.as_ref()?),
-        warmup: task_set(request.warmup_tasks.as_ref()?),
-    })
+    let active = request.active_tasks.as_ref()?;
+    let standby = request.standby_tasks.as_ref()?;
+    let warmup = request.warmup_tasks.as_ref()?;
+    Some(Tasks { active: task_set(active), standby: task_set(standby), warmup: task_set(warmup) })
 }
 
 fn task_set(tasks: &[request::TaskIds]) -> TaskSet {

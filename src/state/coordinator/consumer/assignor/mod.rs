@@ -46,7 +46,7 @@ pub struct MemberSpec<'a> {
 }
 
 /// Selects the assignor that the most members request, among those `offered` by the broker. A tie goes to the tied
-/// assignor that is offered first. If no member requests an offered assignor, the first one is used.
+/// assignor that is offered first. If no member requests an offered assignor, the first in `offered` is used.
 pub(super) fn preferred<'a, 'm>(offered: &'a [String], requested: impl Iterator<Item = Option<&'m str>>) -> &'a str {
     let mut votes = vec![0_usize; offered.len()];
     for assignor in requested.flatten() {
@@ -86,7 +86,7 @@ impl GroupSpec<'_> {
     }
 }
 
-/// For each topic in order, the indexes into `members` of its subscribers.
+/// Returns the subscribers of each topic, in topic order. A subscriber is an index into `members`.
 fn subscribers<'a>(
     topics: &BTreeMap<TopicId, i32>,
     members: impl Iterator<Item = &'a Arc<BTreeSet<TopicId>>>,

@@ -40,7 +40,7 @@ pub(super) fn resolve_member<'a>(
 ) -> Result<ResolvedMember<'a>, GroupError> {
     let Some(instance_id) = request.instance_id.as_deref() else { return resolve_by_member_id(view, request) };
     let group = view.group;
-    // A classic static member joins without a member id. With one, it claims to be in the group already.
+    // A classic static member joins without a member id. By sending a member id, it claims to be in the group already.
     let is_classic = request.classic.is_some();
     let is_join = if is_classic { request.is_id_generated } else { request.member_epoch == JOIN_EPOCH };
     if !is_join {

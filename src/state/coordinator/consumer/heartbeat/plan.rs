@@ -150,7 +150,7 @@ fn bump_group_epoch(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> O
     needs_bump.then(|| ConsumerGroupMetadataValue { epoch: stored.epoch.saturating_add(1), metadata_hash })
 }
 
-/// Whether the member requests another assignor and that changes the one that is selected for the group.
+/// Whether the group selects a different assignor because this member changed the assignor that it requests.
 fn changes_assignor(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> bool {
     if plan.member.metadata.server_assignor == plan.metadata().server_assignor {
         return false;

@@ -185,7 +185,8 @@ impl<'a> GroupIndex<'a> {
                 _ => self.range_of_subtopology(id),
             };
             last = Some((id, range));
-            Some((range?.task_index(*partition)?, *offset))
+            let task = range?.task_index(*partition)?;
+            Some((task, *offset))
         })
     }
 
@@ -233,7 +234,7 @@ impl TaskRange<'_> {
 
     /// The partition of a task in this range.
     fn partition_of(&self, task: TaskIdx) -> i32 {
-        i32::try_from(task.position() - self.first).expect("the length of a range comes from an `i32`")
+        i32::try_from(task.position() - self.first).expect("a partition fits in an `i32`, as the task count does")
     }
 }
 

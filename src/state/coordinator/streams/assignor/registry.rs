@@ -37,7 +37,8 @@ impl Assignors {
             (None, Some(assignor)) => assignor.assign(group),
             (None, None) => return Err("there is no such assignor".to_owned()),
         };
-        assignment.and_then(|assignment| validate(group, assignment)).map_err(|error| error.to_string())
+        let assignment = assignment.map_err(|error| error.to_string())?;
+        validate(group, assignment).map_err(|error| error.to_string())
     }
 
     /// Checks that custom assignors have usable names that differ from the built-in ones, and that all configured

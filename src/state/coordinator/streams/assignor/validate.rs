@@ -1,5 +1,5 @@
-//! Validates the result of an assignor. At run time this applies to offloaded assignments, which include all those of
-//! custom assignors. Assignments that a built-in assignor computes inline are validated only in a checked build.
+//! Validates the result of an assignor. Offloaded assignments are always validated, and custom assignors are always
+//! offloaded. Assignments that a built-in assignor computes inline are validated only in a checked build.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,7 +72,8 @@ fn check_task(
 fn check_active_tasks(group: &GroupSpec, assignment: &Assignment, active_count: usize) -> Result<(), AssignorError> {
     let mut seen = TaskSet::default();
     for (subtopology, partition) in assignment.values().flat_map(|tasks| tasks.active.iter()) {
-        if !seen.insert(subtopology, partition) {
+        let is_first_owner = seen.insert(subtopology, partition);
+        if !is_first_owner {
             return reject(format!("active task {subtopology}_{partition} was assigned to two members"));
         }
     }

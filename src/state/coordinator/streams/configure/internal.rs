@@ -18,7 +18,9 @@ pub(super) fn configure_all(
 ) -> Result<BTreeMap<SubtopologyId, ConfiguredSubtopology>, ConfigureError> {
     let mut configured = BTreeMap::new();
     for subtopology in subtopologies {
-        configured.insert(SubtopologyId::clone(&subtopology.subtopology_id), configure_one(subtopology, counts)?);
+        let id = SubtopologyId::clone(&subtopology.subtopology_id);
+        let configured_subtopology = configure_one(subtopology, counts)?;
+        configured.insert(id, configured_subtopology);
     }
     Ok(configured)
 }
@@ -33,7 +35,7 @@ fn configure_one(
     };
     let repartition = |info: &TopicInfo| {
         let count = match info.partitions {
-            0 => counts.computed(&info.name).expect("a topology with an unresolved repartition topic is rejected"),
+            0 => counts.computed(&info.name).expect("`compute_counts` has given every repartition topic a count"),
             fixed => fixed,
         };
         (info.name.clone(), internal_topic(info, count))

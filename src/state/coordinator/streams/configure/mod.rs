@@ -93,7 +93,8 @@ impl ConfiguredTopology {
 
     /// Returns the task count of a subtopology, or `None` if it is unknown or not configured.
     pub(crate) fn task_count(&self, subtopology: &str) -> Option<i32> {
-        self.subtopologies.as_ref()?.get(subtopology).map(|configured| configured.task_count)
+        let subtopologies = self.subtopologies.as_ref()?;
+        subtopologies.get(subtopology).map(|configured| configured.task_count)
     }
 }
 

@@ -5,7 +5,7 @@
 //!
 //! Kafka loops over all subtopologies until every count is known and uses whichever inputs are known at the time, so
 //! its result depends on the order of the subtopologies. Here a subtopology waits for all of its inputs, unless it is
-//! part of a cycle. It is revisited only when one of its inputs is resolved.
+//! part of a cycle. A subtopology is revisited only when one of its inputs is resolved.
 
 use std::collections::{BTreeMap, BTreeSet};
 

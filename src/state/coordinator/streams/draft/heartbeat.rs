@@ -86,7 +86,7 @@ fn handle(
     }
 
     let group = coordinator.streams_group(&request.group_id);
-    let member_topology = topology_id.or_else(|| group?.members.get(&member_id)?.topology_id.as_deref());
+    let member_topology = topology_id.or_else(|| stored_topology_id(group, &member_id));
     let group_id = GroupId::from(&*request.group_id);
     let soft_group = soft.streams.entry(group_id).or_default();
     let mut response =
@@ -101,8 +101,15 @@ fn handle(
     Ok((complete_response(response, released_response), decision))
 }
 
+fn stored_topology_id<'a>(group: Option<&'a StreamsGroup>, member_id: &MemberId) -> Option<&'a str> {
+    let member = group?.members.get(member_id)?;
+    member.topology_id.as_deref()
+}
+
 fn last_sent<'a>(soft: &'a Soft, group_id: &str, member_id: &MemberId) -> Option<&'a LastSent> {
-    soft.streams.get(group_id)?.members.get(member_id)?.last_sent.as_ref()
+    let soft_group = soft.streams.get(group_id)?;
+    let soft_member = soft_group.members.get(member_id)?;
+    soft_member.last_sent.as_ref()
 }
 
 fn check_topology_id(topology_id: Option<&str>, is_join: bool) -> Result<(), GroupError> {

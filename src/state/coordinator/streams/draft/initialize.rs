@@ -24,14 +24,14 @@ pub(in crate::state::coordinator) fn decide(
 ) -> Decision<Coordinator> {
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
     let group_id = GroupId::from(&*context.request.group_id);
-    let initialized = prepare(coordinator, soft.streams.get(&group_id), env, &group_id, context);
+    let outcome = prepare(coordinator, soft.streams.get(&group_id), env, &group_id, context);
     // The initialization attempt is over whether the request succeeded or failed. Clearing the initializer lets another
     // member be chosen after a failure.
     if let Some(soft_group) = soft.streams.get_mut(&group_id) {
         soft_group.initializer = None;
     }
 
-    let initialized = match initialized {
+    let initialized = match outcome {
         Ok(initialized) => initialized,
         Err(error) => {
             let error_response = message!(StreamsGroupInitializeResponse {
@@ -122,7 +122,7 @@ fn infer_topology_id(
     }
 }
 
-/// The topology id of these members, if those that have one all have the same.
+/// Returns the topology id that these members agree on. Members without a topology id are ignored.
 fn sole_topology_id<'a>(members: impl Iterator<Item = &'a StreamsGroupMemberMetadataValue>) -> Option<&'a str> {
     let mut ids = members.filter_map(|member| member.topology_id.as_deref());
     let first = ids.next()?;
@@ -132,7 +132,8 @@ fn sole_topology_id<'a>(members: impl Iterator<Item = &'a StreamsGroupMemberMeta
 
 fn initializer_topology_id<'a>(group: &'a StreamsGroup, soft: Option<&SoftGroup>) -> Option<&'a str> {
     let initializer = soft?.initializer.as_ref()?;
-    group.members.get(&initializer.member_id)?.topology_id.as_deref()
+    let member = group.members.get(&initializer.member_id)?;
+    member.topology_id.as_deref()
 }
 
 fn is_from(member: &StreamsGroupMemberMetadataValue, context: &RequestContext<StreamsGroupInitializeRequest>) -> bool {

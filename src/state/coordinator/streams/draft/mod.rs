@@ -16,5 +16,6 @@ use super::StreamsGroup;
 
 /// Returns the id of the group's topology, or `None` if no draft member has initialized it yet.
 fn topology_id(group: Option<&StreamsGroup>) -> Option<&str> {
-    group?.topology.as_ref()?.topology_id.as_deref()
+    let topology = group?.topology.as_ref()?;
+    topology.topology_id.as_deref()
 }

@@ -162,7 +162,8 @@ pub(super) fn endpoints(members: &[response::EndpointToPartitions]) -> Vec<draft
     endpoints.into_iter().map(convert).collect()
 }
 
-/// Maps an error code that the draft does not define for heartbeats to one that causes the same client behaviour.
+/// Replaces the error codes that the draft does not define for heartbeats. Each replacement causes the same client
+/// behaviour as the original code.
 pub(super) fn heartbeat_error(code: ErrorCode) -> ErrorCode {
     match code {
         ErrorCode::GroupIdNotFound => ErrorCode::UnknownMemberId,

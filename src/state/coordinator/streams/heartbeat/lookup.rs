@@ -33,8 +33,8 @@ pub(super) struct ResolvedMember<'a> {
 }
 
 impl ResolvedMember<'_> {
-    /// If an existing member replaces a different static member, it abandons what it had under its own id. Returns that
-    /// metadata.
+    /// Returns the metadata that this member abandons. An existing member that replaces a different static member
+    /// abandons the metadata and tasks stored under its own id.
     pub(super) fn abandoned_metadata<'g>(
         &self,
         group: &'g StreamsGroup,

@@ -178,7 +178,7 @@ fn first_topology(
 }
 
 /// Whether a change of the member's metadata triggers a new assignment. As in Kafka 4.4.0, any change triggers one for
-/// a dynamic member. For a static member, only changes that can affect the assignment count (KAFKA-20169).
+/// a dynamic member. For a static member, the change must be able to affect the assignment (KAFKA-20169).
 fn triggers_assignment(
     before: &StreamsGroupMemberMetadataValue,
     after: &StreamsGroupMemberMetadataValue,
@@ -192,7 +192,8 @@ fn update_target(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Resu
     let group = view.group;
     let stored_epoch = group.assignment_epoch();
     let group_metadata = plan.next_group_metadata.as_ref().or(group.metadata.as_ref());
-    let Some(group_metadata) = group_metadata.filter(|metadata| metadata.epoch > stored_epoch) else {
+    let unassigned_metadata = group_metadata.filter(|metadata| metadata.epoch > stored_epoch);
+    let Some(group_metadata) = unassigned_metadata else {
         return Ok(TargetUpdate::unchanged(stored_epoch, None));
     };
     if view.initial_delay_is_running || plan.starts_initial_delay {
@@ -204,10 +205,11 @@ fn update_target(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Resu
     }
 
     let candidates = candidates(view, plan);
-    match target::build(&candidates, &plan.configured, group_metadata, &view.config, view.env.wall())? {
-        None => Ok(offload_target(view, plan, &candidates, group_metadata)),
-        computed => Ok(TargetUpdate { computed, ..TargetUpdate::unchanged(group_metadata.epoch, None) }),
+    let computed = target::build(&candidates, &plan.configured, group_metadata, &view.config, view.env.wall())?;
+    if computed.is_none() {
+        return Ok(offload_target(view, plan, &candidates, group_metadata));
     }
+    Ok(TargetUpdate { epoch: group_metadata.epoch, computed, delay: None, offloaded: None })
 }
 
 /// Offloads the assignment to a background thread, unless an assignment is already being computed or has just failed.
@@ -257,7 +259,9 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
 
 /// Returns the soft state of the member, or of the static member it replaces.
 fn soft_state_of<'s>(view: &HeartbeatView<'_, 's>, member: &ResolvedMember<'_>) -> Option<&'s SoftMember> {
-    view.soft?.members.get(member.replaces.as_ref().unwrap_or(&member.member_id))
+    let soft_group = view.soft?;
+    let stored_id = member.replaces.as_ref().unwrap_or(&member.member_id);
+    soft_group.members.get(stored_id)
 }
 
 /// Reconciles the member with its target assignment. Returns `None` if its current assignment is unchanged.

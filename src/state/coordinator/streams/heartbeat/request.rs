@@ -52,7 +52,8 @@ fn matching_names(topology: &Topology, is_bad: impl Fn(&str) -> bool) -> Vec<&st
     let mut seen = BTreeSet::new();
     let mut names = Vec::new();
     for name in topology::all_topic_names(topology).filter(|name| is_bad(name)) {
-        if seen.insert(name) {
+        let is_first_mention = seen.insert(name);
+        if is_first_mention {
             names.push(name);
         }
     }
@@ -119,7 +120,8 @@ fn check_epoch(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError>
 fn check_tags(request: &StreamsGroupHeartbeatRequest) -> Result<(), GroupError> {
     let mut keys = BTreeSet::new();
     for tag in request.client_tags.iter().flatten() {
-        if !keys.insert(&*tag.key) {
+        let is_new_key = keys.insert(&*tag.key);
+        if !is_new_key {
             return invalid(format!("ClientTags contain a duplicate entry for key {}.", tag.key));
         }
     }

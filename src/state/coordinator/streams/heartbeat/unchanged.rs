@@ -17,7 +17,7 @@ use crate::state::coordinator::{Coordinator, Meters, Soft};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
 
-/// Returns `None` unless the heartbeat that `plan` describes has found its group settled.
+/// Returns the marker for the fast path if `plan` shows that the group is settled.
 pub(super) fn settled(plan: &HeartbeatPlan<'_>, config: GroupConfig, env: &Env) -> Option<Box<Settled>> {
     let group = plan.group;
     let is_unchanged = plan.next_group_metadata.is_none() && plan.next_topology.is_none();
@@ -119,9 +119,9 @@ fn unchanged_member<'a>(
         return None;
     }
 
-    let is_needed =
+    let needs_description =
         topology_description::is_needed(env, group.metadata.as_ref(), metadata, topology_epoch, context.version);
-    if is_needed && soft_group.description_backoff.is_due(topology_epoch, env.now) {
+    if needs_description && soft_group.description_backoff.is_due(topology_epoch, env.now) {
         return None;
     }
     Some(member_id)

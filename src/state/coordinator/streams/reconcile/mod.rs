@@ -251,7 +251,7 @@ fn is_unreleased_warmup(input: &ReconcileStep<'_>, id: &str, partition: i32) -> 
         || task.is_held(&ownership.warmup)
 }
 
-/// A task, as far as the member's process is concerned. The `holders` parameters select the role.
+/// A task within the member's process. The methods take the `holders` of the role to check.
 struct TaskInProcess<'a> {
     process_id: &'a ProcessId,
     id: &'a str,
@@ -264,7 +264,8 @@ impl TaskInProcess<'_> {
         holders.count_in_process(self.process_id, self.id, self.partition) > 0
     }
 
-    /// Like [`Self::is_held`], but does not count this member's own replica if that is assigned to it.
+    /// Whether the process holds the task apart from this member's assigned replica. `is_assigned_to_self` is whether
+    /// this member is assigned the task in the role of `holders`.
     fn is_held_by_other(&self, holders: &Holders, is_assigned_to_self: bool) -> bool {
         holders.count_in_process(self.process_id, self.id, self.partition) > usize::from(is_assigned_to_self)
     }

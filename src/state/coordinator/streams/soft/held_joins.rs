@@ -15,7 +15,7 @@ pub(in crate::state::coordinator) struct HeldJoins(
 
 #[derive(Debug)]
 pub(in crate::state::coordinator::streams) struct HeldJoin {
-    /// The heartbeat that the member would send after `response`, addressed like the join.
+    /// The heartbeat that the member would send after `response`. Its reply goes to the sender of the join.
     pub(in crate::state::coordinator::streams) next_heartbeat: RequestContext<StreamsGroupHeartbeatRequest>,
     /// The response as of the join.
     pub(in crate::state::coordinator::streams) response: StreamsGroupHeartbeatResponse,
@@ -38,7 +38,7 @@ impl HeldJoins {
     }
 }
 
-/// Ends the hold of a member that has sent another heartbeat. Returns the reply to its join, if that was held.
+/// Ends the hold of a member that has sent another heartbeat. Returns the reply to its held join, if any.
 pub(in crate::state::coordinator::streams) fn release_early(
     soft: &mut Soft,
     request: &StreamsGroupHeartbeatRequest,

@@ -12,7 +12,8 @@ use crate::types::MetadataImage;
 #[derive(Debug)]
 pub(in crate::state::coordinator::streams) struct Settled {
     pub(in crate::state::coordinator::streams) epoch: i32,
-    /// Compared by address. An `Arc` that has a `Weak` moves when it is changed, and its old address is not reused.
+    /// Compared by address, which detects every change. Changing the value in an `Arc` that has a `Weak` moves the
+    /// value to a new address. The `Weak` keeps the old address from being reused.
     image: Weak<MetadataImage>,
     broker_config: Weak<Config>,
     pub(in crate::state::coordinator::streams) config: GroupConfig,

@@ -46,7 +46,8 @@ pub(crate) fn from_wire(topology: &wire::Topology) -> Result<StreamsGroupTopolog
     let mut ids = BTreeSet::new();
     for subtopology in &topology.subtopologies {
         let id = &*subtopology.subtopology_id;
-        if !ids.insert(id) {
+        let is_new_id = ids.insert(id);
+        if !is_new_id {
             return Err(invalid(format!("Subtopology {id} is defined more than once.")));
         }
         check_topic_infos(id, &subtopology.repartition_source_topics)?;
@@ -119,7 +120,8 @@ fn check_topic_infos(subtopology: &str, topics: &[wire::TopicInfo]) -> Result<()
     let mut names = BTreeSet::new();
     for topic in topics {
         let name = &*topic.name;
-        if !names.insert(name) {
+        let is_new_name = names.insert(name);
+        if !is_new_name {
             return Err(invalid(format!("Topic {name} is listed more than once in subtopology {subtopology}.")));
         }
         if topic.partitions < 0 {

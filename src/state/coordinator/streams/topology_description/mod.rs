@@ -125,7 +125,8 @@ fn validate<'a>(
             request.topology_epoch
         ));
     }
-    Ok((group, wire::read(&request.topology_description)?))
+    let description = wire::read(&request.topology_description)?;
+    Ok((group, description))
 }
 
 /// Stores a description. If it is too large, records the failure instead, so that it is not requested again.

@@ -100,7 +100,8 @@ impl Ownership {
                     break;
                 }
                 let Some(slot) = self.slot(*topic, partition) else { continue };
-                if self.try_assign(member, slot) {
+                let is_assigned = self.try_assign(member, slot);
+                if is_assigned {
                     kept += 1;
                 }
             }
@@ -112,9 +113,9 @@ impl Ownership {
 
     /// Assigns the remaining partitions to the members below their quota, in member order.
     fn assign_remaining(&mut self, group: &GroupSpec<'_>) {
-        let (min_quota, extras) = self.quotas();
+        let (min_quota, total_extras) = self.quotas();
         let kept_extras = self.loads.iter().filter(|load| **load > min_quota).count();
-        let mut extras = extras.saturating_sub(kept_extras);
+        let mut extras = total_extras.saturating_sub(kept_extras);
         let mut next_slot = 0;
         for member in 0..group.members.len() {
             let load = self.loads[member];
@@ -124,7 +125,8 @@ impl Ownership {
                 needed += 1;
             }
             while needed > 0 && next_slot < self.owners.len() {
-                if self.try_assign(member, next_slot) {
+                let is_assigned = self.try_assign(member, next_slot);
+                if is_assigned {
                     needed -= 1;
                 }
                 next_slot += 1;

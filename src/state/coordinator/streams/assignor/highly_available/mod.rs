@@ -1,14 +1,14 @@
 //! The `highly_available` assignor (named in KIP-1071, modelled on KIP-441). It warms up a stateful task on its new
 //! owner before moving the task there.
 //!
-//! The assignor first computes the final owner of each task, as `sticky` does. If the final owner has not caught up, it
-//! gets a warm-up task, and the active task runs on its current owner or on a member that has its state. At most
+//! The assignor first computes the final owner of each task, as `sticky` does. A final owner that has not caught up
+//! gets a warm-up task. Meanwhile, the active task runs on its current owner or on a member that has its state. At most
 //! `streams.num.warmup.replicas` tasks warm up at a time. When a member reports that it has caught up, the group
 //! computes a new assignment, which moves the task.
 //!
-//! Kafka 4.4 clients run a warm-up task like a standby task and report as soon as it has caught up. This was observed
-//! with 4.4.0 clients, although Kafka's own broker never assigns warm-up tasks. Tasks move immediately if the new owner
-//! is an older client, which reports no offsets, or if `streams.num.warmup.replicas` is 0.
+//! Kafka 4.4 clients run a warm-up task like a standby task and report as soon as the task has caught up. This was
+//! observed with 4.4.0 clients, although Kafka's own broker never assigns warm-up tasks. Tasks move immediately if the
+//! new owner is an older client, which reports no offsets, or if `streams.num.warmup.replicas` is 0.
 
 use super::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
 use super::sticky::{AssignmentBuilder, PreviousAssignment};
@@ -49,7 +49,7 @@ impl TaskAssignor for HighlyAvailableAssignor {
                 pending_moves.push((task, member));
             }
         }
-        // Warm-ups that are already in progress take priority.
+        // Warm-ups that are already in progress take priority. Their key is `false`, which sorts first.
         pending_moves.sort_by_key(|(task, member)| after_warmups.active(*task) != Some(*member));
         for (task, member) in pending_moves.into_iter().take(settings.num_warmup_replicas) {
             builder.add_warmup(task, member);

@@ -113,8 +113,9 @@ impl<'a> AssignmentBuilder<'a> {
         unassigned.sort_unstable();
         let mut processes = self.process_queue();
         for task in unassigned {
-            let least_loaded = processes.pop().and_then(|(_, process)| Some((process, self.next_member(process)?)));
-            let Some((process, member)) = least_loaded else {
+            let least_loaded = processes.pop().map(|(_, process)| process);
+            let member = least_loaded.and_then(|process| self.next_member(process));
+            let (Some(process), Some(member)) = (least_loaded, member) else {
                 let task = self.index.task_name(task);
                 return Err(AssignorError::new(format!("No process available to assign active task {task}.")));
             };
@@ -143,7 +144,8 @@ impl<'a> AssignmentBuilder<'a> {
         let mut tasks_short = 0;
         for (task, count) in missing {
             for _ in 0..count {
-                if !self.assign_standby_to_least_loaded(task, &mut processes) {
+                let is_placed = self.assign_standby_to_least_loaded(task, &mut processes);
+                if !is_placed {
                     tasks_short += 1;
                     break;
                 }

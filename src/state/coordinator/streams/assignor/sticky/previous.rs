@@ -70,7 +70,7 @@ impl PreviousAssignment {
         self.holders_of(task).iter().map(|holder| holder.member)
     }
 
-    /// Like `state_holders`, but returns only standbys and members that report a positive offset.
+    /// Returns the task's standbys and the members that report a positive offset for it, best first.
     pub(in crate::state::coordinator::streams::assignor) fn nonempty_state_holders(
         &self,
         task: TaskIdx,
@@ -109,16 +109,19 @@ fn group_by_task(
     held_tasks: &[(TaskIdx, StateHolder)],
     index: &GroupIndex<'_>,
 ) -> (Vec<StateHolder>, IndexVec<TaskIdx, Range<usize>>) {
+    // Count each task's holders in the `end` of its range.
     let mut ranges = index.per_task(|| 0..0);
     for (task, _) in held_tasks {
         ranges[*task].end += 1;
     }
+    // Turn each count into an empty range at the position where the task's holders start.
     let mut end = 0;
     for range in ranges.items_mut() {
         let count = range.end;
         *range = end..end;
         end += count;
     }
+    // Append each holder to its task's range. This overwrites every `filler`.
     let Some((_, filler)) = held_tasks.first() else { return (Vec::new(), ranges) };
     let mut holders = vec![*filler; held_tasks.len()];
     for (task, holder) in held_tasks {
