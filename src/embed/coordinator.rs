@@ -51,7 +51,10 @@ pub struct Coordinator {
 }
 
 macro_rules! requests {
-    ($($(#[$doc:meta])* $method:ident: $name:ident($request:ident) -> $response:ident, version $version:literal;)+) => {
+    ($(
+        $(#[$doc:meta])*
+        $method:ident: $name:ident($request:ident) -> $response:ident, version $version:literal, $input:path;
+    )+) => {
         impl Coordinator {$(
             $(#[$doc])*
             ///
@@ -64,7 +67,7 @@ macro_rules! requests {
                 let mut request = Request::from(request);
                 let validation = request.normalize();
                 let response = match (validation, request) {
-                    (Ok(()), Request::$name(request)) => self.call_coordinator($version, *request, Input::$name).await?,
+                    (Ok(()), Request::$name(request)) => self.call_coordinator($version, *request, $input).await?,
                     (Ok(()), request) => error_response(&request, $version, ErrorCode::UnknownServerError),
                     (Err(error), request) => error_response(&request, $version, error),
                 };
@@ -79,23 +82,32 @@ macro_rules! requests {
 
 requests! {
     /// Handles a heartbeat with which a member joins, stays in or leaves a consumer group (KIP-848).
-    consumer_group_heartbeat: ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) -> ConsumerGroupHeartbeatResponse, version 1;
+    consumer_group_heartbeat: ConsumerGroupHeartbeat(ConsumerGroupHeartbeatRequest) -> ConsumerGroupHeartbeatResponse,
+        version 1, Input::ConsumerGroupHeartbeat;
     /// Describes consumer groups (KIP-848).
-    consumer_group_describe: ConsumerGroupDescribe(ConsumerGroupDescribeRequest) -> ConsumerGroupDescribeResponse, version 1;
+    consumer_group_describe: ConsumerGroupDescribe(ConsumerGroupDescribeRequest) -> ConsumerGroupDescribeResponse,
+        version 1, Input::describe;
     /// Handles a heartbeat with which a member joins, stays in or leaves a streams group (KIP-1071).
-    streams_group_heartbeat: StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse, version 1;
+    streams_group_heartbeat: StreamsGroupHeartbeat(StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse,
+        version 1, Input::StreamsGroupHeartbeat;
     /// Describes streams groups (KIP-1071).
-    streams_group_describe: StreamsGroupDescribe(StreamsGroupDescribeRequest) -> StreamsGroupDescribeResponse, version 1;
+    streams_group_describe: StreamsGroupDescribe(StreamsGroupDescribeRequest) -> StreamsGroupDescribeResponse,
+        version 1, Input::describe;
     /// Commits offsets.
-    offset_commit: OffsetCommit(OffsetCommitRequest) -> OffsetCommitResponse, version 9;
+    offset_commit: OffsetCommit(OffsetCommitRequest) -> OffsetCommitResponse,
+        version 9, Input::OffsetCommit;
     /// Fetches committed offsets.
-    offset_fetch: OffsetFetch(OffsetFetchRequest) -> OffsetFetchResponse, version 9;
+    offset_fetch: OffsetFetch(OffsetFetchRequest) -> OffsetFetchResponse,
+        version 9, Input::OffsetFetch;
     /// Deletes committed offsets.
-    offset_delete: OffsetDelete(OffsetDeleteRequest) -> OffsetDeleteResponse, version 0;
+    offset_delete: OffsetDelete(OffsetDeleteRequest) -> OffsetDeleteResponse,
+        version 0, Input::OffsetDelete;
     /// Lists groups of all types.
-    list_groups: ListGroups(ListGroupsRequest) -> ListGroupsResponse, version 5;
+    list_groups: ListGroups(ListGroupsRequest) -> ListGroupsResponse,
+        version 5, Input::ListGroups;
     /// Deletes groups.
-    delete_groups: DeleteGroups(DeleteGroupsRequest) -> DeleteGroupsResponse, version 3;
+    delete_groups: DeleteGroups(DeleteGroupsRequest) -> DeleteGroupsResponse,
+        version 3, Input::DeleteGroups;
 }
 
 impl Coordinator {

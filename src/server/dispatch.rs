@@ -15,7 +15,7 @@ use crate::protocol::messages::JoinGroupRequest;
 use crate::protocol::{ApiKey, Exchange, Request, Response, message};
 use crate::runtime::{Input, Pending, Slot, Unavailable};
 use crate::state::access::{self, Input as Access};
-use crate::state::coordinator::Input as Coordinator;
+use crate::state::coordinator::{DescribeRequest, Input as Coordinator};
 use crate::state::metadata::{Input as Metadata, list_partition_reassignments};
 use crate::state::transactions::Input as Transactions;
 use crate::types::ErrorCode;
@@ -97,6 +97,10 @@ fn parked<T: Into<Response> + 'static>(context: &Context, stub: Request, pending
     })
 }
 
+fn describe_groups<R: Exchange + DescribeRequest>(context: &Context, request: R, slot: Slot) -> Work<R::Answer> {
+    Work::Submitted(slot.submit(|to| Input::Coordinator(Coordinator::describe(context.wrap(to, request)))))
+}
+
 fn unsupported(context: &Context, request: &Request, reason: &str) -> Work {
     let mut response = error_response(request, context.version, ErrorCode::UnsupportedVersion);
     set_error_message(&mut response, reason);
@@ -124,10 +128,9 @@ fn checked<R: Exchange<Answer: Into<Response> + 'static>>(
 
 routes! {
     submitted {
-        Coordinator: OffsetCommit, OffsetFetch, OffsetDelete, DescribeGroups, DescribeGroupsGeneric, ListGroups, DeleteGroups,
-            Heartbeat, LeaveGroup, ConsumerGroupHeartbeat, ConsumerGroupDescribe, StreamsGroupDescribe,
-            StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat, DraftStreamsGroupDescribe, StreamsGroupInitialize,
-            ShareGroupHeartbeat, ShareGroupDescribe, AlterShareGroupOffsets, DeleteShareGroupOffsets;
+        Coordinator: OffsetCommit, OffsetFetch, OffsetDelete, ListGroups, DeleteGroups, Heartbeat, LeaveGroup,
+            ConsumerGroupHeartbeat, StreamsGroupTopologyDescriptionUpdate, DraftStreamsGroupHeartbeat,
+            StreamsGroupInitialize, ShareGroupHeartbeat, AlterShareGroupOffsets, DeleteShareGroupOffsets;
         Access: CreateAcls, DeleteAcls, AlterUserScramCredentials, AlterClientQuotas;
         Metadata: CreateTopics, DeleteTopics, CreatePartitions, IncrementalAlterConfigs, AlterConfigs;
         Transactions: InitProducerId, AddPartitionsToTxn, AddOffsetsToTxn, EndTxn, DescribeTransactions, ListTransactions;
@@ -141,6 +144,12 @@ routes! {
             let stub = Request::SyncGroup(Box::default());
             parked(context, stub, slot.submit(|to| Input::Coordinator(Coordinator::SyncGroup(context.wrap(to, request)))))
         };
+        DescribeGroups => describe_groups;
+        DescribeGroupsGeneric => describe_groups;
+        DraftStreamsGroupDescribe => describe_groups;
+        StreamsGroupDescribe => describe_groups;
+        ShareGroupDescribe => describe_groups;
+        ConsumerGroupDescribe => describe_groups;
         StreamsGroupHeartbeat => streams_heartbeat::submit;
         Produce => |context, request, slot| produce::submit(context, &request, slot);
         DeleteRecords => delete_records::submit;

@@ -54,7 +54,7 @@ impl Session<'_> {
             include_topology_description: request.include_topology_description,
         });
         let Response::StreamsGroupDescribe(mut response) =
-            self.call_coordinator(Groups::StreamsGroupDescribe, single_group_request).await?
+            self.call_coordinator(Groups::describe, single_group_request).await?
         else {
             return Err(UNEXPECTED_REPLY.into());
         };
@@ -77,7 +77,7 @@ impl Session<'_> {
             if upstream.error_code == 0 && self.is_local(&upstream.group_id, status, &upstream.group_state) {
                 let single_group_request = message!(DescribeGroupsRequest { groups: vec![upstream.group_id.clone()] });
                 let Response::DescribeGroups(mut local) =
-                    self.call_coordinator(Groups::DescribeGroups, single_group_request).await?
+                    self.call_coordinator(Groups::describe, single_group_request).await?
                 else {
                     return Err(UNEXPECTED_REPLY.into());
                 };

@@ -103,11 +103,10 @@ fn grows_data(input: &Input) -> bool {
         Input::Coordinator(input) => match input {
             Groups::OffsetCommit(_) | Groups::TxnOffsetCommit(..) | Groups::AlterShareGroupOffsets(_) => true,
             any_of! { Groups:
-                ConsumerGroupHeartbeat ConsumerGroupDescribe JoinGroup SyncGroup Heartbeat LeaveGroup
-                ShareGroupHeartbeat ShareGroupDescribe DeleteShareGroupOffsets StreamsGroupHeartbeat StreamsGroupJoin
-                StreamsGroupDescribe StreamsGroupTopologyDescriptionUpdate DraftStreamsGroupHeartbeat
-                DraftStreamsGroupDescribe StreamsGroupInitialize DescribeGroupsGeneric OffsetFetch OffsetDelete
-                DescribeGroups ListGroups DeleteGroups Expired InternalTopicsCreated AssignmentComputed TopicsDeleted
+                ConsumerGroupHeartbeat JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat
+                DeleteShareGroupOffsets StreamsGroupHeartbeat StreamsGroupJoin StreamsGroupTopologyDescriptionUpdate
+                DraftStreamsGroupHeartbeat StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups
+                DeleteGroups Expired InternalTopicsCreated AssignmentComputed TopicsDeleted
             } => false,
         },
     }

@@ -33,9 +33,8 @@ pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input
         Input::TxnOffsetCommit(context, _) => reject_if_new!(context),
         // These inputs never create a group.
         any_of! { Input:
-            ConsumerGroupDescribe SyncGroup Heartbeat LeaveGroup ShareGroupDescribe DeleteShareGroupOffsets
-            StreamsGroupDescribe StreamsGroupTopologyDescriptionUpdate DraftStreamsGroupDescribe StreamsGroupInitialize
-            DescribeGroupsGeneric OffsetFetch OffsetDelete DescribeGroups ListGroups DeleteGroups Expired
+            SyncGroup Heartbeat LeaveGroup DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate
+            StreamsGroupInitialize OffsetFetch OffsetDelete Describe ListGroups DeleteGroups Expired
             InternalTopicsCreated AssignmentComputed TopicsDeleted
         } => return None,
     };

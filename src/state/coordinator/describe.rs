@@ -24,6 +24,47 @@ const NO_OPERATIONS: i32 = i32::MIN;
 /// The first version of `DescribeGroups` that returns an error for an unknown group.
 const FIRST_VERSION_WITH_NOT_FOUND: i16 = 6;
 
+/// The request type of a describe API.
+#[diagnostic::on_unimplemented(note = "add the API and its handler to src/state/coordinator/describe.rs")]
+pub(crate) trait DescribeRequest: Sized {
+    fn wrap(context: RequestContext<Self>) -> Describe;
+}
+
+/// Defines [`Describe`] from rows of the form `Variant(Request) => handler`.
+macro_rules! describe_apis {
+    ($($name:ident($request:ty) => $handler:ident,)+) => {
+        /// A request that describes groups. These requests change no state, so the rest of the coordinator treats them
+        /// all alike.
+        #[derive(Debug)]
+        pub(crate) enum Describe {
+            $($name(RequestContext<$request>),)+
+        }
+
+        impl Describe {
+            pub(super) fn decide(&self, coordinator: &Coordinator, soft: &Soft, env: &Env) -> Decision<Coordinator> {
+                match self {
+                    $(Self::$name(context) => $handler(coordinator, soft, env, context),)+
+                }
+            }
+        }
+
+        $(impl DescribeRequest for $request {
+            fn wrap(context: RequestContext<Self>) -> Describe {
+                Describe::$name(context)
+            }
+        })+
+    };
+}
+
+describe_apis! {
+    Classic(DescribeGroupsRequest) => classic,
+    Generic(DescribeGroupsGenericRequest) => generic,
+    Consumers(ConsumerGroupDescribeRequest) => consumers,
+    Shares(ShareGroupDescribeRequest) => shares,
+    Streams(StreamsGroupDescribeRequest) => streams,
+    DraftStreams(DraftStreamsGroupDescribeRequest) => draft_streams,
+}
+
 /// Describes each requested group. A group that would exceed the response size limit gets an error entry instead.
 /// `$describe` returns a group's entry or a [`GroupError`]. This is a macro because each API has its own group struct.
 macro_rules! describe_each {
@@ -48,7 +89,7 @@ macro_rules! describe_each {
 }
 
 /// Handles `DescribeGroups`, which only covers classic groups.
-pub(super) fn classic(
+fn classic(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,
@@ -92,9 +133,10 @@ fn dead_group(version: i16, text: String) -> DescribedGroup {
 ///
 /// The KIP requires `READ` on each group, and an error that does not reveal whether an unauthorized group exists.
 /// `server::authorization` checks that before the request reaches the coordinator.
-pub(super) fn generic(
+fn generic(
     coordinator: &Coordinator,
     soft: &Soft,
+    _env: &Env,
     context: &RequestContext<DescribeGroupsGenericRequest>,
 ) -> Decision<Coordinator> {
     let request = &context.request;
@@ -131,7 +173,7 @@ fn generic_group(coordinator: &Coordinator, soft: &Soft, group_id: &str) -> Desc
 }
 
 /// Handles `ConsumerGroupDescribe`.
-pub(super) fn consumers(
+fn consumers(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,
@@ -148,7 +190,7 @@ pub(super) fn consumers(
 }
 
 /// Handles `ShareGroupDescribe`.
-pub(super) fn shares(
+fn shares(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,
@@ -186,7 +228,7 @@ fn find_describable<'a>(
 }
 
 /// Handles `StreamsGroupDescribe`.
-pub(super) fn streams(
+fn streams(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,
@@ -198,7 +240,7 @@ pub(super) fn streams(
 }
 
 /// Handles `StreamsGroupDescribe` as defined by the KIP-1071 draft.
-pub(super) fn draft_streams(
+fn draft_streams(
     coordinator: &Coordinator,
     soft: &Soft,
     env: &Env,

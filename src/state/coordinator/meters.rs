@@ -65,10 +65,9 @@ impl Meter {
             Input::OffsetDelete(_) => Some(Self::OffsetDeletions),
             Input::Expired(any_of! { TimerKey: Session Rebalance StreamsInitialRebalance ClassicJoin ClassicSync })
             | any_of! { Input:
-                ConsumerGroupDescribe JoinGroup Heartbeat LeaveGroup ShareGroupDescribe AlterShareGroupOffsets
-                DeleteShareGroupOffsets StreamsGroupDescribe StreamsGroupTopologyDescriptionUpdate
-                DraftStreamsGroupDescribe DescribeGroupsGeneric TxnOffsetCommit OffsetFetch DescribeGroups ListGroups
-                DeleteGroups InternalTopicsCreated AssignmentComputed TopicsDeleted
+                JoinGroup Heartbeat LeaveGroup AlterShareGroupOffsets DeleteShareGroupOffsets
+                StreamsGroupTopologyDescriptionUpdate TxnOffsetCommit OffsetFetch Describe ListGroups DeleteGroups
+                InternalTopicsCreated AssignmentComputed TopicsDeleted
             } => None,
         }
     }

@@ -43,6 +43,7 @@ pub(crate) use classic::ClassicGroupState;
 pub(crate) use classic::explain::{ClassicWait, ExplainedClassicGroup, ExplainedClassicMember};
 pub(crate) use consumer::ConsumerGroupState;
 pub(crate) use counts::GroupCounts;
+pub(crate) use describe::{Describe, DescribeRequest};
 pub(crate) use error::GroupError;
 pub(crate) use explain::GroupExplanation;
 pub(crate) use group::{Group, GroupKind, GroupLabel, GroupType};
@@ -54,13 +55,11 @@ pub(crate) use streams::assignor::{Assignment, Assignors, GroupSpec};
 pub(crate) use streams::offload::AssignmentTask;
 
 use crate::protocol::messages::{
-    AlterShareGroupOffsetsRequest, ConsumerGroupDescribeRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest,
-    DeleteShareGroupOffsetsRequest, DescribeGroupsGenericRequest, DescribeGroupsRequest,
-    DraftStreamsGroupDescribeRequest, DraftStreamsGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest,
-    LeaveGroupRequest, ListGroupsRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
-    ShareGroupDescribeRequest, ShareGroupHeartbeatRequest, StreamsGroupDescribeRequest, StreamsGroupHeartbeatRequest,
-    StreamsGroupInitializeRequest, StreamsGroupTopologyDescriptionUpdateRequest, SyncGroupRequest,
-    TxnOffsetCommitRequest,
+    AlterShareGroupOffsetsRequest, ConsumerGroupHeartbeatRequest, DeleteGroupsRequest, DeleteShareGroupOffsetsRequest,
+    DraftStreamsGroupHeartbeatRequest, HeartbeatRequest, JoinGroupRequest, LeaveGroupRequest, ListGroupsRequest,
+    OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest, ShareGroupHeartbeatRequest,
+    StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, StreamsGroupTopologyDescriptionUpdateRequest,
+    SyncGroupRequest, TxnOffsetCommitRequest,
 };
 use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine, Timers};
 use crate::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
@@ -218,8 +217,6 @@ pub(crate) enum TimerKey {
 pub(crate) enum Input {
     /// See KIP-848.
     ConsumerGroupHeartbeat(RequestContext<ConsumerGroupHeartbeatRequest>),
-    /// See KIP-848.
-    ConsumerGroupDescribe(RequestContext<ConsumerGroupDescribeRequest>),
     /// Joins a classic group. The request is parked until the other members have joined.
     JoinGroup(RequestContext<JoinGroupRequest>),
     /// Submits (as the leader) or fetches the assignment of a classic group.
@@ -231,8 +228,6 @@ pub(crate) enum Input {
     /// See KIP-932.
     ShareGroupHeartbeat(RequestContext<ShareGroupHeartbeatRequest>),
     /// See KIP-932.
-    ShareGroupDescribe(RequestContext<ShareGroupDescribeRequest>),
-    /// See KIP-932.
     AlterShareGroupOffsets(RequestContext<AlterShareGroupOffsetsRequest>),
     /// See KIP-932.
     DeleteShareGroupOffsets(RequestContext<DeleteShareGroupOffsetsRequest>),
@@ -240,18 +235,12 @@ pub(crate) enum Input {
     StreamsGroupHeartbeat(RequestContext<StreamsGroupHeartbeatRequest>),
     /// A `StreamsGroupHeartbeat` that joins, and whose response may be held (see [`streams::held_joins`]).
     StreamsGroupJoin(RequestContext<StreamsGroupHeartbeatRequest>),
-    /// See KIP-1071.
-    StreamsGroupDescribe(RequestContext<StreamsGroupDescribeRequest>),
     /// See KIP-1331.
     StreamsGroupTopologyDescriptionUpdate(RequestContext<StreamsGroupTopologyDescriptionUpdateRequest>),
     /// See [`streams::draft`].
     DraftStreamsGroupHeartbeat(RequestContext<DraftStreamsGroupHeartbeatRequest>),
     /// See [`streams::draft`].
-    DraftStreamsGroupDescribe(RequestContext<DraftStreamsGroupDescribeRequest>),
-    /// See [`streams::draft`].
     StreamsGroupInitialize(RequestContext<StreamsGroupInitializeRequest>),
-    /// See KIP-1359.
-    DescribeGroupsGeneric(RequestContext<DescribeGroupsGenericRequest>),
     /// Commits offsets.
     OffsetCommit(RequestContext<OffsetCommitRequest>),
     /// Commits offsets in a transaction. The error code is set if the transaction coordinator rejected the commit.
@@ -260,8 +249,8 @@ pub(crate) enum Input {
     OffsetFetch(RequestContext<OffsetFetchRequest>),
     /// Deletes committed offsets.
     OffsetDelete(RequestContext<OffsetDeleteRequest>),
-    /// Describes classic groups.
-    DescribeGroups(RequestContext<DescribeGroupsRequest>),
+    /// Describes groups. Created by [`Input::describe`].
+    Describe(Describe),
     /// Lists groups of all types.
     ListGroups(RequestContext<ListGroupsRequest>),
     /// Deletes groups of all types.
@@ -293,6 +282,11 @@ pub(crate) enum Input {
 }
 
 impl Input {
+    /// The input for a request of any describe API.
+    pub(crate) fn describe<R: DescribeRequest>(context: RequestContext<R>) -> Self {
+        Self::Describe(R::wrap(context))
+    }
+
     /// Whether this is a frequent input that always writes a record if it changes a group's state or a counter.
     pub(crate) fn changes_only_by_records(&self) -> bool {
         matches!(
@@ -426,14 +420,9 @@ impl StateMachine for Coordinator {
             Input::OffsetDelete(context) => Some(GroupId::from(&*context.request.group_id)),
             Input::Expired(key) => key.group().cloned(),
             Input::InternalTopicsCreated { group, .. } | Input::AssignmentComputed { group, .. } => Some(group.clone()),
-            Input::ConsumerGroupDescribe(_)
-            | Input::ShareGroupDescribe(_)
+            Input::Describe(_)
             | Input::AlterShareGroupOffsets(_)
             | Input::DeleteShareGroupOffsets(_)
-            | Input::StreamsGroupDescribe(_)
-            | Input::DraftStreamsGroupDescribe(_)
-            | Input::DescribeGroups(_)
-            | Input::DescribeGroupsGeneric(_)
             | Input::ListGroups(_)
             | Input::DeleteGroups(_)
             | Input::OffsetFetch(_)
@@ -503,26 +492,21 @@ impl Coordinator {
     fn dispatch(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => convert::consumer_heartbeat(self, soft, env, &context),
-            Input::ConsumerGroupDescribe(context) => describe::consumers(self, soft, env, &context),
             Input::JoinGroup(context) => convert::join_group(self, soft, env, &context),
             Input::SyncGroup(context) => convert::sync_group(self, soft, env, &context),
             Input::Heartbeat(context) => convert::heartbeat(self, soft, env, &context),
             Input::LeaveGroup(context) => convert::leave_group(self, soft, env, &context),
             Input::ShareGroupHeartbeat(context) => share::heartbeat::decide(self, soft, env, &context),
-            Input::ShareGroupDescribe(context) => describe::shares(self, soft, env, &context),
             Input::AlterShareGroupOffsets(context) => share::offsets::alter(self, soft, env, &context),
             Input::DeleteShareGroupOffsets(context) => share::offsets::delete(self, soft, env, &context),
             Input::StreamsGroupHeartbeat(context) => streams::heartbeat::decide(self, soft, env, &context),
             Input::StreamsGroupJoin(context) => streams::held_joins::join(self, soft, env, &context),
-            Input::StreamsGroupDescribe(context) => describe::streams(self, soft, env, &context),
             Input::StreamsGroupTopologyDescriptionUpdate(context) => {
                 streams::topology_description::update(self, soft, env, &context)
             }
             Input::DraftStreamsGroupHeartbeat(context) => streams::draft::heartbeat::decide(self, soft, env, &context),
-            Input::DraftStreamsGroupDescribe(context) => describe::draft_streams(self, soft, env, &context),
             Input::StreamsGroupInitialize(context) => streams::draft::initialize::decide(self, soft, env, &context),
-            Input::DescribeGroups(context) => describe::classic(self, soft, env, &context),
-            Input::DescribeGroupsGeneric(context) => describe::generic(self, soft, &context),
+            Input::Describe(request) => request.decide(self, soft, env),
             Input::ListGroups(context) => list::decide(self, soft, env, &context),
             Input::DeleteGroups(context) => delete::decide(self, soft, &context),
             Input::Expired(key) => self.on_timer(soft, env, &key),

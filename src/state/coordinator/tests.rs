@@ -56,7 +56,7 @@ fn describe_classic(harness: &mut Harness, version: i16, groups: &[&str]) -> Vec
     let include_operations = version >= 3;
     let request =
         message!(DescribeGroupsRequest { groups: strings(groups), include_authorized_operations: include_operations });
-    match harness.call(version, request, Input::DescribeGroups).0 {
+    match harness.call(version, request, Input::describe).0 {
         Response::DescribeGroups(response) => response.groups,
         other => panic!("{other:?}"),
     }
@@ -68,7 +68,7 @@ fn describe_streams(harness: &mut Harness, version: i16, groups: &[&str]) -> Vec
         include_authorized_operations: true,
         include_topology_description: version >= 1,
     });
-    match harness.call(version, request, Input::StreamsGroupDescribe).0 {
+    match harness.call(version, request, Input::describe).0 {
         Response::StreamsGroupDescribe(response) => response.groups,
         other => panic!("{other:?}"),
     }
@@ -128,7 +128,7 @@ fn generic_describe_reports_the_same_type_and_state_as_list_groups() {
         group_ids: strings(&["streams", "none", "simple", "", "streams"]),
         include_authorized_operations: true,
     });
-    let (response, _) = harness.call(0, request, Input::DescribeGroupsGeneric);
+    let (response, _) = harness.call(0, request, Input::describe);
     let Response::DescribeGroupsGeneric(response) = response else { panic!("{response:?}") };
     let actual: Vec<_> = response
         .groups
@@ -281,7 +281,7 @@ fn response_depends_on_the_last_change_to_the_state_it_read() {
     let request = message!(ListGroupsRequest {});
     assert_eq!(harness.call(5, request, Input::ListGroups).1.required_lsn, last);
     let request = message!(DescribeGroupsRequest { groups: strings(&["none"]) });
-    assert_eq!(harness.call(6, request, Input::DescribeGroups).1.required_lsn, last);
+    assert_eq!(harness.call(6, request, Input::describe).1.required_lsn, last);
 }
 
 #[test]

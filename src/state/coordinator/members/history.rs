@@ -117,11 +117,9 @@ impl Trigger {
             // Classic groups and share groups record their own history.
             Input::Expired(TimerKey::ClassicJoin(_) | TimerKey::ClassicSync(_) | TimerKey::OffsetRetention)
             | any_of! { Input:
-                ConsumerGroupDescribe JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat ShareGroupDescribe
-                AlterShareGroupOffsets DeleteShareGroupOffsets StreamsGroupDescribe
-                StreamsGroupTopologyDescriptionUpdate DraftStreamsGroupDescribe DescribeGroupsGeneric OffsetCommit
-                TxnOffsetCommit OffsetFetch OffsetDelete DescribeGroups ListGroups DeleteGroups InternalTopicsCreated
-                TopicsDeleted
+                JoinGroup SyncGroup Heartbeat LeaveGroup ShareGroupHeartbeat AlterShareGroupOffsets
+                DeleteShareGroupOffsets StreamsGroupTopologyDescriptionUpdate OffsetCommit TxnOffsetCommit OffsetFetch
+                OffsetDelete Describe ListGroups DeleteGroups InternalTopicsCreated TopicsDeleted
             } => None,
         }
     }

@@ -143,7 +143,7 @@ impl Script {
             }
             "describe" => {
                 let request = message!(DescribeGroupsRequest { groups: vec!["g".into()] });
-                self.send("group", words.number("v", 6), request, Input::DescribeGroups);
+                self.send("group", words.number("v", 6), request, Input::describe);
             }
             "list" => self.send("group", 5, ListGroupsRequest::default(), Input::ListGroups),
             "delete" => {

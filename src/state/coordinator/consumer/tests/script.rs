@@ -205,8 +205,7 @@ impl Script {
     /// `ID EPOCH CURRENT of TARGET`.
     fn describe(&mut self) -> String {
         let request = message!(ConsumerGroupDescribeRequest { group_ids: vec![GROUP.into()] });
-        let Response::ConsumerGroupDescribe(response) = self.harness.call(1, request, Input::ConsumerGroupDescribe).0
-        else {
+        let Response::ConsumerGroupDescribe(response) = self.harness.call(1, request, Input::describe).0 else {
             panic!("expected a ConsumerGroupDescribe response")
         };
         let group = &response.groups[0];

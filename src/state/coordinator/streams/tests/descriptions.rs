@@ -86,7 +86,7 @@ fn describe(script: &mut Script, times: usize) -> Vec<(i8, Option<ReturnedDescri
         group_ids: vec![script.group.as_str().into(); times],
         include_topology_description: true,
     });
-    let (response, _) = script.harness.call(1, request, Input::StreamsGroupDescribe);
+    let (response, _) = script.harness.call(1, request, Input::describe);
     let Response::StreamsGroupDescribe(response) = response else { panic!("{response:?}") };
     let groups = response.groups.into_iter();
     groups.map(|group| (group.topology_description_status, group.topology_description)).collect()

@@ -36,7 +36,7 @@ impl Script {
     /// Describes the group through the draft API.
     pub(super) fn describe_draft(&mut self) -> DescribedGroup {
         let request = message!(DraftStreamsGroupDescribeRequest { group_ids: vec![self.group.as_str().into()] });
-        let (response, _) = self.harness.call(0, request, Input::DraftStreamsGroupDescribe);
+        let (response, _) = self.harness.call(0, request, Input::describe);
         let Response::DraftStreamsGroupDescribe(mut response) = response else { panic!("{response:?}") };
         response.groups.remove(0)
     }

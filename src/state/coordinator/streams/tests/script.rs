@@ -239,7 +239,7 @@ impl Script {
 
     fn describe(&mut self) {
         let request = message!(StreamsGroupDescribeRequest { group_ids: vec![self.group.as_str().into()] });
-        let (response, _) = self.harness.call(1, request, Input::StreamsGroupDescribe);
+        let (response, _) = self.harness.call(1, request, Input::describe);
         let Response::StreamsGroupDescribe(response) = response else { panic!("{response:?}") };
         for line in show::described(&response.groups[0]) {
             self.print(&line);

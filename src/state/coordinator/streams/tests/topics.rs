@@ -321,8 +321,7 @@ fn describe_shows_internal_partition_counts_once_the_topology_is_ready() {
     let mut script = Script::new();
     let topics = |script: &mut Script| {
         let request = message!(StreamsGroupDescribeRequest { group_ids: vec!["g".into()] });
-        let Response::StreamsGroupDescribe(response) = script.harness.call(1, request, Input::StreamsGroupDescribe).0
-        else {
+        let Response::StreamsGroupDescribe(response) = script.harness.call(1, request, Input::describe).0 else {
             panic!("expected a describe response")
         };
         let show = |topic: &describe::TopicInfo| {
