@@ -34,7 +34,8 @@ pub(crate) async fn exchange(
     let (mut sender, connection) = handshake(TokioIo::new(stream)).await?;
     let response = async move {
         let (head, body) = sender.send_request(request).await?.into_parts();
-        Ok((head, Limited::new(body, bytes_max).collect().await?.to_bytes()))
+        let body = Limited::new(body, bytes_max).collect().await?;
+        Ok((head, body.to_bytes()))
     };
     tokio::select! {
         result = response => result,
@@ -76,19 +77,13 @@ impl Connection {
             let (sender, connection) = handshake(TokioIo::new(stream)).await?;
             (sender, Some(tokio::spawn(connection)))
         };
-        let bytes_max = self.response_bytes_max;
-        let response = async {
-            sender.ready().await?;
-            let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
-            Ok((head.status, Limited::new(body, bytes_max).collect().await?.to_bytes()))
-        };
-        let response: Result<_, AnyError> = response.await;
+        let response = round_trip(&mut sender, request, self.response_bytes_max).await;
         match (response, driver) {
             (Ok(response), _) => {
                 self.sender = Some(sender);
                 Ok(response)
             }
-            // If the connection failed before it took the request, only the connection has the cause.
+            // If a new connection failed before the request was sent, only the task that drives it reports the cause.
             (Err(error), Some(driver)) if driver.is_finished() => match driver.await? {
                 Ok(()) => Err(error),
                 Err(cause) => Err(cause.into()),
@@ -96,6 +91,18 @@ impl Connection {
             (Err(error), _) => Err(error),
         }
     }
+}
+
+/// Sends a request on an open connection and reads the whole response.
+async fn round_trip(
+    sender: &mut SendRequest<Full<Bytes>>,
+    request: Request<Bytes>,
+    bytes_max: usize,
+) -> Result<(StatusCode, Bytes), AnyError> {
+    sender.ready().await?;
+    let (head, body) = sender.send_request(request.map(Full::new)).await?.into_parts();
+    let body = Limited::new(body, bytes_max).collect().await?;
+    Ok((head.status, body.to_bytes()))
 }
 
 /// Whether a response with this status is worth another attempt.
@@ -110,6 +117,7 @@ pub(crate) fn is_not_http(error: &AnyError) -> bool {
 
 /// Explains why a request failed, if the cause is TLS.
 pub(crate) fn describe_tls_failure(error: &AnyError) -> Option<String> {
+    // The I/O error is either the error itself or its source.
     let io_error = match error.downcast_ref() {
         Some(io_error) => io_error,
         None => error.source()?.downcast_ref()?,

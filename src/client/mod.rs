@@ -172,7 +172,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let correlation_id = self.take_correlation_id();
         let frame = request.encode_as(api_key, version, correlation_id, self.id.as_deref())?;
         self.send_raw(&frame).await?;
-        let (got, response) = R::decode_answer(version, self.read_frame().await?)?;
+        let response_frame = self.read_frame().await?;
+        let (got, response) = R::decode_answer(version, response_frame)?;
         if got != correlation_id {
             return Err(ClientError::Correlation { expected: correlation_id, got });
         }
@@ -201,7 +202,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         request: impl Into<Request>,
         version: i16,
     ) -> Result<(), ClientError> {
-        self.write(&request.into(), version).await.map(|_| ())
+        self.write(&request.into(), version).await?;
+        Ok(())
     }
 
     /// Deprecated name of [`Client::call`].
@@ -241,7 +243,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     /// # Errors
     /// Returns [`ClientError::NoCommonVersion`] if there is no such version.
     pub async fn newest_version(&mut self, api: ApiKey) -> Result<i16, ClientError> {
-        let Response::ApiVersions(response) = self.send(api_versions_request(), API_VERSIONS_VERSION).await? else {
+        let response = self.send(api_versions_request(), API_VERSIONS_VERSION).await?;
+        let Response::ApiVersions(response) = response else {
             return Err(ClientError::Refused(None));
         };
         if response.error_code != 0 {
@@ -278,7 +281,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let timeout = self.timeout;
         with_timeout(timeout, self.fill_input(SIZE_PREFIX_BYTES)).await?;
         let length = i64::from(self.input.get_i32());
-        let Ok(len @ ..=RESPONSE_BYTES_MAX) = usize::try_from(length) else { return Err(ClientError::Length(length)) };
+        let len = match usize::try_from(length) {
+            Ok(len) if len <= RESPONSE_BYTES_MAX => len,
+            _ => return Err(ClientError::Length(length)),
+        };
         with_timeout(timeout, self.fill_input(len)).await?;
         Ok(self.input.split_to(len).freeze())
     }

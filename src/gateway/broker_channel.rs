@@ -58,9 +58,11 @@ impl BrokerChannel {
             send(&mut self.writer, frame).await.ok()?;
             response.await.ok()
         };
-        if let Some(Ok(Some(response))) = closed.run_until_cancelled(timeout(BROKER_TIMEOUT, round_trip)).await {
+        let outcome = closed.run_until_cancelled(timeout(BROKER_TIMEOUT, round_trip)).await;
+        if let Some(Ok(Some(response))) = outcome {
             return Some(response);
         }
+        // The connection was closed, the request timed out, or the round trip failed.
         closed.cancel();
         None
     }

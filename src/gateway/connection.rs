@@ -2,8 +2,8 @@
 //! authenticates and authorizes each client under its own principal.
 //!
 //! The request loop queues a [`PendingResponse`] for each request, and the response loop sends the responses in the
-//! same order. Handlers are never cancelled midway: when a connection breaks, a handler's broker calls fail and it
-//! cleans up.
+//! same order. Handlers are never cancelled midway: when a connection breaks, a handler's broker calls fail and the
+//! handler cleans up.
 
 use std::io;
 use std::net::IpAddr;
@@ -89,10 +89,12 @@ pub(super) async fn run(
 async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: Session<'_>) -> io::Result<()> {
     let closed = session.broker.closed.clone();
     let client_closed = session.broker.client_closed.clone();
-    while let Some(next) =
-        closed.run_until_cancelled(forward_until_intercepted(gateway, &mut client, &mut session.broker)).await
-    {
-        let (frame, memory) = next?;
+    loop {
+        let forwarding = forward_until_intercepted(gateway, &mut client, &mut session.broker);
+        let Some(intercepted) = closed.run_until_cancelled(forwarding).await else { return Ok(()) };
+        let (frame, memory) = intercepted?;
+
+        // This never completes, so it reports a disconnect to the handler without cancelling the handler.
         let watch_client_eof = async {
             client.wait_for_eof().await;
             client_closed.cancel();
@@ -115,7 +117,6 @@ async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: 
         };
         closed.run_until_cancelled(respond_or_forward).await.transpose()?;
     }
-    Ok(())
 }
 
 /// Forwards requests until one needs a handler, and returns that one.
@@ -141,7 +142,8 @@ async fn forward_until_intercepted<'a>(
         let pending = match api {
             Some(ApiKey::ApiVersions) if version > rewrite::max_version(ApiKey::ApiVersions) => {
                 client.forward(len, &mut tokio::io::sink()).await?;
-                broker.respond(rewrite::unsupported_version(correlation_id).map_err(invalid)?).await?;
+                let response = rewrite::unsupported_version(correlation_id).map_err(invalid)?;
+                broker.respond(response).await?;
                 continue;
             }
             Some(ApiKey::SaslHandshake) if version == 0 => {
@@ -151,6 +153,7 @@ async fn forward_until_intercepted<'a>(
             Some(api) if version > rewrite::max_version(api) => {
                 return Err(invalid(format!("the gateway does not support {} version {version}", api.name())));
             }
+            // With `acks=0`, the broker sends no response.
             Some(ApiKey::Produce) if peek_acks(client, len).await? == 0 => None,
             Some(api) if handlers::has_handler(api) && version >= api.served().0 => {
                 return timeout(READ_TIMEOUT, buffer_request(gateway, client, broker, len)).await?;
@@ -222,8 +225,10 @@ async fn buffer_request<'a>(
     // authenticated.
     let probe = Request::from(MetadataRequest::default()).encode(4, 0, None).map_err(invalid)?;
     broker.exchange(&probe).await.ok_or(io::ErrorKind::BrokenPipe)?;
-    let memory = gateway.memory.acquire_many(len.try_into().map_err(invalid)?).await.ok();
-    Ok((client.read_frame(len).await?, memory))
+    let permits = u32::try_from(len).map_err(invalid)?;
+    let memory = gateway.memory.acquire_many(permits).await.ok();
+    let frame = client.read_frame(len).await?;
+    Ok((frame, memory))
 }
 
 async fn response_loop(

@@ -39,24 +39,22 @@ impl Coordinator {
     }
 
     pub(super) async fn group_statuses(&self, groups: Vec<StrBytes>) -> Result<Vec<GroupStatus>, ErrorCode> {
-        if let GatewayReply::Statuses(statuses) = self.query(GatewayQuery::Statuses(groups)).await? {
-            Ok(statuses)
-        } else {
-            Err(UNEXPECTED_REPLY)
-        }
+        let reply = self.query(GatewayQuery::Statuses(groups)).await?;
+        let GatewayReply::Statuses(statuses) = reply else { return Err(UNEXPECTED_REPLY) };
+        Ok(statuses)
     }
 
     pub(super) async fn inventory(&self) -> Result<GroupInventory, ErrorCode> {
-        if let GatewayReply::Inventory(inventory) = self.query(GatewayQuery::Inventory).await? {
-            Ok(inventory)
-        } else {
-            Err(UNEXPECTED_REPLY)
-        }
+        let reply = self.query(GatewayQuery::Inventory).await?;
+        let GatewayReply::Inventory(inventory) = reply else { return Err(UNEXPECTED_REPLY) };
+        Ok(inventory)
     }
 
     /// Runs a `ValidateCommit` or `ValidateFetch` query. Returns `Ok` if the member may commit or fetch offsets.
     pub(super) async fn validate(&self, query: GatewayQuery) -> Result<(), ErrorCode> {
-        if let GatewayReply::Validation(result) = self.query(query).await? { result } else { Err(UNEXPECTED_REPLY) }
+        let reply = self.query(query).await?;
+        let GatewayReply::Validation(result) = reply else { return Err(UNEXPECTED_REPLY) };
+        result
     }
 
     /// Submits an input without waiting for a reply. Does nothing if the runtime has stopped.

@@ -55,7 +55,8 @@ impl<R: AsyncRead + Unpin> FrameReader<R> {
         self.buffer.clear();
         while remaining > 0 {
             let limit = remaining - chunk.len();
-            if self.reader.read_buf(&mut (&mut chunk).limit(limit)).await? == 0 {
+            let bytes_read = self.reader.read_buf(&mut (&mut chunk).limit(limit)).await?;
+            if bytes_read == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             send(out, &chunk).await?;

@@ -32,7 +32,7 @@ pub(crate) trait Host: Send + Sync {
 
     fn spawn(&self, task: BoxFuture<'static, ()>);
 
-    /// Runs the opening of a broker connection, whose TLS handshake must not delay other connections.
+    /// Wraps the future that opens a broker connection, so that its TLS handshake does not delay other connections.
     fn connect(&self, opening: Opening) -> Opening {
         opening
     }
@@ -57,8 +57,10 @@ impl SystemHost {
 
     /// Periodically reloads certificates that have changed.
     pub(crate) async fn reload_certificates(&self) {
-        while let Some(tls) = self.tls.clone() {
+        let Some(tls) = &self.tls else { return };
+        loop {
             tokio::time::sleep(REFRESH_INTERVAL).await;
+            let tls = Arc::clone(tls);
             // A panic has already been printed, and the previous certificates stay in use.
             let _ = tokio::task::spawn_blocking(move || tls.refresh(&BTreeMap::new())).await;
         }

@@ -59,14 +59,16 @@ pub(super) async fn prepare(admin: &mut Admin, options: &Options) -> Result<(), 
     let topic = topic_name(options);
     create(admin, &topic).await.map_err(GatewayError::cannot(format!("create topic {topic}")))?;
     validate_topic(admin, &topic).await?;
-    load(admin, options, None).await.map(drop)
+    load(admin, options, None).await?;
+    Ok(())
 }
 
 impl Journal {
     /// Fences the previous writer and loads everything it committed.
     pub(super) async fn take_over(admin: &mut Admin, options: &Options) -> Result<(Self, RemoteRuntime), GatewayError> {
         let topic = topic_name(options);
-        let request_bytes_max = validate_topic(admin, &topic).await? / EXPANSION_FACTOR;
+        let message_bytes_max = validate_topic(admin, &topic).await?;
+        let request_bytes_max = message_bytes_max / EXPANSION_FACTOR;
         let writer = TransactionalWriter::take_over(admin.fork(), &topic, TopicPartition::new(&*topic, 0)).await;
         let writer = writer.map_err(GatewayError::cannot(format!("initialize transactional id {topic}")))?;
         let mut journal =
@@ -132,7 +134,8 @@ impl RemoteJournal for Journal {
                 }
             }
         }
-        self.write(&changes).await.map(drop)
+        self.write(&changes).await?;
+        Ok(())
     }
 }
 
@@ -149,8 +152,8 @@ async fn create(admin: &mut Admin, topic: &str) -> Result<(), AdminError> {
         return Ok(());
     }
 
-    // Infer the size of the upstream cluster from the existing topics' replica counts too. The broker list omits
-    // brokers that are down or still starting.
+    // The broker list omits brokers that are down or still starting. So wait until enough brokers are up for the
+    // transaction log, and also infer the cluster's size from the replica counts of the existing topics.
     admin.await_transaction_coordinator(topic).await?;
     let partitions = admin.list_topics().await?.into_values().flat_map(|topic| topic.partitions.into_values());
     let most_replicas = partitions.map(|partition| partition.replicas.len()).max().unwrap_or(0);
@@ -219,7 +222,10 @@ async fn validate_topic(admin: &mut Admin, topic: &str) -> Result<usize, Gateway
     }
 
     let configs = admin.topic_configs(&[topic]).await.and_then(all).map_err(read_failed())?;
-    let value = |key: &str| configs.values().flatten().find(|config| config.name == key)?.value.as_deref();
+    let value = |key: &str| {
+        let config = configs.values().flatten().find(|config| config.name == key)?;
+        config.value.as_deref()
+    };
     for (key, required) in [("cleanup.policy", "compact"), (UNCLEAN_ELECTION, "false")] {
         if let Some(other) = value(key)
             && other != required
@@ -274,7 +280,7 @@ async fn read(admin: &mut Admin, topic: &str, end: Option<i64>) -> Result<BTreeM
     let [earliest, latest] = loop {
         let offsets =
             earliest_and_latest_offsets(admin, std::slice::from_ref(&partition), Isolation::ReadCommitted).await;
-        // The leader of a new topic may be the last broker to get its metadata.
+        // Retry while the topic is unknown. The leader of a new topic may be the last broker to learn of the topic.
         let is_unknown = offsets.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::UnknownTopicOrPartition));
         if !is_unknown || last_progress.elapsed() >= PROGRESS_TIMEOUT {
             break offsets.map_err(read_failed())?;

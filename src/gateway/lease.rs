@@ -19,8 +19,8 @@ const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// How often a standby gateway checks whether the lease is free.
 const POLL_INTERVAL: Duration = Duration::from_millis(400);
 const HAND_OVER_TIMEOUT: Duration = Duration::from_secs(2);
-/// The member metadata that marks the lease as free. A holder that steps down rejoins with it instead of leaving,
-/// because an empty group would make the next holder wait for the initial rebalance delay.
+/// The member metadata that marks the lease as free. A holder that steps down rejoins with this metadata instead of
+/// leaving, because an empty group would make the next holder wait for the initial rebalance delay.
 const VACANT: &[u8] = b"vacant";
 
 /// Maximum `DescribeGroups` version to send. Version 6 reports a group that does not exist as an error.
@@ -82,7 +82,8 @@ impl Lease {
     /// coordinator stalls.
     async fn renew(&mut self, membership: &mut StaticMembership) -> Result<(), AdminError> {
         let Err(error) = self.admin.heartbeat_static(&mut self.route, membership).await else { return Ok(()) };
-        if error.code() != Some(ErrorCode::UnknownMemberId) || self.is_held().await? {
+        let has_expired = error.code() == Some(ErrorCode::UnknownMemberId);
+        if !has_expired || self.is_held().await? {
             return Err(error);
         }
         *membership = self.admin.join_static(&mut self.route, &self.options).await?;
@@ -93,14 +94,15 @@ impl Lease {
     /// takes over when the session expires.
     pub(super) async fn hand_over(&mut self, membership: &StaticMembership) {
         let handing = async {
+            // The heartbeat fails if another gateway has taken the lease.
             self.admin.heartbeat_static(&mut self.route, membership).await?;
             self.vacate().await
         };
         let _ = tokio::time::timeout(HAND_OVER_TIMEOUT, handing).await;
     }
 
-    /// Like [`Lease::hand_over`], but for the watchdog, which does not know the member id. Does nothing unless this
-    /// instance holds the lease.
+    /// Marks the lease as free if this instance holds it. The watchdog uses this instead of [`Lease::hand_over`],
+    /// because the watchdog does not know the member id.
     pub(super) async fn release(&mut self) -> Result<(), AdminError> {
         let holder = self.holder().await?;
         if holder.as_ref() != Some(&self.options.metadata) {
@@ -111,7 +113,8 @@ impl Lease {
 
     async fn vacate(&mut self) -> Result<(), AdminError> {
         let vacant = StaticMembershipOptions { metadata: Bytes::from_static(VACANT), ..self.options.clone() };
-        self.admin.join_static(&mut self.route, &vacant).await.map(drop)
+        self.admin.join_static(&mut self.route, &vacant).await?;
+        Ok(())
     }
 
     async fn is_held(&mut self) -> Result<bool, AdminError> {

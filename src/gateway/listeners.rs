@@ -21,7 +21,8 @@ use crate::security::Stream;
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a broker may take to accept a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// The back-off after a failed accept, most likely for lack of file descriptors, so that other connections can close.
+/// The back-off after a failed accept. The likely cause is a lack of file descriptors, so this gives other connections
+/// time to close.
 const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Opens the bootstrap port and returns its advertised address.
@@ -38,9 +39,11 @@ pub(super) async fn open_for_broker(
     port: i32,
 ) -> Result<u16, GatewayError> {
     let mut brokers = gateway.ports.brokers.lock().await;
-    let local_port = match brokers.get(&id) {
-        Some(opened) => opened.local_port,
-        None => open(gateway, port_of(&gateway.options, id)?, Some(id)).await?,
+    let local_port = if let Some(opened) = brokers.get(&id) {
+        opened.local_port
+    } else {
+        let configured_port = port_of(&gateway.options, id)?;
+        open(gateway, configured_port, Some(id)).await?
     };
     let address = Address { host: host.to_owned(), port: port.try_into().unwrap_or(0) };
     brokers.insert(id, BrokerPort { local_port, address: address.to_string() });
@@ -97,8 +100,8 @@ async fn serve_connection(
 ) -> io::Result<()> {
     let client = timeout(HANDSHAKE_TIMEOUT, handshake).await??;
     let connected = connect_to_broker(gateway, broker).await;
-    let broker = connected.inspect_err(|error| gateway.ports.warn(ip, "cannot reach a broker", error))?;
-    connection::run(gateway, ip, client, broker).await
+    let upstream = connected.inspect_err(|error| gateway.ports.warn(ip, "cannot reach a broker", error))?;
+    connection::run(gateway, ip, client, upstream).await
 }
 
 /// Connects to `broker`, or to any broker if it is `None`.
@@ -117,8 +120,8 @@ async fn connect_to_broker(gateway: &ActiveGateway, broker: Option<i32>) -> io::
     Err(last_error)
 }
 
-/// The address of `broker`. If it is `None`, the addresses of all brokers, starting with the next in turn, followed by
-/// the bootstrap servers.
+/// Returns the address of `broker`. If `broker` is `None`, returns the addresses of all brokers in round-robin order,
+/// and then the bootstrap servers.
 async fn addresses_to_try(gateway: &ActiveGateway, broker: Option<i32>) -> Vec<String> {
     let brokers = gateway.ports.brokers.lock().await;
     if let Some(id) = broker {

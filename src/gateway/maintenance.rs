@@ -11,6 +11,7 @@ use futures_util::stream::iter;
 use tokio::time::sleep;
 
 use super::active::ActiveGateway;
+use super::coordinator::Coordinator;
 use super::pool;
 use crate::protocol::messages::DeleteGroupsRequest;
 use crate::runtime::{Input, remote};
@@ -21,8 +22,8 @@ use crate::types::{Authorizer, GroupId};
 const TOPICS_INTERVAL: Duration = Duration::from_secs(3);
 const MEMBERSHIPS_INTERVAL: Duration = Duration::from_secs(5);
 /// Maximum number of concurrent joins. After a takeover, the gateway has to join every group that has members. The
-/// limit exceeds the pool size because a join spends most of its time waiting for a journal transaction, without a
-/// pooled client.
+/// limit can exceed the pool size: a join spends most of its time waiting for a journal transaction, and needs no
+/// pooled client during that wait.
 const CONCURRENT_JOINS_MAX: usize = 4 * pool::CALLS_MAX;
 /// How often an empty transaction is written. It lets an idle gateway detect that it is fenced, and keeps its producer
 /// id from expiring.
@@ -37,13 +38,17 @@ pub(super) fn start(gateway: &Arc<ActiveGateway>) {
     gateway.spawn(heartbeat_memberships(Arc::clone(gateway)));
     gateway.spawn(refresh_topics(Arc::clone(gateway)));
     gateway.spawn(expire_groups(Arc::clone(gateway)));
-    let coordinator = gateway.coordinator.clone();
-    gateway.spawn(async move {
+    gateway.spawn(confirm_ownership(gateway.coordinator.clone()));
+}
+
+async fn confirm_ownership(coordinator: Coordinator) {
+    loop {
         sleep(CONFIRM_INTERVAL).await;
-        while coordinator.confirm_ownership().await.is_ok() {
-            sleep(CONFIRM_INTERVAL).await;
+        let confirmed = coordinator.confirm_ownership().await;
+        if confirmed.is_err() {
+            return;
         }
-    });
+    }
 }
 
 async fn reconcile_memberships(gateway: Arc<ActiveGateway>) {

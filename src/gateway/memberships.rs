@@ -110,7 +110,8 @@ impl Memberships {
         self.acquire_for_join(group).await.map_err(|_| ErrorCode::CoordinatorLoadInProgress.into())
     }
 
-    /// Like `acquire`, but does not map errors to a retriable one. Used for a member that is joining the streams group.
+    /// Returns the membership on behalf of a member that is joining the streams group. Unlike `acquire`, this returns
+    /// the real error if the upstream cluster rejects the gateway's join.
     pub(super) async fn acquire_for_join(&self, group: &str) -> Result<Arc<HeldMembership>, RequestError> {
         let acquiring = tokio::time::timeout(ACQUIRE_TIMEOUT, self.get_or_join(group));
         acquiring.await.unwrap_or_else(|_| Err(ErrorCode::CoordinatorLoadInProgress.into()))
@@ -145,10 +146,14 @@ impl Memberships {
     /// Must complete before a heartbeat response assigns active tasks.
     pub(super) async fn drain_or_fence_commits(&self, group: &str) -> Result<(), RequestError> {
         let held = self.acquire(group).await?;
-        if tokio::time::timeout(DRAIN_TIMEOUT, held.commits.write()).await.is_err() {
+        // The write lock is granted once no commit is in flight, and is released at once.
+        let is_drained = tokio::time::timeout(DRAIN_TIMEOUT, held.commits.write()).await.is_ok();
+        if !is_drained {
             held.require_rejoin();
         }
-        self.acquire(group).await.map(drop)
+        // This rejoins if the drain timed out or a commit's outcome is unknown. Rejoining fences those commits.
+        self.acquire(group).await?;
+        Ok(())
     }
 
     /// Leaves the classic group if the streams group has no members, so that tools can alter the group's offsets.
@@ -159,8 +164,8 @@ impl Memberships {
         }
         let Some(shared) = self.slot(group) else { return true };
         let mut slot = shared.lock().await;
-        // Check the reference count before the group status: a joining member holds a reference until it has been added
-        // to the streams group.
+        // Check the reference count first, and then the group status again. A joining member holds a reference until it
+        // has been added to the streams group, so one of the two checks sees that member.
         let is_in_use = slot.current.as_ref().is_some_and(|held| Arc::strong_count(held) > 1);
         if is_in_use || !self.has_no_members(group).await {
             return false;
@@ -189,7 +194,8 @@ impl Memberships {
 
     /// Joins or leaves the classic group, depending on whether the streams group has members.
     pub(super) async fn reconcile(&self, group: &str) {
-        if !self.leave_if_empty(group).await {
+        let is_empty = self.leave_if_empty(group).await;
+        if !is_empty {
             // A failure has been logged, and the next pass retries.
             let _ = self.acquire(group).await;
         }

@@ -102,8 +102,8 @@ pub(crate) enum Role {
 /// Alternates between standby and active until `stop` is cancelled.
 ///
 /// # Errors
-/// Fails if the options are invalid, or if the upstream cluster is unreachable or unsupported. Once the gateway has
-/// been standby or active, it logs errors and retries instead.
+/// Fails at startup if the options are invalid, or if the upstream cluster is unreachable or unsupported. After the
+/// gateway has first become standby or active, errors are logged and retried instead.
 pub(crate) async fn run(options: Options, stop: CancellationToken) -> Result<(), GatewayError> {
     let options = Arc::new(options);
     let Some(checked) = stop.run_until_cancelled(Upstream::check(&options)).await else { return Ok(()) };

@@ -43,6 +43,7 @@ impl Pool {
 
 impl Drop for PooledAdmin<'_> {
     fn drop(&mut self) {
+        // A field cannot be moved out in `drop`, so swap in a fork, which has no connections.
         let admin = std::mem::replace(&mut self.admin, self.pool.template.fork());
         self.pool.idle.lock().push(admin);
     }

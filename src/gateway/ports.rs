@@ -39,6 +39,7 @@ pub(super) struct Ports {
 impl Ports {
     pub(super) fn new(config: &Config) -> Self {
         let configured = usize::try_from(config.max_connections).unwrap_or(0);
+        // Each client takes two descriptors: one for its own connection and one for the connection to its broker.
         let connections = Arc::new(Semaphore::new(configured.min(DescriptorBudget::of_process().connections / 2)));
         Self {
             brokers: Mutex::default(),
@@ -63,7 +64,10 @@ impl Ports {
 /// Checks that the listen host can be bound. Uses an ephemeral port, because the active gateway may hold the real ones.
 pub(super) async fn check_listen_host(options: &Options) -> Result<(), GatewayError> {
     let failed = |error| GatewayError::Listen { address: options.listen.clone(), purpose: "clients".to_owned(), error };
-    options.host.listen(Address { port: 0, ..options.listen.clone() }).await.map(drop).map_err(failed)
+    let ephemeral = Address { port: 0, ..options.listen.clone() };
+    let listener = options.host.listen(ephemeral).await.map_err(failed)?;
+    drop(listener);
+    Ok(())
 }
 
 /// Returns the local port for broker `id`, or 0 for an ephemeral port.

@@ -29,6 +29,7 @@ pub(super) fn max_version(api: ApiKey) -> i16 {
         // Later versions identify topics by id, and the gateway only knows the ids of topics that appear in a topology.
         ApiKey::OffsetCommit => 9,
         ApiKey::TxnOffsetCommit => 5,
+        // The gateway decodes the messages of these APIs, so it accepts only the versions that it implements.
         _ if applies(api, i16::MAX) || handlers::has_handler(api) => api.served().1,
         _ => i16::MAX,
     }

@@ -34,8 +34,8 @@ pub(super) async fn serve(
     let mut topics = TopicCache::new(upstream.admin.fork());
     let loading = async {
         let (journal, runtime) = Journal::take_over(&mut topics.admin, options).await?;
-        let initial_topics =
-            topics.refresh(&runtime.group_inventory().topics).await.map_err(GatewayError::cannot("describe topics"))?;
+        let described = topics.refresh(&runtime.group_inventory().topics).await;
+        let initial_topics = described.map_err(GatewayError::cannot("describe topics"))?;
         Ok::<_, GatewayError>((journal, runtime, initial_topics))
     };
     let Some(taken_over) = stop.run_until_cancelled(loading).await else { return Ok(()) };

@@ -75,9 +75,11 @@ impl Upstream {
         let mut admin = connecting.await.map_err(unreachable)?;
 
         let versions = check_versions(&mut admin).await?;
-        if versions.at_most(ApiKey::StreamsGroupDescribe, 0) == 0 && has_streams_groups(&mut admin, options).await? {
+        let advertises_streams_groups = versions.at_most(ApiKey::StreamsGroupDescribe, 0) >= 0;
+        if advertises_streams_groups && has_streams_groups(&mut admin, options).await? {
             return Err(GatewayError::NotNeeded);
         }
+        // Check that every broker's local port is in range.
         for id in admin.nodes().keys() {
             ports::port_of(options, *id)?;
         }
@@ -108,7 +110,8 @@ async fn check_versions(admin: &mut Admin) -> Result<Versions, GatewayError> {
 async fn has_streams_groups(admin: &mut Admin, options: &Options) -> Result<bool, GatewayError> {
     let request = message!(StreamsGroupDescribeRequest { group_ids: vec![lease::group_id(&options.name).into()] });
     let described = admin.send_to_any(&request).await.map_err(unreachable)?.groups;
-    // A missing permission is reported later, when the lease is acquired.
+    // Any code but these two shows that streams groups are enabled. A missing permission shows nothing, and is reported
+    // later, when the lease is acquired.
     let tolerated = [ErrorCode::UnsupportedVersion, ErrorCode::GroupAuthorizationFailed].map(ErrorCode::code);
     Ok(described.iter().any(|group| !tolerated.contains(&group.error_code)))
 }

@@ -111,12 +111,13 @@ fn exit_on_request(mut requests: File) -> io::Result<()> {
             std::process::exit(KILLED_STATUS);
         }
     };
-    thread::Builder::new().name("watchdog".to_owned()).spawn(wait).map(drop)
+    thread::Builder::new().name("watchdog".to_owned()).spawn(wait)?;
+    Ok(())
 }
 
 /// The watchdog process. Returns when the gateway has exited or was killed.
 pub(crate) fn run() -> io::Result<()> {
-    // Unlike closing the pipe, this works even if the watchdog is stopped.
+    // The watchdog normally exits when the pipe closes. This makes it exit with the gateway even while it is stopped.
     exit_with_parent();
     let gateway = Parent::find();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -186,11 +187,12 @@ fn kill(gateway: &Parent, instructions: Instructions) -> io::Result<()> {
         drop(finished);
     });
     let _ = wait.recv_timeout(RELEASE_TIMEOUT);
-    // The gateway may have exited before this process looked for its parent.
+    // If the gateway exited before this process looked for its parent, `gateway` is some other process.
     if gateway.id() != pid || gateway.has_exited() {
         return Ok(());
     }
     if pid == 1 {
+        // Ask the gateway to exit by itself. See `exit_on_request`.
         io::Write::write_all(&mut io::stdout(), b"\n")?;
     }
     gateway.kill()

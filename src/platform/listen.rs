@@ -4,9 +4,10 @@
 //! Windows reject only the same address, and then send each client to the more specific listener. Their stricter socket
 //! options would also reject a port with leftover connections, and so prevent a restart after a crash.
 //!
-//! The check for those systems has two steps. It binds each overlapping address without listening, which is instant. If
-//! one is taken, a connection on loopback shows whether its owner really serves the same clients, which an IPv6-only
-//! listener on `::` does not. Connecting alone would do, but Windows takes two seconds to refuse a connection.
+//! The check for those systems has two steps. First, it binds each overlapping address without listening, which is
+//! instant. If an address is taken, the check then connects on loopback to see whether the owner really serves the same
+//! clients. An IPv6-only listener on `::`, for example, serves no IPv4 clients. The second step alone would be enough,
+//! but Windows takes two seconds to refuse a connection.
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -23,7 +24,7 @@ const LOOPBACK_V6: IpAddr = IpAddr::V6(Ipv6Addr::LOCALHOST);
 /// A connection that is neither accepted nor refused in this time has reached a listener with a full backlog.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Listens on the first of a host's addresses that the system has. The host `::` also accepts IPv4 connections. A port
+/// Listens on the first of a host's addresses that can be bound. The host `::` also accepts IPv4 connections. A port
 /// that was just closed can be used again at once.
 ///
 /// Fails with [`ErrorKind::AddrInUse`] if another program serves any address of the host, since clients may use any.
@@ -81,6 +82,7 @@ impl Port for SystemPort {
 /// Whether another listener serves some of the clients of `wanted`.
 async fn is_overlapped(port: &impl Port, wanted: IpAddr) -> bool {
     let wanted = wanted.to_canonical();
+    // For each address family that `wanted` serves: its loopback address, and the addresses that overlap with `wanted`.
     let families: &[(IpAddr, &[IpAddr])] = match wanted {
         ANY_V4 => &[(LOOPBACK_V4, &[LOOPBACK_V4, ANY_V6])],
         ANY_V6 => &[(LOOPBACK_V4, &[LOOPBACK_V4, ANY_V4]), (LOOPBACK_V6, &[LOOPBACK_V6])],

@@ -53,7 +53,8 @@ impl AclFilter<'_> {
     }
 }
 
-/// Reads a `ResourcePattern` and an `AclEntry` from the response structs, which differ only in their types.
+/// Reads a `ResourcePattern` and an `AclEntry` from a response. This is a macro because the `DescribeAcls` and
+/// `DeleteAcls` responses have the same fields but different types.
 macro_rules! read_acl {
     ($resource:expr, $entry:expr) => {
         (

@@ -69,7 +69,7 @@ pub(super) struct NodeResponse<K, A> {
     pub(super) result: Result<A, AdminError>,
 }
 
-/// The responses of brokers, or the reason why a request could not be built.
+/// The brokers' responses, or the error that prevented a request from being built.
 type Responses<K, A> = Result<Vec<NodeResponse<K, A>>, AdminError>;
 
 /// The outcome of the requests to one broker.
@@ -153,6 +153,7 @@ impl Cluster {
         check(response.error_code, None, || Subject::Request("Metadata"))?;
 
         let nodes: BTreeMap<i32, Node> = response.brokers.iter().map(|broker| (broker.node_id, node(broker))).collect();
+        // Close the connections to brokers that have left or have a new address.
         self.connections.retain(|id, _| self.nodes.get(id).map(Node::address) == nodes.get(id).map(Node::address));
         self.nodes = nodes;
         self.controller = response.controller_id;
@@ -161,7 +162,8 @@ impl Cluster {
 
     /// Refreshes the broker list without requesting any topics.
     pub(super) async fn refresh(&mut self) -> Result<(), AdminError> {
-        self.metadata(message!(MetadataRequest { topics: Some(Vec::new()) })).await.map(|_| ())
+        self.metadata(message!(MetadataRequest { topics: Some(Vec::new()) })).await?;
+        Ok(())
     }
 
     /// Sends a request to one broker in the newest common version.
@@ -188,9 +190,10 @@ impl Cluster {
 
     /// Sends requests to several brokers concurrently. Requests to the same broker are sent sequentially.
     ///
-    /// `items` holds the groups or partitions for each broker. `build` turns them into requests in the version
-    /// negotiated with that broker, each paired with the items that it covers. Returns each response with its broker
-    /// and items, or an error if a broker does not support the request.
+    /// `items` holds the groups or partitions for each broker. `build` receives one broker's items and the negotiated
+    /// version. It returns the requests, and pairs each request with the items that it covers.
+    ///
+    /// Returns each response with its broker and items. Fails if a broker does not support the request.
     pub(super) async fn send_to_all<R: Exchange, K>(
         &mut self,
         items: BTreeMap<i32, K>,
@@ -228,7 +231,10 @@ impl Cluster {
                 Err(error) => failure = Some(error),
             }
         }
-        failure.map_or(Ok(all_responses), Err)
+        match failure {
+            Some(error) => Err(error),
+            None => Ok(all_responses),
+        }
     }
 
     /// Sends the requests for one broker. After an error, the remaining requests get that error without being sent.
@@ -240,8 +246,11 @@ impl Cluster {
         max_version: i16,
         build: &impl Fn(K, i16) -> Result<Vec<(K, R)>, AdminError>,
     ) -> NodeOutcome<K, R::Answer> {
-        let requests = connection.version::<R>(max_version).and_then(|version| Ok((version, build(items, version)?)));
-        let (version, requests) = match requests {
+        let version = match connection.version::<R>(max_version) {
+            Ok(version) => version,
+            Err(error) => return NodeOutcome { node_id, connection: Some(connection), responses: Err(error) },
+        };
+        let requests = match build(items, version) {
             Ok(requests) => requests,
             Err(error) => return NodeOutcome { node_id, connection: Some(connection), responses: Err(error) },
         };
@@ -275,6 +284,7 @@ impl Cluster {
         let mut last_error = AdminError::NoAddress;
         let others = self.nodes.keys().filter(|id| !self.connections.contains_key(id));
         let mut ids: Vec<i32> = self.connections.keys().chain(others).copied().collect();
+        // Move the broker that failed last to the end.
         ids.sort_by_key(|id| Some(*id) == self.last_failed);
         for id in ids {
             self.last_chosen = Some(id);
@@ -327,8 +337,11 @@ impl Cluster {
             let by_node = self.by_coordinator(&pending);
             let responses = self.send_to_all(by_node, versions.max, requests).await?;
             for NodeResponse { node_id, items: ids, result } in responses {
-                let node = self.nodes.get(&node_id).ok_or_else(|| unknown_node(node_id));
-                let results = match result.and_then(|response| Ok(read(&response, node?, &ids))) {
+                let by_group = result.and_then(|response| {
+                    let node = self.nodes.get(&node_id).ok_or_else(|| unknown_node(node_id))?;
+                    Ok(read(&response, node, &ids))
+                });
+                let results = match by_group {
                     Ok(results) => fill_missing(&ids, results),
                     Err(error) if error.is_retriable() => {
                         for id in &ids {
@@ -390,6 +403,7 @@ impl Cluster {
             let lookup = self.send_to_any(i16::MAX, |version| find_coordinator_request(&unresolved, version)).await;
             let coordinators = match lookup {
                 Ok(response) if !response.coordinators.is_empty() => response.coordinators,
+                // An unbatched response describes the coordinator of the first group in its top-level fields.
                 Ok(response) => vec![message!(Coordinator {
                     key: unresolved.first().map(|id| (*id).into()).unwrap_or_default(),
                     node_id: response.node_id,
@@ -401,7 +415,7 @@ impl Cluster {
                 Err(error) if error.is_retriable() => return Ok(Some(error)),
                 Err(error) => return Err(error),
             };
-            let unresolved_count = unresolved.len();
+            let count_before = unresolved.len();
             for coordinator in coordinators {
                 if !unresolved.remove(&*coordinator.key) {
                     continue;
@@ -414,7 +428,8 @@ impl Cluster {
                     }
                 }
             }
-            if unresolved.len() == unresolved_count {
+            let has_progressed = unresolved.len() < count_before;
+            if !has_progressed {
                 break;
             }
         }

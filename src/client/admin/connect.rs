@@ -26,11 +26,11 @@ pub(super) struct BrokerConnection {
     address: String,
     client: Client<Box<dyn Stream>>,
     security: Security,
-    /// When the client must authenticate or re-authenticate before it sends another request.
+    /// From this time on, the client must authenticate before its next request. `None` if the session never expires.
     authenticate_at: Option<Instant>,
-    /// Whether the client has credentials or has already sent a request after `ApiVersions`. While this is false, a
-    /// disconnect suggests that the broker requires SASL.
-    has_credentials_or_sent_request: bool,
+    /// Whether a disconnect would suggest that the broker requires SASL. That is the case for a client without
+    /// credentials, on its first request after `ApiVersions`.
+    may_need_sasl: bool,
     /// The oldest and newest supported version, by API key.
     versions: BTreeMap<i16, (i16, i16)>,
     options: AdminOptions,
@@ -60,7 +60,7 @@ impl BrokerConnection {
             client,
             security: security.clone(),
             authenticate_at: Some(Instant::now()),
-            has_credentials_or_sent_request: security.credentials.is_some(),
+            may_need_sasl: security.credentials.is_none(),
             versions: versions.collect(),
             options: options.clone(),
         })
@@ -100,16 +100,14 @@ impl BrokerConnection {
         self.client.set_timeout(timeout);
         self.authenticate_if_due(timeout).await.map_err(|error| connection_error(&self.address, error))?;
         let response = match self.client.call(request, version).await {
-            Err(ClientError::Io(error))
-                if !self.has_credentials_or_sent_request && error.kind() == io::ErrorKind::UnexpectedEof =>
-            {
+            Err(ClientError::Io(error)) if self.may_need_sasl && error.kind() == io::ErrorKind::UnexpectedEof => {
                 let message =
                     "closed on the first request; if the broker requires authentication, set security.protocol";
                 Err(io::Error::new(error.kind(), message).into())
             }
             result => result,
         };
-        self.has_credentials_or_sent_request = true;
+        self.may_need_sasl = false;
         response.map_err(|error| connection_error(&self.address, error))
     }
 
@@ -117,14 +115,16 @@ impl BrokerConnection {
         let is_due = self.authenticate_at.is_some_and(|due| Instant::now() >= due);
         if is_due && let Some(credentials) = &self.security.credentials {
             let outcome = tokio::time::timeout(timeout, credentials.authenticate(&mut self.client)).await;
-            let lifetime = outcome.map_err(|_| ClientError::TimedOut(timeout))??;
+            let Ok(authenticated) = outcome else { return Err(ClientError::TimedOut(timeout)) };
+            let lifetime = authenticated?;
+            // Re-authenticate after three quarters of the session's lifetime.
             self.authenticate_at = lifetime.map(|lifetime| from_now(lifetime / 4 * 3));
         }
         Ok(())
     }
 }
 
-/// Wraps a connection error, and distinguishes TLS failures, which are not retriable, from network failures.
+/// Wraps a connection error. A TLS failure becomes [`ClientError::Tls`], so that it is not retried.
 fn connection_error(address: &str, error: ClientError) -> AdminError {
     let tls_failure = match &error {
         ClientError::Io(error) => tls::describe_failure(error),
@@ -166,7 +166,7 @@ impl Retries {
             timeout: options.timeout,
             backoff: options.retry_backoff,
             backoff_max: options.retry_backoff_max,
-            attempt_started: from_now(Duration::ZERO),
+            attempt_started: Instant::now(),
             previous_error: None,
         }
     }
@@ -180,7 +180,8 @@ impl Retries {
     /// # Errors
     /// Returns [`AdminError::TimedOut`] if the next attempt would start after the deadline.
     pub(super) async fn wait(&mut self, last_error: Option<AdminError>) -> Result<(), AdminError> {
-        // If the attempt timed out only because the deadline was close, the previous error is more informative.
+        // An attempt that timed out in less than one backoff was cut short by the call's deadline. The error of the
+        // previous attempt is then more informative.
         let was_cut_short = last_error.as_ref().is_some_and(AdminError::is_request_timeout)
             && self.attempt_started.elapsed() < self.backoff;
         let cause = if was_cut_short { self.previous_error.take().or(last_error) } else { last_error };

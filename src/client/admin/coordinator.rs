@@ -52,25 +52,38 @@ impl Admin {
     ) -> Result<R::Answer, AdminError> {
         let mut retries = self.cluster.begin_call();
         loop {
-            let attempt = async {
-                let node = self.resolve_coordinator(route).await?;
-                let result = self.cluster.send(node, max_version, |_| request.clone()).await;
-                route.has_stray_requests |= result.is_err();
-                let response = result?;
-                check(code_of(&response), None, || route.subject(R::NAME)).map(|()| response)
-            };
-            let error = match attempt.await {
+            let error = match self.send_to_coordinator_once(route, request, max_version, code_of).await {
                 Err(error) if error.is_retriable() => error,
                 result => return result,
             };
-            if error.code() != Some(ErrorCode::ConcurrentTransactions) {
-                route.node = None;
-                if error.code().is_some() {
+            match error.code() {
+                // The coordinator is the right one, but it is still completing the previous transaction.
+                Some(ErrorCode::ConcurrentTransactions) => {}
+                // The coordinator may have moved. Look it up through another broker, whose metadata may be newer.
+                Some(_) => {
+                    route.node = None;
                     self.cluster.rotate_broker();
                 }
+                // The connection failed.
+                None => route.node = None,
             }
             retries.wait(Some(error)).await?;
         }
+    }
+
+    async fn send_to_coordinator_once<R: Exchange + Clone>(
+        &mut self,
+        route: &mut CoordinatorRoute,
+        request: &R,
+        max_version: i16,
+        code_of: fn(&R::Answer) -> i16,
+    ) -> Result<R::Answer, AdminError> {
+        let node_id = self.resolve_coordinator(route).await?;
+        let result = self.cluster.send(node_id, max_version, |_| request.clone()).await;
+        route.has_stray_requests |= result.is_err();
+        let response = result?;
+        check(code_of(&response), None, || route.subject(R::NAME))?;
+        Ok(response)
     }
 
     /// Waits until the transaction coordinator is available. In a new cluster, that requires enough brokers to
@@ -79,8 +92,9 @@ impl Admin {
         let mut retries = self.cluster.begin_call();
         loop {
             match self.resolve_coordinator(&mut CoordinatorRoute::to_transaction(id)).await {
+                Ok(_) => return Ok(()),
                 Err(error) if error.is_retriable() => retries.wait(Some(error)).await?,
-                result => return result.map(drop),
+                Err(error) => return Err(error),
             }
         }
     }
@@ -95,6 +109,8 @@ impl Admin {
             Node { id: response.node_id, host: response.host.to_string(), port: response.port, rack: None }
         };
         self.cluster.update_node(node.clone());
-        Ok(route.node.insert(node).id)
+        let node_id = node.id;
+        route.node = Some(node);
+        Ok(node_id)
     }
 }

@@ -25,11 +25,16 @@ impl NewCredential {
     pub(crate) const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
 
     fn to_upsertion(&self, user: &str, mechanism: ScramMechanism) -> Result<ScramCredentialUpsertion, AdminError> {
-        // A broker cannot recognize an empty password, and hashing with a huge iteration count would take hours.
+        // These two checks cannot be left to the broker. It sees only the hash, so it cannot detect an empty password.
+        // And hashing with a huge iteration count would take hours before the request is even sent.
         let is_too_slow = self.iterations > *Self::ITERATIONS.end();
         if self.password.is_empty() || is_too_slow {
             let message = if is_too_slow { "Too many iterations" } else { "Password must not be empty" };
-            check(ErrorCode::UnacceptableCredential.code(), Some(message), alter_subject)?;
+            return Err(AdminError::Refused {
+                subject: alter_subject(),
+                code: ErrorCode::UnacceptableCredential,
+                message: Some(message.to_owned()),
+            });
         }
         let salt = scram::random_text().into_bytes();
         let iterations = u32::try_from(self.iterations).unwrap_or_default();
@@ -48,8 +53,8 @@ fn alter_subject() -> Subject {
 }
 
 impl Admin {
-    /// Returns the iteration count of each credential, by user and mechanism, for one user or for all. A user without
-    /// credentials is omitted.
+    /// Returns the iteration count of each credential, by user and mechanism. If `user` is `None`, describes all users.
+    /// A user without credentials is omitted.
     pub(crate) async fn describe_credentials(
         &mut self,
         user: Option<&str>,
@@ -59,12 +64,18 @@ impl Admin {
         let subject = || Subject::Request("DescribeUserScramCredentials");
         check(response.error_code, response.error_message.as_deref(), subject)?;
         let mut users = BTreeMap::new();
-        for result in response.results.iter().filter(|result| result.error_code != ErrorCode::ResourceNotFound.code()) {
+        for result in &response.results {
+            if result.error_code == ErrorCode::ResourceNotFound.code() {
+                continue;
+            }
             check(result.error_code, result.error_message.as_deref(), subject)?;
-            let infos = result.credential_infos.iter();
-            let credentials =
-                infos.filter_map(|info| Some((ScramMechanism::from_code(info.mechanism)?, info.iterations)));
-            users.insert(result.user.to_string(), credentials.collect());
+            let mut iterations = BTreeMap::new();
+            for info in &result.credential_infos {
+                if let Some(mechanism) = ScramMechanism::from_code(info.mechanism) {
+                    iterations.insert(mechanism, info.iterations);
+                }
+            }
+            users.insert(result.user.to_string(), iterations);
         }
         Ok(users)
     }

@@ -79,6 +79,7 @@ impl Admin {
 
     async fn list_groups_once(&mut self, options: &ListGroupsOptions) -> Result<Vec<GroupListing>, AdminError> {
         self.cluster.refresh().await?;
+        // There are no items to send. Their place carries the negotiated version back, and 0 is only a placeholder.
         let brokers = self.cluster.nodes().keys().map(|id| (*id, 0)).collect();
         let request = |_, version| {
             let lacks_state_filter = version < STATES_FROM && !options.states.is_empty();

@@ -19,6 +19,7 @@ impl Admin {
             let checked = check(response.error_code, response.error_message.as_deref(), subject);
             ByGroup::from([(group_id.clone(), checked.map(|()| response.clone()))])
         };
-        single_result(&group_id, self.cluster.send_to_coordinators(&[&group_id], Versions::SINGLE, build, read).await?)
+        let results = self.cluster.send_to_coordinators(&[&group_id], Versions::SINGLE, build, read).await?;
+        single_result(&group_id, results)
     }
 }

@@ -183,6 +183,7 @@ impl Admin {
     /// Like `fork`, but the new client never retries.
     pub(crate) fn fork_without_retries(&self) -> Self {
         let mut admin = self.fork();
+        // With this backoff, the first retry would start after the deadline.
         admin.cluster.options.retry_backoff = admin.cluster.options.timeout;
         admin
     }

@@ -42,7 +42,8 @@ impl CommittedOffset {
 /// A group's committed offsets, by partition.
 type CommittedOffsets = BTreeMap<TopicPartition, CommittedOffset>;
 
-/// Each partition of an `OffsetCommit` or `OffsetDelete` response with its error code. The two differ only in their types.
+/// Yields each partition of an `OffsetCommit` or `OffsetDelete` response with its error code. This is a macro because
+/// the two responses have the same fields but different types.
 macro_rules! error_codes {
     ($response:expr) => {
         $response.topics.iter().flat_map(|topic| {
@@ -98,7 +99,8 @@ impl Admin {
             ByGroup::from([(group_id.to_owned(), per_partition(group_id, error_codes!(response)))])
         };
         let versions = Versions { max: BY_NAME_VERSION, ..Versions::SINGLE };
-        single_result(group_id, self.cluster.send_to_coordinators(&[group_id], versions, build, read).await?)
+        let results = self.cluster.send_to_coordinators(&[group_id], versions, build, read).await?;
+        single_result(group_id, results)
     }
 
     /// Deletes a group's committed offsets for the given partitions.
@@ -125,7 +127,8 @@ impl Admin {
             let result = check(response.error_code, None, || Subject::Group(group_id.to_owned()));
             ByGroup::from([(group_id.to_owned(), result.and_then(|()| per_partition(group_id, partitions)))])
         };
-        single_result(group_id, self.cluster.send_to_coordinators(&[group_id], Versions::SINGLE, build, read).await?)
+        let results = self.cluster.send_to_coordinators(&[group_id], Versions::SINGLE, build, read).await?;
+        single_result(group_id, results)
     }
 }
 
@@ -187,7 +190,8 @@ struct FetchedPartition {
     committed: CommittedOffset,
 }
 
-/// The partitions in the topics of an `OffsetFetch` response. The batched versions differ only in their types.
+/// Yields the partitions in the topics of an `OffsetFetch` response. This is a macro because the batched and unbatched
+/// versions have the same fields but different types.
 macro_rules! fetched_partitions {
     ($topics:expr) => {
         $topics.iter().flat_map(|topic| {
@@ -205,6 +209,7 @@ macro_rules! fetched_partitions {
 }
 
 fn read_fetch_response(response: &OffsetFetchResponse, _: &Node, ids: &[String]) -> ByGroup<CommittedOffsets> {
+    // An unbatched response has the offsets of its only group in the top-level fields.
     if response.groups.is_empty()
         && let [id] = ids
     {

@@ -18,15 +18,17 @@ impl Admin {
             allow_auto_topic_creation: false,
             include_topic_authorized_operations: true,
         });
-        let topics = self.send_to_any(&request).await.map(|response| response.topics).unwrap_or_default();
+        let Ok(response) = self.send_to_any(&request).await else { return Vec::new() };
+        let topics = response.topics;
         let forbidden = topics.into_iter().filter(|topic| lacks(topic.topic_authorized_operations, operation));
-        forbidden.filter_map(|topic| Some(topic.name?.to_string())).collect()
+        forbidden.filter_map(|topic| topic.name.as_ref().map(ToString::to_string)).collect()
     }
 
     /// Whether the client lacks the permission for an operation on the cluster.
     pub(crate) async fn is_forbidden_on_cluster(&mut self, operation: AclOperation) -> bool {
         let request = message!(DescribeClusterRequest { include_cluster_authorized_operations: true });
-        self.send_to_any(&request).await.is_ok_and(|response| lacks(response.cluster_authorized_operations, operation))
+        let Ok(response) = self.send_to_any(&request).await else { return false };
+        lacks(response.cluster_authorized_operations, operation)
     }
 }
 

@@ -211,7 +211,7 @@ fn read_produce_response(response: ProduceResponse) -> Vec<(TopicPartition, Resu
     appended
 }
 
-/// The error message of a rejected batch: that of the first invalid record, or else that of the batch.
+/// The error message of a rejected batch. The message of its first invalid record takes precedence.
 fn rejection_message(rejected: &PartitionProduceResponse) -> Option<String> {
     let record_message = rejected.record_errors.iter().find_map(|error| error.batch_index_error_message.as_ref());
     record_message.or(rejected.error_message.as_ref()).map(ToString::to_string)

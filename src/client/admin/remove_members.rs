@@ -17,7 +17,7 @@ impl Admin {
         for member in &details.members {
             let member_id = member.member_id.as_str();
             let instance_id = member.instance_id.as_deref().map(Into::into);
-            let removed = if details.group.group_type == GroupType::Streams {
+            let failure = if details.group.group_type == GroupType::Streams {
                 // `LeaveGroup` does not apply to streams groups.
                 let leave = message!(StreamsGroupHeartbeatRequest {
                     group_id: group_id.into(),
@@ -25,16 +25,19 @@ impl Admin {
                     member_epoch: LEAVE_EPOCH,
                     instance_id: instance_id,
                 });
-                self.send_to_coordinator(&mut route, (&leave, i16::MAX), |response| response.error_code).await.map(drop)
+                self.send_to_coordinator(&mut route, (&leave, i16::MAX), |response| response.error_code).await.err()
             } else {
                 let identity = message!(MemberIdentity { member_id: member_id.into(), group_instance_id: instance_id });
                 let leave = message!(LeaveGroupRequest { group_id: group_id.into(), members: vec![identity] });
-                let left = self.send_to_coordinator(&mut route, (&leave, i16::MAX), |response| response.error_code);
+                let left =
+                    self.send_to_coordinator(&mut route, (&leave, i16::MAX), |response| response.error_code).await?;
                 let subject = || Subject::Group(group_id.to_owned());
-                left.await?.members.iter().try_for_each(|member| check(member.error_code, None, subject))
+                left.members.iter().find_map(|entry| check(entry.error_code, None, subject).err())
             };
-            if removed.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::UnknownMemberId)) {
-                return removed;
+            if let Some(error) = failure
+                && error.code() != Some(ErrorCode::UnknownMemberId)
+            {
+                return Err(error);
             }
         }
         Ok(())

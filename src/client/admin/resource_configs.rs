@@ -47,7 +47,7 @@ impl ConfigResourceType {
 type ConfigsByResource = BTreeMap<String, Result<Vec<DescribeConfigsResourceResult>, AdminError>>;
 
 impl Admin {
-    /// Like `send_to_any`, but sends the request to the broker `node_id` if there is one.
+    /// Sends a request to the broker `node_id`, with retries. If `node_id` is `None`, sends it to any broker.
     pub(super) async fn send_to_node<R: Exchange + Clone>(
         &mut self,
         node_id: Option<i32>,

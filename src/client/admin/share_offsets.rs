@@ -99,7 +99,8 @@ impl Admin {
             let altered = check(response.error_code, response.error_message.as_deref(), subject).map(|()| results);
             ByGroup::from([(group_id.to_owned(), altered)])
         };
-        single_result(group_id, self.cluster.send_to_coordinators(&[group_id], Versions::SINGLE, build, read).await?)
+        let results = self.cluster.send_to_coordinators(&[group_id], Versions::SINGLE, build, read).await?;
+        single_result(group_id, results)
     }
 
     /// Deletes the offsets of an empty share group for the given topics.
@@ -129,7 +130,8 @@ impl Admin {
             let deleted = check(response.error_code, response.error_message.as_deref(), subject).map(|()| results);
             ByGroup::from([(group_id.to_owned(), deleted)])
         };
-        single_result(group_id, self.cluster.send_to_coordinators(&[group_id], Versions::SINGLE, build, read).await?)
+        let results = self.cluster.send_to_coordinators(&[group_id], Versions::SINGLE, build, read).await?;
+        single_result(group_id, results)
     }
 }
 

@@ -16,8 +16,8 @@ const SYNC_VERSION: i16 = 3;
 const HEARTBEAT_VERSION: i16 = 3;
 const LEAVE_VERSION: i16 = 3;
 
-/// The `JoinGroup` parameters. All clients that compete for the membership must use the same ones, because the
-/// coordinator rejects a join with a different protocol while the group has a member.
+/// The `JoinGroup` parameters. All clients that compete for the membership must use the same instance id and protocol.
+/// The coordinator rejects a join with a different protocol while the group has a member.
 #[derive(Clone, Debug)]
 pub(crate) struct StaticMembershipOptions {
     pub(crate) instance_id: StrBytes,

@@ -178,7 +178,11 @@ impl Admin {
                 results.entry(name).or_insert(result);
             }
             let throttled = results.values().filter_map(|result| result.clone().err()).find(is_throttled);
-            if throttled.is_none() || retries.wait(throttled).await.is_err() {
+            if throttled.is_none() {
+                return Ok(results);
+            }
+            let has_timed_out = retries.wait(throttled).await.is_err();
+            if has_timed_out {
                 return Ok(results);
             }
         }

@@ -103,7 +103,9 @@ impl TransactionalWriter {
         let batch = batch.producer(self.producer_id, self.epoch, self.sequence).transactional();
         let bytes = batch.build().map_err(|error| self.partition_error(error.code(), Some(error.to_string())))?;
         let batches = BTreeMap::from([(self.partition.clone(), bytes.freeze())]);
-        let offsets = all(self.admin.append_in(Some(&self.route.key), batches).await?)?;
+        let results = self.admin.append_in(Some(&self.route.key), batches).await?;
+        let offsets = all(results)?;
+        // Sequence numbers wrap from `i32::MAX` to 0.
         self.sequence = self.sequence.wrapping_add(batch.record_count()) & i32::MAX;
         Ok(offsets.into_values().next().unwrap_or(-1))
     }

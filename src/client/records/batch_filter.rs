@@ -8,7 +8,7 @@ use crate::protocol::messages::fetch_response::{AbortedTransaction, PartitionDat
 
 /// Follows the aborted transactions of one partition through a fetch response.
 pub(crate) struct BatchFilter<'a> {
-    /// The aborted transactions that have not begun yet, with the next one last.
+    /// The aborted transactions that have not begun yet, in descending order of their first offsets.
     upcoming: Vec<&'a AbortedTransaction>,
     /// The producers whose current transaction was aborted.
     aborted_producers: BTreeSet<i64>,

@@ -149,19 +149,16 @@ impl Member {
             .iter()
             .map(|(partition, position)| (partition.clone(), CommittedOffset::new(*position)))
             .collect();
-        let committed = match admin.commit(&self.group_id, (&self.id, self.epoch), &offsets).await {
-            Ok(committed) => all(committed).map(drop),
-            Err(error) => Err(error),
-        };
+        let committed = admin.commit(&self.group_id, (&self.id, self.epoch), &offsets).await;
         let fenced_codes = [ErrorCode::UnknownMemberId, ErrorCode::FencedMemberEpoch, ErrorCode::StaleMemberEpoch];
-        match committed {
-            Err(error) if error.code().is_some_and(|code| fenced_codes.contains(&code)) => Ok(()),
-            committed => committed,
-        }
+        let Err(error) = committed.and_then(all) else { return Ok(()) };
+        let is_fenced = error.code().is_some_and(|code| fenced_codes.contains(&code));
+        if is_fenced { Ok(()) } else { Err(error) }
     }
 
     pub(crate) async fn leave(mut self, admin: &mut Admin) -> Result<(), AdminError> {
         self.epoch = LEAVE_EPOCH;
-        admin.consumer_heartbeat(&self.heartbeat_request()).await.map(drop)
+        admin.consumer_heartbeat(&self.heartbeat_request()).await?;
+        Ok(())
     }
 }

@@ -81,7 +81,7 @@ impl Producer {
             let partitions = described.partitions.keys().map(|_| Queue::default()).collect();
             self.topics.insert(topic.to_owned(), Topic { partitions, sticky_partition: self.seed });
         }
-        let Some(buffered) = self.topics.get_mut(topic) else { return Ok(()) };
+        let buffered = self.topics.get_mut(topic).expect("a missing topic has just been added");
         let count = buffered.partitions.len();
         let (index, is_sticky) = match (partition, &record.key) {
             (Some(partition), _) => (usize::try_from(partition).unwrap_or(usize::MAX), false),
@@ -97,7 +97,8 @@ impl Producer {
         };
 
         let len = record.size_estimate();
-        if queue.batches.back().is_none_or(|batch| batch.bytes + len > BATCH_BYTES_MAX) {
+        let needs_new_batch = queue.batches.back().is_none_or(|batch| batch.bytes + len > BATCH_BYTES_MAX);
+        if needs_new_batch {
             if is_sticky && !queue.batches.is_empty() {
                 buffered.sticky_partition = buffered.sticky_partition.wrapping_add(1);
             }
@@ -124,8 +125,10 @@ impl Producer {
     pub(crate) async fn flush(&mut self, admin: &mut Admin) -> Result<(), AdminError> {
         let identity = match self.identity {
             Some(identity) => identity,
-            None => *self.identity.insert(admin.init_producer().await?),
+            None => admin.init_producer().await?,
         };
+        self.identity = Some(identity);
+
         loop {
             let batches = self.first_batches(identity)?;
             if batches.is_empty() {

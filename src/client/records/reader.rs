@@ -142,11 +142,11 @@ impl RecordReader {
         if out_of_range.is_empty() {
             return Ok(resets);
         }
-        let [first, end] = earliest_and_latest_offsets(admin, &out_of_range, self.isolation).await?;
+        let [earliest, latest] = earliest_and_latest_offsets(admin, &out_of_range, self.isolation).await?;
         for partition in out_of_range {
             let Some(position) = self.positions.get_mut(&partition) else { continue };
-            let Some(&first) = first.get(&partition) else { continue };
-            let Some(&end) = end.get(&partition) else { continue };
+            let Some(&first) = earliest.get(&partition) else { continue };
+            let Some(&end) = latest.get(&partition) else { continue };
             let from = *position;
             let to = from.clamp(first, end.max(first));
             *position = to;
@@ -165,7 +165,8 @@ pub(crate) async fn earliest_and_latest_offsets(
     let mut offsets = [BTreeMap::new(), BTreeMap::new()];
     for (spec, by_partition) in [OffsetSpec::Earliest, OffsetSpec::Latest].into_iter().zip(&mut offsets) {
         let requested = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
-        let listed = all(admin.list_offsets(&requested, isolation).await?)?;
+        let results = admin.list_offsets(&requested, isolation).await?;
+        let listed = all(results)?;
         *by_partition = listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect();
     }
     Ok(offsets)

@@ -27,9 +27,8 @@ impl Cache {
         self.text_bytes += text_bytes(&lookup);
         self.entries.insert(key, lookup);
         self.order.push_back(key);
-        while (self.order.len() > ENTRIES_MAX || self.text_bytes > TEXT_BYTES_MAX)
-            && let Some(oldest) = self.order.pop_front()
-        {
+        while self.order.len() > ENTRIES_MAX || self.text_bytes > TEXT_BYTES_MAX {
+            let Some(oldest) = self.order.pop_front() else { break };
             if let Some(evicted) = self.entries.remove(&oldest) {
                 self.text_bytes -= text_bytes(&evicted);
             }

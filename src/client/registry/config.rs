@@ -14,7 +14,8 @@ use rustls::ClientConfig;
 use crate::config::ConfigError;
 use crate::security::{Settings, tls};
 
-/// Every property may have this prefix, and the `ssl.*` properties must, because Kafka's connections have their own.
+/// Every property may have this prefix. The `ssl.*` properties must have it, because the unprefixed ones configure the
+/// connections to Kafka.
 const PREFIX: &str = "schema.registry.";
 const BASIC_SOURCE: &str = "basic.auth.credentials.source";
 const USER_INFO: &str = "basic.auth.user.info";
@@ -103,20 +104,22 @@ impl ServerConfig {
     }
 }
 
-/// The URL is not quoted, because a malformed one may have a password anywhere.
+/// The message omits the URL, because a malformed URL may have a password anywhere.
 fn invalid_url() -> ConfigError {
     let expected = "http[s]://[USER:PASSWORD@]HOST[:PORT][/PATH], or several separated by commas";
     ConfigError::new(RegistryConfig::URL, format!("the schema registry's URL is invalid; expected {expected}"))
 }
 
-/// Splits a list of URLs. A password may contain commas, so if there is one, only a scheme starts a new URL.
+/// Splits a comma-separated list of URLs. A password may contain commas. So in a list that has credentials, a comma
+/// separates URLs only if a scheme follows it.
 fn split_urls(list: &str) -> Vec<&str> {
     let list = list.trim().trim_end_matches(',');
     let mut urls = Vec::new();
+    let has_credentials = list.contains('@');
     let mut start = 0;
     for (at, _) in list.match_indices(',') {
         let rest = list.get(at + 1..).unwrap_or_default().trim_start();
-        if !list.contains('@') || rest.starts_with("http://") || rest.starts_with("https://") {
+        if !has_credentials || rest.starts_with("http://") || rest.starts_with("https://") {
             urls.extend(list.get(start..at));
             start = at + 1;
         }
@@ -125,8 +128,8 @@ fn split_urls(list: &str) -> Vec<&str> {
     urls
 }
 
-/// Returns the URL and its decoded `USER:PASSWORD`. That part ends at the last `@`, because generated passwords often
-/// contain `/` or `@` and are pasted without escapes.
+/// Returns the URL and its decoded `USER:PASSWORD`. The password ends at the last `@`, because generated passwords
+/// often contain `/` or `@` and are pasted without escapes.
 fn parse_url(text: &str) -> Option<(BaseUrl, Option<Vec<u8>>)> {
     let (scheme, rest) = text.trim().split_once("://").unwrap_or(("http", text.trim()));
     let (is_https, default_port) = match scheme.to_ascii_lowercase().as_str() {
@@ -144,7 +147,8 @@ fn parse_url(text: &str) -> Option<(BaseUrl, Option<Vec<u8>>)> {
 
     let uri: Uri = format!("http://{rest}").parse().ok()?;
     let authority = uri.authority().filter(|authority| !authority.host().is_empty())?;
-    let port = if authority.as_str() == authority.host() { default_port } else { authority.port_u16()? };
+    let has_port = authority.as_str() != authority.host();
+    let port = if has_port { authority.port_u16()? } else { default_port };
     let url = BaseUrl {
         is_https,
         authority: authority.to_string(),

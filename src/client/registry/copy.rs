@@ -28,8 +28,9 @@ type Versions = BTreeMap<VersionName, bool>;
 #[derive(Debug, Default)]
 pub(crate) struct Report {
     pub(crate) subjects: usize,
-    /// The versions that are now as at the source, and those among them that the target did not have like that.
+    /// The number of versions that were imported.
     pub(crate) versions: usize,
+    /// The number of imported versions that were new to the target, or whose soft-deleted state has changed.
     pub(crate) changed: usize,
     /// The versions that were deleted from the target.
     pub(crate) pruned: Vec<VersionName>,
@@ -51,8 +52,9 @@ pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes:
     let source = Api(Transport::new(source));
     let target = Api(Transport::new(target));
     let mut copier = Copier { source, target, copied: BTreeMap::new(), max_id: 0, report: Report::default() };
-    // Only Streamkeeper has this route, so swapped arguments change nothing in another registry.
-    if copier.target.get::<IgnoredAny>("the highest id", MAX_ID_PATH).await?.is_none() {
+    // Only Streamkeeper has this route. Requiring it protects another registry from a copy with swapped arguments.
+    let max_id_response = copier.target.get::<IgnoredAny>("the highest id", MAX_ID_PATH).await?;
+    if max_id_response.is_none() {
         let reason = "the target is not the registry of a current Streamkeeper; check the URLs and their order";
         return Err(RegistryError::Failed(reason.to_owned()));
     }
@@ -119,7 +121,8 @@ struct Copier {
 }
 
 impl Copier {
-    /// Adds a rejection to the report, so that the other items are still copied.
+    /// Adds a rejection to the report and returns `None`, so that the other items are still copied. Any other error is
+    /// returned.
     fn note<T>(&mut self, result: Result<T>) -> Result<Option<T>> {
         match result {
             Err(RegistryError::Unusable(reason)) => {
@@ -132,7 +135,8 @@ impl Copier {
 
     /// Copies a version after the versions that it refers to. Does not recurse, because chains of references can be long.
     async fn copy_with_references(&mut self, name: &VersionName, wanted: &Versions, present: &Versions) -> Result<()> {
-        // A version comes with its body once its references have been pushed.
+        // Each version is popped twice. The first time, it is fetched and pushed back with its body, below its
+        // references. The second time, it is imported.
         let mut stack = vec![(name.clone(), None)];
         while let Some((name, body)) = stack.pop() {
             if let Some(body) = body {
@@ -153,7 +157,8 @@ impl Copier {
     }
 
     async fn import(&mut self, name: VersionName, body: Value, wanted: &Versions, present: &Versions) -> Result<()> {
-        // The target may have another schema under the name of a reference that was not copied.
+        // Skip the version unless all its references were copied. The target may have a different schema under the name
+        // of a missing reference.
         let references = referenced_versions(&body, wanted);
         if let Some(missing) = references.iter().find(|reference| self.copied.get(*reference) != Some(&true)) {
             self.report.failures.push(format!("{} refers to {}", describe(&name), describe(missing)));
@@ -171,18 +176,20 @@ impl Copier {
         Ok(())
     }
 
-    /// Records may have the ids of schemas that were deleted or not copied, so the target must not assign those either.
+    /// Keeps the target from assigning any id that the source has used. Records may still carry the id of a schema that
+    /// was deleted or not copied.
     async fn reserve_ids(&mut self) -> Result<()> {
         let name = "the highest id";
         let response: Option<Value> =
             self.source.get(name, &format!("/schemas/ids/{}?fetchMaxId=true", self.max_id)).await?;
         let source_max_id = response.and_then(|body| body.get("maxId")?.as_i64()).unwrap_or(0);
         let max_id = source_max_id.max(self.max_id);
-        self.target.change(name, &Method::PUT, MAX_ID_PATH, Some(&json!({"maxId": max_id}))).await.map(drop)
+        self.target.change(name, &Method::PUT, MAX_ID_PATH, Some(&json!({"maxId": max_id}))).await?;
+        Ok(())
     }
 
-    /// Deletes the versions that the source does not have, or has with another schema. The source is asked for each,
-    /// because its lists can miss an item that moves between pages.
+    /// Deletes the target's versions that the source does not have, or has with another schema. Each version is looked
+    /// up in the source individually, because a list can miss an item that moves between pages.
     async fn prune(&mut self, present: &mut Versions) -> Result<()> {
         let mut pending = Vec::new();
         for name in present.keys() {
@@ -200,7 +207,7 @@ impl Copier {
             self.note(opened)?;
         }
 
-        // A version cannot be deleted before those that refer to it.
+        // A version cannot be deleted while another refers to it. So repeat until a pass deletes nothing.
         loop {
             let count = pending.len();
             let mut rejections = Vec::new();
@@ -232,8 +239,8 @@ impl Copier {
         if wanted == previous {
             return Ok(());
         }
-        // An update keeps the fields that it does not mention, so the old config must be deleted. The first update
-        // ensures that this happens only if the new one is accepted.
+        // An update keeps the fields that it does not mention, so the old config must be deleted first. Before deleting
+        // it, send the update once to check that the target accepts the new config.
         if let Some(config) = &wanted {
             self.target.change(&name, &Method::PUT, &path, Some(config)).await?;
         }
@@ -241,8 +248,13 @@ impl Copier {
         if let Some(config) = &wanted {
             self.target.change(&name, &Method::PUT, &path, Some(config)).await?;
         }
-        // Another registry may describe the same config differently, so the target is compared with itself.
-        if previous.is_some() && previous != self.target.get(&name, &path).await? {
+        if previous.is_none() {
+            return Ok(());
+        }
+
+        // Compare the target's config before and after, because the source may describe the same config differently.
+        let current: Option<Value> = self.target.get(&name, &path).await?;
+        if current != previous {
             self.report.replaced_configs.push(name);
         }
         Ok(())
@@ -308,13 +320,13 @@ impl Api {
     }
 
     async fn versions(&mut self) -> Result<Versions> {
-        // This gives the usual error for a wrong URL, which a list would take for an empty registry.
+        // Fail here if the URL is wrong. `list` would mistake the status 404 for an empty registry.
         self.0.call::<IgnoredAny>("the subjects", "/subjects?limit=1", None).await?;
         let mut versions = Versions::new();
         for subject in self.list::<String>("the subjects", "/subjects", Listed::LiveAndDeleted).await? {
             let name = format!("the versions of subject '{subject}'");
             let path = versions_path(&subject);
-            // In this order, a version that is registered in between does not look soft-deleted.
+            // List the live versions last. Otherwise a version registered between the calls would look soft-deleted.
             let all = self.list::<i32>(&name, &path, Listed::LiveAndDeleted).await?;
             let live = self.list::<i32>(&name, &path, Listed::Live).await?;
             versions.extend(all.into_iter().map(|number| ((subject.clone(), number), !live.contains(&number))));
@@ -344,13 +356,15 @@ impl Api {
             fields.retain(|field, _| IMPORTED_FIELDS.contains(&field.as_str()));
             fields.insert("deleted".to_owned(), deleted.into());
         }
-        if self.change(&describe(name), &Method::POST, &versions_path(&name.0), Some(&body)).await? {
+        let is_found = self.change(&describe(name), &Method::POST, &versions_path(&name.0), Some(&body)).await?;
+        if is_found {
             return Ok(());
         }
         Err(RegistryError::Unusable(format!("the target responded with status 404 to {}", describe(name))))
     }
 
     async fn delete(&mut self, name: &VersionName) -> Result<()> {
+        // A version must be soft-deleted before it can be deleted permanently.
         for query in ["", "?permanent=true"] {
             self.change(&describe(name), &Method::DELETE, &format!("{}{query}", version_path(name)), None).await?;
         }
@@ -359,7 +373,8 @@ impl Api {
 
     async fn mode(&mut self, subject: &str) -> Result<Option<String>> {
         let response: Option<Value> = self.get(&scope_name("mode", subject), &scope_path("mode", subject)).await?;
-        Ok(response.and_then(|body| Some(body.get("mode")?.as_str()?.to_owned())))
+        let Some(body) = response else { return Ok(None) };
+        Ok(body.get("mode").and_then(Value::as_str).map(str::to_owned))
     }
 
     async fn set_mode(&mut self, subject: &str, mode: Option<&str>) -> Result<()> {

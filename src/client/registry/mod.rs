@@ -152,7 +152,7 @@ impl RegistryClient {
     }
 
     /// Registers a schema that has no references, unless the subject already has it. If the subject's latest version has
-    /// rules, returns that instead, so that the caller does not bypass them.
+    /// rules, returns that version instead, so that the caller does not bypass the rules.
     pub(crate) async fn register(&mut self, subject: &str, schema_type: SchemaType, text: &str) -> Lookup {
         #[derive(Deserialize)]
         struct Registered {
@@ -161,7 +161,7 @@ impl RegistryClient {
         let body = json!({ "schema": text, "schemaType": schema_type });
         let name = format!("the new schema of subject '{subject}'");
         let Registered { id } = self.transport.call(&name, &versions_path(subject), Some(&body)).await?;
-        // The id may be that of a version from before the subject had rules.
+        // Check the latest version, because `id` may belong to an older version that has no rules.
         match self.version(subject, Version::Latest).await {
             Ok(latest) if latest.has_rules => Ok(latest),
             Err(error @ RegistryError::Failed(_)) => Err(error),
@@ -188,7 +188,7 @@ impl RegistryClient {
         }))
     }
 
-    /// Fetches the names and texts of the direct and indirect references. Each comes after those that it refers to.
+    /// Fetches the names and texts of the direct and indirect references. Each schema comes after its own references.
     async fn dependencies(
         &mut self,
         key: SchemaKey,
@@ -197,7 +197,7 @@ impl RegistryClient {
         let mut resolved = Vec::new();
         let mut names = BTreeSet::new();
         let mut bytes = 0;
-        // The path of a depth-first search: each schema with its references that have not been visited yet.
+        // The path of a depth-first search. Each entry is a schema and its unvisited references. The root is `None`.
         let mut stack = vec![(None, references.into_iter())];
         while let Some((_, unvisited)) = stack.last_mut() {
             let Some(Reference { name, subject, version }) = unvisited.next() else {
@@ -206,7 +206,8 @@ impl RegistryClient {
                 }
                 continue;
             };
-            if !names.insert(name.clone()) {
+            let is_new = names.insert(name.clone());
+            if !is_new {
                 continue;
             }
             if names.len() > DEPENDENCIES_MAX {

@@ -72,8 +72,8 @@ impl Transport {
         server.parse(name, status, &body)
     }
 
-    /// Like `call`, with any method. Returns `None` for status 404, whatever its error code, and
-    /// [`RegistryError::Unusable`] for another rejection.
+    /// Sends an idempotent request with any method. Returns `None` for status 404, whatever its error code. Any other
+    /// rejection is a [`RegistryError::Unusable`].
     pub(super) async fn request<T: DeserializeOwned>(
         &mut self,
         name: &str,

@@ -72,7 +72,7 @@ impl Credentials {
     }
 }
 
-/// Returns the broker's final response, once that has proved that the broker knows the password.
+/// Returns the broker's final response. Fails unless that response proves that the broker knows the password.
 async fn exchange_scram(
     client: &mut Client<impl Stream>,
     mechanism: ScramMechanism,

@@ -78,8 +78,13 @@ impl TokenProvider {
             Some(path) => Source::File(path),
             None => Source::Issuer(Box::new(Endpoint::new(url, settings, options)?)),
         };
-        let extension = |(name, value): (&String, _)| Some(format!("{}={value}", name.strip_prefix("extension_")?));
-        Ok(Self { source, extensions: options.iter().filter_map(extension).collect() })
+        let mut extensions = Vec::new();
+        for (option, value) in options {
+            if let Some(name) = option.strip_prefix("extension_") {
+                extensions.push(format!("{name}={value}"));
+            }
+        }
+        Ok(Self { source, extensions })
     }
 
     /// The token to authenticate with now.
@@ -105,9 +110,11 @@ impl TokenProvider {
 }
 
 fn millis(settings: &Settings, key: &str, default: u32) -> Result<Duration, ConfigError> {
-    let parse =
-        |text: &str| text.parse().map_err(|_| settings.error(key, format!("'{text}' is not a number of milliseconds")));
-    Ok(Duration::from_millis(settings.text(key).map_or(Ok(default), parse)?.into()))
+    let Some(text) = settings.text(key) else { return Ok(Duration::from_millis(default.into())) };
+    match text.parse::<u32>() {
+        Ok(ms) => Ok(Duration::from_millis(ms.into())),
+        Err(_) => Err(settings.error(key, format!("'{text}' is not a number of milliseconds"))),
+    }
 }
 
 impl Endpoint {
@@ -134,15 +141,18 @@ impl Endpoint {
         let is_encoded = settings.text(key).is_some() && settings.is_on(key)?;
         let [id, secret] = [id, secret]
             .map(|text| if is_encoded { utf8_percent_encode(text, FORM_ESCAPES).to_string() } else { text.to_owned() });
-        let scope =
-            find("scope", "scope").map(|scope| format!("&scope={}", utf8_percent_encode(scope, NON_ALPHANUMERIC)));
+        let scope_parameter = match find("scope", "scope") {
+            Ok(scope) => format!("&scope={}", utf8_percent_encode(scope, NON_ALPHANUMERIC)),
+            // The scope is optional.
+            Err(_) => String::new(),
+        };
 
         let request = Request::post(path.to_string())
             .header(HOST, host.as_str())
             .header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(format!("{id}:{secret}"))))
             .header(ACCEPT, "application/json")
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
-            .body(format!("grant_type=client_credentials{}", scope.unwrap_or_default()));
+            .body(format!("grant_type=client_credentials{scope_parameter}"));
         let address = format!("{}:{}", host.host(), host.port_u16().unwrap_or(port));
         Ok(Self {
             address,
@@ -154,6 +164,7 @@ impl Endpoint {
         })
     }
 
+    /// Returns the cached token, after refreshing it if that is due. Requests a new token if none is valid.
     async fn token(&self, now: impl Fn() -> u64) -> Result<String, ClientError> {
         let mut cached = self.cached.lock().await;
         let current = match cached.as_mut() {
@@ -202,8 +213,9 @@ impl Endpoint {
             if budget.is_zero() {
                 return Err(io::Error::other(describe(&status)).into());
             }
-            let retry_after = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
-            let pause = backoff.max(Duration::from_secs(retry_after.unwrap_or(0))).min(budget);
+            let retry_after = head.headers.get(RETRY_AFTER).and_then(|value| value.to_str().ok());
+            let retry_after_seconds: u64 = retry_after.and_then(|text| text.parse().ok()).unwrap_or(0);
+            let pause = backoff.max(Duration::from_secs(retry_after_seconds)).min(budget);
             tokio::time::sleep(pause).await;
             budget = budget.saturating_sub(pause);
             backoff = backoff.saturating_mul(2);

@@ -56,11 +56,14 @@ impl Session<'_> {
         &mut self,
         request: &DescribeConfigsRequest,
     ) -> Result<DescribeConfigsResult, ErrorCode> {
-        let mut upstream = self.call_broker(request, self.version).await?.results.pop().ok_or(UNEXPECTED_REPLY)?;
+        let mut response = self.call_broker(request, self.version).await?;
+        let mut upstream = response.results.pop().ok_or(UNEXPECTED_REPLY)?;
         if check_code(upstream.error_code) == Err(ErrorCode::InvalidRequest) {
+            // The upstream cluster has no group configs, so the permission on its broker configs decides.
             let brokers = message!(DescribeConfigsResource { resource_type: BROKER_RESOURCE });
             let probe = message!(DescribeConfigsRequest { resources: vec![brokers] });
-            let result = self.call_broker(&probe, self.version).await?.results.pop().ok_or(UNEXPECTED_REPLY)?;
+            let mut probe_response = self.call_broker(&probe, self.version).await?;
+            let result = probe_response.results.pop().ok_or(UNEXPECTED_REPLY)?;
             upstream.error_code = result.error_code;
             upstream.error_message = result.error_message;
         }
@@ -122,10 +125,12 @@ impl Session<'_> {
             );
             return Err(RequestError::with_message(ErrorCode::InvalidRequest, message));
         }
-        match self.probe_alter(GROUP_RESOURCE, group.resource_name.clone()).await {
-            Err(ErrorCode::InvalidRequest) => Ok(self.probe_alter(BROKER_RESOURCE, StrBytes::default()).await?),
-            result => Ok(result?),
+        let mut probed = self.probe_alter(GROUP_RESOURCE, group.resource_name.clone()).await;
+        if probed == Err(ErrorCode::InvalidRequest) {
+            // The upstream cluster has no group configs, so the permission on its broker configs decides.
+            probed = self.probe_alter(BROKER_RESOURCE, StrBytes::default()).await;
         }
+        probed.map_err(RequestError::from)
     }
 
     async fn probe_alter(&mut self, resource_type: i8, name: StrBytes) -> Result<(), ErrorCode> {

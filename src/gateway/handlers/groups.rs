@@ -1,7 +1,7 @@
 //! Admin requests that describe, list and delete groups.
 //!
 //! The upstream cluster decides which groups a client may see. The gateway's groups are reported as streams groups, not
-//! as the classic groups that hold its static memberships.
+//! as the classic groups that hold the gateway's static memberships.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -120,8 +120,8 @@ impl Session<'_> {
         Ok(Some(response.into()))
     }
 
-    /// Deletes the groups in the upstream cluster first, because it checks the permissions and stores the offsets. If
-    /// the gateway crashes before it deletes a group locally, that group expires later.
+    /// Deletes the groups in the upstream cluster first, because that cluster checks the permissions and stores the
+    /// offsets. If the gateway crashes before it deletes a group locally, that group expires later.
     pub(super) async fn delete_groups(&mut self, request: &DeleteGroupsRequest) -> HandlerResult {
         let local_groups = self.local_groups(request.groups_names.clone()).await?;
         if local_groups.is_empty() {
@@ -130,7 +130,8 @@ impl Session<'_> {
 
         let mut rejected = BTreeMap::new();
         for id in local_groups.keys() {
-            if !self.gateway.memberships.leave_if_empty(id).await {
+            let is_empty = self.gateway.memberships.leave_if_empty(id).await;
+            if !is_empty {
                 let code = match self.authorize_group(Operation::Delete, id).await {
                     Ok(()) => ErrorCode::NonEmptyGroup,
                     Err(code) => code,

@@ -71,7 +71,9 @@ impl Session<'_> {
         let metadata = self.fetch_metadata(names, AuthorizedOperations::Include).await.map_err(ErrorCode::name)?;
         let allowed =
             metadata.topics.iter().filter(|topic| allows(topic.topic_authorized_operations, Operation::Create));
-        if allowed.count() < names.len() && !allows(metadata.cluster_authorized_operations, Operation::Create) {
+        let may_create_each = allowed.count() >= names.len();
+        let may_create_any = allows(metadata.cluster_authorized_operations, Operation::Create);
+        if !may_create_each && !may_create_any {
             return Err("the application needs CREATE on its internal topics".to_owned());
         }
         match self.gateway.pool.get().await.admin.create_topics(topics).await.and_then(all) {

@@ -30,8 +30,8 @@ impl Session<'_> {
         let (response, to_create) = gateway.coordinator.heartbeat(|to| self.context(to, request.clone())).await?;
         drop(membership);
 
-        // Most errors are fatal to the application. Before returning one, confirm that this gateway has not been
-        // fenced, because the error could be the result of stale state.
+        // Most errors are fatal to the application, and a fenced gateway could derive one from stale state. So confirm
+        // that this gateway is still active before returning an error.
         if response.error_code != 0 {
             gateway.coordinator.confirm_ownership().await?;
         }
@@ -39,10 +39,11 @@ impl Session<'_> {
             self.create_internal_topics(group, &to_create).await;
         }
         // The member will fetch the offsets of its new tasks next, possibly through another gateway. No commit by a
-        // previous owner may take effect after that.
+        // previous owner may take effect after that fetch.
         if response.active_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()) {
             gateway.memberships.drain_or_fence_commits(group).await?;
         }
+        // The group may be empty after a leave, which has a negative epoch, or after a rejected join.
         if request.member_epoch <= JOIN_EPOCH {
             gateway.memberships.leave_if_empty(group).await;
         }
@@ -55,6 +56,7 @@ impl Session<'_> {
     ) -> HandlerResult {
         self.authorize_group_read(&request.group_id).await?;
         self.check_fits_journal()?;
-        Ok(Some(self.call_coordinator(Groups::StreamsGroupTopologyDescriptionUpdate, request.clone()).await?))
+        let response = self.call_coordinator(Groups::StreamsGroupTopologyDescriptionUpdate, request.clone()).await?;
+        Ok(Some(response))
     }
 }

@@ -17,8 +17,8 @@ use crate::state::coordinator::remote::{self, GatewayQuery, GroupStatus};
 use crate::types::ErrorCode;
 use crate::types::access::Operation;
 
-/// Maximum number of attempts for a commit that is fenced, each under a new static membership. After that, the client
-/// gets a retriable error.
+/// Maximum number of attempts for a commit. A fenced commit is retried under a new static membership. After the last
+/// attempt, the client gets a retriable error.
 const ATTEMPTS_MAX: usize = 3;
 
 /// A request that commits offsets: `OffsetCommit` or `TxnOffsetCommit`.
@@ -83,7 +83,8 @@ impl Session<'_> {
     pub(super) async fn commit_offsets<C: Commit>(&mut self, request: &C) -> HandlerResult {
         let gateway = self.gateway;
         let group = request.group();
-        if !self.is_live(group).await? || self.version < C::INSTANCE_ID_SINCE {
+        let is_live = self.is_live(group).await?;
+        if !is_live || self.version < C::INSTANCE_ID_SINCE {
             return Ok(None);
         }
         self.authorize_group_read(group).await?;
@@ -148,8 +149,8 @@ impl Session<'_> {
         Ok(Some(response.into()))
     }
 
-    /// Rejects the deletion while the group has members. The upstream cluster cannot check their subscriptions: it only
-    /// sees the gateway's static member, and treats it as subscribed to every topic.
+    /// Rejects the deletion while the group has members. The upstream cluster cannot check their subscriptions. It sees
+    /// only the gateway's static member, which counts as subscribed to every topic.
     pub(super) async fn delete_offsets(&mut self, request: &OffsetDeleteRequest) -> HandlerResult {
         if !self.is_live(&request.group_id).await? {
             return Ok(None);

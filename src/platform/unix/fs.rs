@@ -59,7 +59,7 @@ pub(crate) fn sync_as_supported(file: &File) -> io::Result<()> {
     }
 }
 
-/// Syncs a directory, unless the file system cannot, as some SMB and FUSE mounts.
+/// Syncs a directory. Succeeds without a sync if the file system does not support it, as on some SMB and FUSE mounts.
 pub(crate) fn sync_dir_as_supported(dir: &Path) -> io::Result<()> {
     match sync_as_supported(&File::open(dir)?) {
         Err(error) if is_unsupported(&error) => Ok(()),
@@ -136,8 +136,10 @@ impl DirClaim {
     pub(crate) fn take_over(path: &Path) -> Option<Self> {
         // Anyone can create a named pipe in the system's temporary directory, and opening a pipe would block.
         let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let file = File::from(rustix::fs::open(path, flags, Mode::empty()).ok()?);
-        if !super::permissions::is_own(&file.metadata().ok()?) {
+        let descriptor = rustix::fs::open(path, flags, Mode::empty()).ok()?;
+        let file = File::from(descriptor);
+        let metadata = file.metadata().ok()?;
+        if !super::permissions::is_own(&metadata) {
             return None;
         }
         file.try_lock().ok()?;

@@ -22,7 +22,10 @@ const START_TIME_FIELD: usize = 19;
 /// The bit of SIGHUP in the signal masks of `/proc/self/status`.
 const SIGHUP_BIT: u64 = 1;
 
-/// The mount point in `/etc/fstab` that the canonical path `dir` lies in, if nothing is mounted there or closer to `dir`.
+/// Detects a volume that should hold `dir` but is not mounted. `dir` must be canonical.
+///
+/// Returns the deepest mount point in `/etc/fstab` that contains `dir`. Returns `None` if `dir` is on a file system
+/// that is mounted at or below that point.
 pub(crate) fn missing_mount(dir: &Path) -> Option<PathBuf> {
     let expected = innermost_mount("/etc/fstab", dir)?;
     let mounted = innermost_mount("/proc/self/mounts", dir)?;
@@ -35,6 +38,7 @@ fn innermost_mount(table: &str, dir: &Path) -> Option<PathBuf> {
     let text = String::from_utf8_lossy(&text);
     let entries = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     let points = entries.filter_map(|line| line.split_whitespace().nth(1)).filter(|point| point.starts_with('/'));
+    // The tables escape a space as `\040`.
     let points = points.map(|point| PathBuf::from(point.replace("\\040", " ")));
     let innermost = points.filter(|point| dir.starts_with(point)).max();
     Some(innermost.unwrap_or_else(|| PathBuf::from("/")))
@@ -98,7 +102,8 @@ pub(crate) fn is_busy(pid: u32) -> bool {
 
 pub(super) fn is_hangup_ignored() -> Option<bool> {
     let mask = word_after("/proc/self/status", "SigIgn:")?;
-    Some(u64::from_str_radix(&mask, 16).ok()? & SIGHUP_BIT != 0)
+    let ignored_signals = u64::from_str_radix(&mask, 16).ok()?;
+    Some(ignored_signals & SIGHUP_BIT != 0)
 }
 
 /// Reports to systemd that the server is ready. Does nothing outside systemd.
@@ -135,7 +140,7 @@ pub(crate) fn usage() -> Usage {
     }
 }
 
-/// The first word in the rest of the line of a file that begins with `name`.
+/// Finds the first line of the file that begins with `name`, and returns the word that follows `name`.
 fn word_after(path: &str, name: &str) -> Option<String> {
     let text = fs::read_to_string(path).ok()?;
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;

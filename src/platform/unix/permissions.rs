@@ -58,18 +58,18 @@ pub(crate) fn check_writable(dir: &Path) -> io::Result<()> {
     Ok(rustix::fs::access(dir, Access::WRITE_OK | Access::EXEC_OK)?)
 }
 
-/// If this process runs as root and `path` belongs to another user, the id of that user. That user could not read the
-/// private files that this process creates.
+/// Returns the id of the owner of `path`, if this process runs as root and the owner is another user. That user could
+/// not read the private files that this process creates.
 pub(crate) fn owner_other_than_root(path: &Path) -> Option<u32> {
     let owner = path.metadata().ok()?.uid();
     if owner != 0 && geteuid().is_root() { Some(owner) } else { None }
 }
 
-/// Gives root's files in and below the entries `names` of `dir` the owner and group of `model`. Continues after an
-/// error, and returns the first one.
+/// Changes the owner and group of root's files to those of `model`. Covers the entries `names` of `dir`, recursively.
+/// Continues after an error, and returns the first error.
 ///
-/// The new owner can change the directory meanwhile. So that this cannot give away a file elsewhere, each entry is
-/// opened relative to its parent, and links are rejected.
+/// The new owner can modify the directory meanwhile, and could redirect this function to a file elsewhere. To prevent
+/// that, each entry is opened relative to its parent, and links are rejected.
 pub(crate) fn transfer_from_root(dir: &Path, names: &BTreeSet<OsString>, model: &Path) -> io::Result<()> {
     let model = model.metadata()?;
     let dir = File::open(dir)?;

@@ -13,8 +13,8 @@ use tokio::io::AsyncRead;
 use tokio::net::unix::pipe;
 use tokio::process::{Child, ChildStdout, Command};
 
-/// The limit on open files that applies whatever `ulimit -n` is. On macOS it is `OPEN_MAX`: the hard limit reads as
-/// unlimited, but the kernel has its own, which is at least this.
+/// The limit on open files that applies whatever `ulimit -n` is. On macOS, the hard limit reads as unlimited, but the
+/// kernel enforces a separate limit of at least `OPEN_MAX`.
 pub(super) const OPEN_FILES_MAX: u64 = if cfg!(target_os = "macos") { 10_240 } else { u64::MAX };
 
 /// Runs a program's main function with 8 MiB of stack.

@@ -22,7 +22,8 @@ pub(in crate::platform) async fn resolve(address: impl ToSocketAddrs) -> io::Res
 /// Binds a socket without listening. `::` includes IPv4. The connections of a closed listener do not block its port.
 pub(in crate::platform) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
-    // With this option, macOS may choose a port that another program holds on an overlapping address.
+    // Leave `SO_REUSEADDR` off for an ephemeral port. With the option, macOS may choose a port that another program
+    // holds on an overlapping address.
     socket.set_reuseaddr(address.port() != 0)?;
     socket.bind(address)?;
     Ok(socket)
@@ -30,6 +31,7 @@ pub(in crate::platform) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
 
 /// Listens on an address, with only the system's own check that it is free.
 pub(in crate::platform) async fn listen_unchecked(address: SocketAddr) -> io::Result<TcpListener> {
+    // `TcpListener::bind` always sets `SO_REUSEADDR`, which `bind` above avoids for an ephemeral port.
     if Os::CURRENT == Os::Mac && address.port() == 0 {
         return bind(address)?.listen(BACKLOG);
     }

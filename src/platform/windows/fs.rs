@@ -2,10 +2,10 @@
 //!
 //! The standard library opens files so that other handles may write, rename and delete them. These differences remain:
 //!
-//! - Virus scanners and indexers briefly open files without allowing that, so calls are retried.
+//! - Virus scanners and indexers briefly open files without sharing them, so calls are retried.
 //! - A directory cannot be renamed while a file in it is open.
-//! - Except on NTFS since Windows 10 version 1903, a deleted file keeps its name until its last handle is closed. Until
-//!   then the name cannot be opened or reused, and the directory cannot be removed.
+//! - A deleted file keeps its name until its last handle is closed. Until then the name cannot be opened or reused, and
+//!   the directory cannot be removed. NTFS since Windows 10 version 1903 is the exception.
 //!
 //! A call that fails because a file stays in use returns `ErrorKind::ResourceBusy`.
 
@@ -153,8 +153,8 @@ pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
     }
 }
 
-/// Renames the file first if it is open, so that its name is free at once on every file system. The recovery of a
-/// partition log removes a file that a crash leaves under the new name.
+/// Renames the file first if it is open, so that its name is free at once on every file system. A crash can leave the
+/// file under its temporary name. The recovery of a partition log removes such files.
 pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
     let exclusive = File::options().access_mode(DELETE).share_mode(0).open(path).map(drop);
@@ -166,7 +166,7 @@ pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
     retry(IN_USE_OR_DENIED, || fs::remove_file(&aside))
 }
 
-/// If this fails only because this process has files open, they are gone and only the directory remains.
+/// This can fail because this process has files open. Those files are still deleted, and only the directory remains.
 pub(crate) fn remove_dir_all(dir: &Path) -> io::Result<()> {
     let entries: Vec<_> = fs::read_dir(dir)?.flatten().collect();
     for entry in entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file())) {
@@ -240,7 +240,7 @@ impl DirClaim {
         Ok(Self { _handle: Some(open(&options, dir)?) })
     }
 
-    /// The result holds no handle, which would keep the caller from deleting the directory.
+    /// The result holds no handle, because a handle would keep the caller from deleting the directory.
     pub(crate) fn take_over(path: &Path) -> Option<Self> {
         let flags = FILE_FLAG_BACKUP_SEMANTICS | FILE_FLAG_OPEN_REPARSE_POINT;
         let handle = File::options().access_mode(DELETE).custom_flags(flags).open(path).ok()?;

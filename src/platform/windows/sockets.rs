@@ -1,6 +1,6 @@
 //! TCP sockets on Windows.
 //!
-//! `SO_REUSEADDR` stays off. Windows does not need it to reuse a closed port, and it would allow two brokers on one.
+//! `SO_REUSEADDR` stays off. Windows can reuse a closed port without it, and it would let two brokers share a port.
 //! `SO_EXCLUSIVEADDRUSE` stays off too, because the connections of a crashed broker would then block its port.
 
 use std::io;

@@ -29,7 +29,7 @@ pub(crate) fn trusted_certificates() -> Vec<CertificateDer<'static>> {
     rustls_native_certs::load_native_certs().certs
 }
 
-/// The open files are all handles, and the virtual memory is the committed memory.
+/// `open_files` counts handles of every kind, and `virtual_bytes` is the committed memory.
 pub(crate) fn usage() -> Usage {
     let process = HPROCESS::GetCurrentProcess();
     let times = process.GetProcessTimes().ok();

@@ -21,7 +21,8 @@ impl InputMode {
         Self::enter(ENABLE_VIRTUAL_TERMINAL_INPUT, ENABLE_PROCESSED_INPUT | ENABLE_LINE_INPUT | ENABLE_ECHO_INPUT)
     }
 
-    /// Ctrl-C ends the process, because the same mode handles Backspace. The shell then restores echo.
+    /// Ctrl-C ends the process, and the shell then restores echo. Ctrl-C cannot be disabled, because
+    /// `ENABLE_PROCESSED_INPUT` is also needed for Backspace.
     pub(crate) fn hidden_lines() -> io::Result<Self> {
         Self::enter(ENABLE_PROCESSED_INPUT | ENABLE_LINE_INPUT, ENABLE_ECHO_INPUT)
     }

@@ -4,7 +4,7 @@
 use super::super::{ByGroup, GroupDetails, GroupState, GroupType, MemberDetails, Node, TopologyDescriptionStatus};
 use super::merge_results;
 use crate::client::admin::AdminError;
-use crate::client::admin::error::{Subject, check};
+use crate::client::admin::error::Subject;
 use crate::protocol::consumer::assigned_partitions;
 use crate::protocol::messages::DescribeGroupsResponse;
 use crate::protocol::messages::describe_groups_response::{DescribedGroup, DescribedGroupMember};
@@ -20,8 +20,11 @@ pub(super) fn read(response: &DescribeGroupsResponse, node: &Node, _: &[String])
 fn group(described: &DescribedGroup, node: &Node) -> Result<GroupDetails, AdminError> {
     // Before version 6, a group that does not exist is reported as `Dead` without an error.
     if described.error_code == 0 && GroupState::parse(&described.group_state) == Some(GroupState::Dead) {
-        let subject = || Subject::Group(described.group_id.to_string());
-        check(ErrorCode::GroupIdNotFound.code(), described.error_message.as_deref(), subject)?;
+        return Err(AdminError::Refused {
+            subject: Subject::Group(described.group_id.to_string()),
+            code: ErrorCode::GroupIdNotFound,
+            message: described.error_message.as_ref().map(ToString::to_string),
+        });
     }
     let is_consumer = &*described.protocol_type == CONSUMER;
     Ok(GroupDetails {

@@ -7,7 +7,8 @@ use super::{merge_results, partitions, strings};
 use crate::protocol::messages::ConsumerGroupDescribeResponse;
 use crate::protocol::messages::consumer_group_describe_response::{Assignment, DescribedGroup, Member};
 
-/// The `member_type` of a classic member. It is -1 if unknown, as in version 0, and 1 for the consumer protocol.
+/// The `member_type` of a classic member. The other values are 1 for the consumer protocol and -1 for unknown. Version
+/// 0 of the response always yields -1.
 const CLASSIC_MEMBER: i8 = 0;
 
 pub(super) fn read(response: &ConsumerGroupDescribeResponse, node: &Node, _: &[String]) -> ByGroup<GroupDetails> {

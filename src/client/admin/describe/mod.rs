@@ -61,10 +61,8 @@ impl Admin {
             })
         };
         let read = |response: &DescribeGroupsGenericResponse, node: &Node, _: &[String]| {
-            let read = |group: &describe_groups_generic::DescribedGroup| {
-                (group.group_id.to_string(), generic_description(group, node))
-            };
-            merge_results(response.groups.iter().map(read))
+            let groups = response.groups.iter();
+            merge_results(groups.map(|group| (group.group_id.to_string(), generic_description(group, node))))
         };
         self.cluster.send_to_coordinators(group_ids, Versions::BATCHED, build, read).await
     }
@@ -211,8 +209,12 @@ fn merge_results<T>(described: impl Iterator<Item = (String, Result<T, AdminErro
     let mut results = ByGroup::new();
     for (group_id, result) in described {
         let is_non_retriable = result.as_ref().is_err_and(|error| !error.is_retriable());
-        let is_better = |existing: &Result<T, AdminError>| existing.is_err() && !is_non_retriable;
-        if results.get(&group_id).is_none_or(is_better) {
+        let takes_precedence = match results.get(&group_id) {
+            None => true,
+            Some(Ok(_)) => false,
+            Some(Err(_)) => !is_non_retriable,
+        };
+        if takes_precedence {
             results.insert(group_id, result);
         }
     }
