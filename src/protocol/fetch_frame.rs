@@ -171,6 +171,7 @@ impl FrameWriter {
         if partition.diverging_epoch.epoch < 0 {
             return self.write_empty_tags(out);
         }
+        // A list of one tagged field: the count, the tag and the size, followed by the field itself.
         out.put_slice(&[1, DIVERGING_EPOCH_TAG, DIVERGING_EPOCH_BYTES]);
         out.put_i32(partition.diverging_epoch.epoch);
         out.put_i64(partition.diverging_epoch.end_offset);

@@ -1,10 +1,11 @@
 //! Reserves memory for the requests of one connection, from the first bytes of a frame until the request is done.
 //!
 //! A frame's length prefix is not trusted, so a large frame's reservation in the receive pool grows in proportion to
-//! the bytes that have arrived. Each step copies the buffer, so a Produce frame gets its whole length at once while the
-//! pool is mostly free. If that pool is full, the frame instead waits for all the memory it could need from the
-//! produce or request pool. Once granted that memory, it never waits on the same pool again, so partial frames cannot
-//! deadlock.
+//! the bytes that have arrived. Each growth step copies the buffer. To avoid these copies, a Produce frame reserves its
+//! whole length at once if the receive pool is mostly free.
+//!
+//! If the receive pool is full, a frame waits for all the memory that it could need from the produce or request pool.
+//! It then never waits on that pool again, so partial frames cannot deadlock.
 //!
 //! Small requests such as heartbeats reserve nothing, so they never queue for memory.
 
@@ -183,7 +184,8 @@ impl Admission {
         // Time spent waiting for memory must not count against the client's progress deadline.
         self.progress = None;
         if is_produce {
-            self.produce = Some(self.reserve(Purpose::Produce, frame.len.saturating_mul(PRODUCE_COPIES), mode).await?);
+            let produce_bytes = frame.len.saturating_mul(PRODUCE_COPIES);
+            self.produce = Some(self.reserve(Purpose::Produce, produce_bytes, mode).await?);
         } else {
             let capacity = self.budget.pool(Purpose::Request).capacity();
             let worst_case_bytes = frame.len.saturating_mul(WORST_COST_RATIO).min(capacity).max(frame.len);
@@ -215,7 +217,8 @@ impl Admission {
             self.unreserved_bytes += bytes;
             memory.unreserved_bytes = bytes;
         } else {
-            memory.request = Some(Arc::new(self.reserve(Purpose::Request, bytes, mode).await?));
+            let request = self.reserve(Purpose::Request, bytes, mode).await?;
+            memory.request = Some(Arc::new(request));
         }
         self.receive = None;
         memory.produce = self.produce.take().map(Arc::new);
@@ -242,7 +245,8 @@ impl Admission {
         self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
     }
 
-    /// The pools in which the next request holds memory that other connections may be waiting for.
+    /// The produce and request pools, if the next request holds memory in them. Other connections may be waiting for
+    /// that memory.
     pub(super) fn pools(&self) -> impl Iterator<Item = &Pool> {
         self.produce.iter().chain(&self.request).map(Reservation::pool)
     }

@@ -9,8 +9,8 @@ use crate::memory::{Budget, Purpose};
 
 /// The maximum number of concurrent file reads.
 const READS_MAX: usize = 8;
-/// Limits concurrent reads to one per this many bytes of the fetch memory pool (but at least two), since each read has
-/// its own thread and buffers.
+/// Each read has its own thread and buffers, so one concurrent read is allowed per this many bytes of the fetch memory
+/// pool. Two reads are always allowed.
 const BYTES_PER_READ: usize = 4 * 1024 * 1024;
 
 /// A small pool for reads that may block on the disk.

@@ -1,8 +1,10 @@
 //! Estimates the CPU time of each step of a request, in the unit of [`LONG_COST`](super::offload::LONG_COST).
 //!
-//! A request's size on the wire says little about its cost, so each step is judged by what is known before it: the
-//! frame, the decoded request together with the state that it asks about ([`state_cost`](super::state_cost)), and the
-//! response. The cost of a compressed batch is known only afterwards, so Produce measures it
+//! A request's size on the wire says little about its total cost, so each step has its own estimate. Decoding is
+//! estimated from the frame, and encoding from the response. Handling is estimated from the decoded request and the
+//! state that it queries ([`state_cost`](super::state_cost)).
+//!
+//! The cost of validating a compressed batch cannot be predicted, so Produce measures it
 //! ([`Effort`](crate::protocol::batch::Effort)).
 
 use crate::protocol::{ApiKey, Response};
@@ -31,7 +33,7 @@ pub(super) fn of_frame(api_key: i16, bytes: usize) -> usize {
 
 /// The cost of filtering, encoding and dropping a response.
 pub(super) fn of_response(response: &Response) -> usize {
-    // Its records are not copied, and its partitions have been counted with the request.
+    // A Fetch response's records are not copied, and its partitions have been counted with the request.
     if response.api() == ApiKey::Fetch {
         return 0;
     }

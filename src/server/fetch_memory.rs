@@ -34,7 +34,8 @@ impl FetchMemory {
     /// Reserves up to `max_bytes`. With `at_least_one`, the read may return one batch of any size.
     pub(super) async fn reserve(&self, max_bytes: usize, at_least_one: bool) -> Grant<'_> {
         let exclusive = if at_least_one { Some(self.oversized.lock().await) } else { None };
-        Grant { reservation: self.pool.reserve_up_to(max_bytes, READ_BYTES_MIN).await, _exclusive: exclusive }
+        let reservation = self.pool.reserve_up_to(max_bytes, READ_BYTES_MIN).await;
+        Grant { reservation, _exclusive: exclusive }
     }
 }
 

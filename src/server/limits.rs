@@ -45,6 +45,7 @@ async fn resolve(text: &str) -> BTreeMap<IpAddr, usize> {
     });
     for (host, limit) in overrides {
         let resolved = timeout_at(deadline, tokio::net::lookup_host((host, 0))).await;
+        // A timeout is reported like any other failed lookup.
         match resolved.unwrap_or_else(|elapsed| Err(elapsed.into())) {
             Ok(addresses) => limits.extend(addresses.map(|address| (address.ip().to_canonical(), limit))),
             Err(error) => {

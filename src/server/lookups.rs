@@ -56,7 +56,7 @@ impl Lookups {
 }
 
 impl Lookup {
-    /// The lookup that `response` answers, or `None` if no topic is missing.
+    /// Builds a lookup from its Metadata response. Returns `None` if no topic is missing.
     pub(super) fn of(response: &MetadataResponse, client_id: &str, client_host: &str) -> Option<Self> {
         let missing = topics_with(response, &[ErrorCode::UnknownTopicOrPartition, ErrorCode::InvalidTopicException]);
         if missing.is_empty() {

@@ -89,6 +89,8 @@ where
         if let Some(output) = poll_fn(|context| poll_on_worker(task.as_mut(), context)).await {
             return output;
         }
+
+        // The task wants to leave the worker. Poll it once on a blocking thread, then wait until it is woken.
         let permit = Arc::clone(&threads).acquire_owned().await;
         let wakeup = Arc::new(Wakeup(Notify::new()));
         let waker = Waker::from(Arc::clone(&wakeup));
@@ -186,8 +188,8 @@ pub(crate) fn spend(cost: usize) {
     }
 }
 
-/// Lets other tasks have the thread, if this one is off the worker or its short pieces of work have added up to long
-/// work. A task that may never have to wait calls this between two pieces.
+/// Yields the thread if the task is off the worker, or if its short pieces of work have added up to long work. A task
+/// that could run indefinitely without waiting must call this between pieces.
 pub(crate) async fn pause() {
     let is_due = match PLACE.get() {
         Place::Unmanaged => false,

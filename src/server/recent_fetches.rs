@@ -12,7 +12,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::types::{Offset, TimestampMs, TopicPartition};
 
-/// The maximum number of partition and connection pairs. A connection that exceeds it forgets its own.
+/// The maximum number of entries, one per partition and connection. A connection that pushes the total over this limit
+/// drops its own entries.
 const ENTRIES_MAX: usize = 200_000;
 
 /// A connection that may fetch. Its fetches are forgotten when the connection drops this value.
@@ -76,7 +77,7 @@ pub(super) enum Fetched {
 pub(crate) struct RecentFetches {
     last_sequence: AtomicU64,
     entry_count: AtomicUsize,
-    /// The connections that have fetched. Its holder must not lock a [`Fetcher`].
+    /// The connections that have fetched. Never lock a [`Fetcher`] while holding this lock.
     fetchers: Mutex<BTreeMap<u64, Weak<Fetcher>>>,
 }
 
@@ -127,7 +128,7 @@ impl Fetches {
         }
     }
 
-    /// Replaces the partitions of the latest fetch with those of the next one.
+    /// Stores the partitions of a new fetch. The partitions that it no longer includes move to `earlier`.
     fn set_partitions(&mut self, fetched: Fetched) {
         let arrival = self.latest;
         let (Fetched::All(updated) | Fetched::Changes { updated, .. }) = &fetched;
@@ -156,7 +157,8 @@ impl Fetches {
         }
     }
 
-    /// Forgets the earlier fetches, and then the latest one, while all connections together exceed the limit.
+    /// Drops this connection's earlier fetches if all connections together exceed the limit. If that is not enough,
+    /// drops its latest fetch too.
     fn limit_entries(&mut self) {
         if self.count_entries() <= ENTRIES_MAX {
             return;

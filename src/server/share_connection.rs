@@ -14,7 +14,7 @@ use crate::state::share_partitions::{self, ConnectionId};
 #[derive(Default)]
 pub(super) struct ShareConnection(OnceLock<InUse>);
 
-/// What it takes to tell the runtime that the connection has closed.
+/// The state needed to notify the runtime when the connection closes.
 struct InUse {
     id: ConnectionId,
     handle: Handle,

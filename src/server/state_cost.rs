@@ -9,7 +9,7 @@ use crate::protocol::messages::{DescribeTopicPartitionsRequest, MetadataRequest}
 use crate::protocol::{Request, topic_id};
 use crate::types::{MetadataImage, TopicImage};
 
-/// No count needs to go on beyond this, because the work is long anyway.
+/// Counting can stop at this number of items, because it already makes the work long.
 const ITEMS_MAX: usize = LONG_COST / ITEM_COST + 1;
 /// The number of items that the configs of one resource count as.
 const ITEMS_PER_CONFIG_RESOURCE: usize = 64;
@@ -27,7 +27,7 @@ pub(super) fn of(context: &Context, request: &Request) -> usize {
         Request::DescribeClientQuotas(_) => handle.access().quotas.len(),
         Request::DescribeUserScramCredentials(_) => handle.access().users.len(),
         Request::Fetch(request) => fetch::session_partition_count(context, request),
-        // The first lists only what the request names, and the second is built in the read pool.
+        // This `ElectLeaders` response lists only the requested partitions. `DescribeLogDirs` runs in the read pool.
         Request::ElectLeaders(_) | Request::DescribeLogDirs(_) => 0,
         other => match other.api().payload() {
             // A listing without an estimate may be of any size.

@@ -46,7 +46,7 @@ pub(crate) enum CoordinatorType {
     Transaction,
 }
 
-/// What a request is to a running application. Chaos mode chooses its faults by this.
+/// The role of a request in an application's workload. It determines which faults chaos mode injects, and how often.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Traffic {
     Read,

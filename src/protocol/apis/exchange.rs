@@ -54,9 +54,11 @@ pub trait Exchange: KafkaEncode {
     /// [`WireError::Malformed`] if the bytes are not a valid response for this API and version.
     fn decode_answer(version: i16, frame: Bytes) -> Result<(i32, Self::Answer), WireError> {
         let mut decoder = decoder(frame)?;
+        // The header of an `ApiVersions` response never has tagged fields.
         let has_tags = Self::KEY != ApiKey::ApiVersions.code() && Self::has_tags(version);
         let header = ResponseHeader::decode(&mut decoder, ApiVersion::new(i16::from(has_tags)))?;
-        Ok((header.correlation_id, Self::Answer::decode(&mut decoder, ApiVersion::new(version))?))
+        let body = Self::Answer::decode(&mut decoder, ApiVersion::new(version))?;
+        Ok((header.correlation_id, body))
     }
 }
 

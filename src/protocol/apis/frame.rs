@@ -26,7 +26,8 @@ pub(in crate::protocol) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
 
 pub(super) fn response_header_version(api: ApiKey, version: i16) -> ApiVersion {
     // `ApiVersions` always uses header version 0, because the client does not yet know the server's versions.
-    ApiVersion::new(i16::from(api != ApiKey::ApiVersions && api.is_flexible(version)))
+    let has_tags = api != ApiKey::ApiVersions && api.is_flexible(version);
+    ApiVersion::new(i16::from(has_tags))
 }
 
 pub(super) fn encode_frame<H: KafkaEncode, B: KafkaEncode>(

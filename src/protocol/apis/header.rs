@@ -45,7 +45,11 @@ impl Numbering {
     /// Translates an API's default key to its key on this server. Returns `None` if the API is disabled.
     #[must_use]
     pub fn number(self, key: i16) -> Option<i16> {
-        if key < UNSTABLE_FROM { Some(key) } else { self.unstable_from?.checked_add(key - UNSTABLE_FROM) }
+        if key < UNSTABLE_FROM {
+            return Some(key);
+        }
+        let first_key = self.unstable_from?;
+        first_key.checked_add(key - UNSTABLE_FROM)
     }
 
     /// The API with this key on this server, if any.
@@ -56,7 +60,8 @@ impl Numbering {
         {
             return Some(api);
         }
-        let index = code.checked_sub(self.unstable_from?)?;
+        let first_key = self.unstable_from?;
+        let index = code.checked_sub(first_key)?;
         let default_key = index.checked_add(UNSTABLE_FROM)?;
         ApiKey::from_code(default_key).filter(|api| api.is_unstable())
     }
@@ -132,7 +137,6 @@ fn leading_i16(frame: &[u8], at: usize) -> i16 {
 
 /// Skips tagged fields without storing them.
 fn skip_tagged_fields(decoder: &mut Decoder) -> Result<(), kafka_wire_core::DecodeError> {
-    decoder
-        .read_tagged_fields_with(|_, field| field.take_bytes(field.remaining()).map(|_| TagOutcome::Decoded))
-        .map(drop)
+    decoder.read_tagged_fields_with(|_, field| field.take_bytes(field.remaining()).map(|_| TagOutcome::Decoded))?;
+    Ok(())
 }

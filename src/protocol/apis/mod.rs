@@ -268,8 +268,8 @@ macro_rules! apis {
         }
 
         impl Response {
-            /// Adds the entries of `failed`, the response to the items that [`Request::retain_items`] has removed from
-            /// this response's request. An entry that is in both is replaced.
+            /// Merges the responses to the two parts of a request that [`Request::retain_items`] has split. If both
+            /// responses have an entry for an item, the entry of `failed` wins.
             pub(crate) fn merge_entries(&mut self, failed: Self) {
                 match self {
                     $(Self::$name(body) => {

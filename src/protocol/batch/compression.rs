@@ -21,6 +21,7 @@ impl Compression {
             return Ok(Cow::Borrowed(payload));
         }
         let mut records = Vec::new();
+        // Reading one byte more than `max` shows whether the output exceeds it.
         let limit = u64::try_from(max).unwrap_or(u64::MAX).saturating_add(1);
         let mut reader = self.reader(payload, max)?.take(limit);
         reader.read_to_end(&mut records).map_err(|error| self.error(&error, max))?;
@@ -75,18 +76,20 @@ impl Compression {
     pub(super) fn compress_after(self, prefix: Vec<u8>, records: &mut dyn BufRead, max: usize) -> io::Result<Vec<u8>> {
         let mut out = BoundedWriter { bytes: prefix, max };
         match self {
-            Self::None => io::copy(records, &mut out).map(drop)?,
+            Self::None => {
+                io::copy(records, &mut out)?;
+            }
             Self::Gzip => {
                 let mut encoder = flate2::write::GzEncoder::new(&mut out, flate2::Compression::default());
                 io::copy(records, &mut encoder)?;
-                encoder.finish().map(drop)?;
+                encoder.finish()?;
             }
             Self::Snappy => snappy::compress(records, &mut out)?,
             Self::Lz4 => lz4::compress(records, &mut out)?,
             Self::Zstd => {
                 let mut encoder = zstd::stream::write::Encoder::new(&mut out, zstd::DEFAULT_COMPRESSION_LEVEL)?;
                 io::copy(records, &mut encoder)?;
-                encoder.finish().map(drop)?;
+                encoder.finish()?;
             }
         }
         Ok(out.bytes)

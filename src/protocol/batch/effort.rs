@@ -9,7 +9,7 @@ const RECORD_COST: usize = 64;
 const DECOMPRESSED_BYTE_COST: usize = 4;
 /// Creating a decoder, in addition to its buffers.
 const DECODER_COST: usize = 16 * 1024;
-/// A codec initializes only a part of the memory that it allocates.
+/// The bytes of codec memory per unit of cost. A codec initializes only a part of the memory that it allocates.
 const CODEC_BYTES_PER_COST: usize = 8;
 
 /// The work that validation may still do.
@@ -47,7 +47,7 @@ impl Effort {
         self.limit.is_some()
     }
 
-    /// Uses up a limited effort.
+    /// Marks a limited effort as exhausted.
     pub(super) fn give_up(&mut self) -> Exhausted {
         self.spent = usize::MAX;
         Exhausted

@@ -14,7 +14,9 @@ use crate::types::TimestampMs;
 /// [`BatchError`] if the batch is truncated, or its records cannot be decompressed or decompress to more than `max`
 /// bytes.
 pub fn records<'a>(header: &BatchHeader, batch: &'a [u8], max: usize) -> Result<Cow<'a, [u8]>, BatchError> {
-    header.attributes.compression()?.decompress(header.payload(batch)?, max)
+    let codec = header.attributes.compression()?;
+    let payload = header.payload(batch)?;
+    codec.decompress(payload, max)
 }
 
 /// An iterator's position in a batch, and the header fields needed to compute record timestamps.

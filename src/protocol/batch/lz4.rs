@@ -68,7 +68,8 @@ fn skip_frame(rest: &mut &[u8]) -> Option<()> {
         if len == 0 {
             break;
         }
-        skip(rest, usize::try_from(len & !NOT_COMPRESSED).ok()?)?;
+        let block_bytes = usize::try_from(len & !NOT_COMPRESSED).ok()?;
+        skip(rest, block_bytes)?;
         if has(BLOCK_CHECKSUMS) {
             skip(rest, CHECKSUM_BYTES)?;
         }

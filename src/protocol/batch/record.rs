@@ -151,6 +151,7 @@ pub(super) struct RecordFields<'a> {
 /// Writes one record. `scratch` is a reusable buffer.
 pub(super) fn write(fields: &RecordFields<'_>, scratch: &mut Vec<u8>, out: &mut Vec<u8>) -> Result<(), BatchError> {
     scratch.clear();
+    // The record's attributes, which are unused.
     scratch.push(0);
     write_varlong(scratch, fields.timestamp_delta);
     write_varlong(scratch, i64::from(fields.offset_delta));

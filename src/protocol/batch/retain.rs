@@ -72,6 +72,7 @@ struct Retained<'a> {
     prefix: Vec<u8>,
     /// The number of unread bytes in the current record's other fields, which are copied unchanged.
     rest_len: usize,
+    /// The cause of a failed read, which [`Read`] can report only as an I/O error.
     error: Option<BatchError>,
 }
 
@@ -80,7 +81,8 @@ impl Retained<'_> {
     fn advance(&mut self) -> Result<bool, BatchError> {
         while i64::from(self.index) < i64::from(self.source_header.record_count) {
             let malformed = || BatchError::MalformedRecord("an invalid length");
-            let len = usize::try_from(read_varint(&mut self.stream)?).map_err(|_| malformed())?;
+            let len = read_varint(&mut self.stream)?;
+            let len = usize::try_from(len).map_err(|_| malformed())?;
             let is_kept = (self.keep)(self.index);
             self.index += 1;
             if !is_kept {
@@ -92,15 +94,15 @@ impl Retained<'_> {
             let _attributes = self.stream.byte()?;
             let delta = read_varlong(&mut self.stream)?;
             self.rest_len = len.checked_sub(self.stream.bytes_read() - start).ok_or_else(malformed)?;
-            let delta = self.count_record(delta);
+            let new_delta = self.count_record(delta);
 
             // The length depends on the size of the re-encoded fields, so append it last and rotate it to the front.
             self.prefix.push(0);
-            write_varlong(&mut self.prefix, delta);
+            write_varlong(&mut self.prefix, new_delta);
             let fields_len = self.prefix.len();
-            let len = i32::try_from(fields_len + self.rest_len)
+            let new_len = i32::try_from(fields_len + self.rest_len)
                 .map_err(|_| BatchError::Unrepresentable("a record of more than 2 GiB"))?;
-            write_varlong(&mut self.prefix, len.into());
+            write_varlong(&mut self.prefix, new_len.into());
             self.prefix.rotate_left(fields_len);
             return Ok(true);
         }

@@ -4,8 +4,8 @@ use super::{BatchError, BatchHeader};
 
 /// Iterates over the batches in `bytes` without checking their CRCs or records.
 ///
-/// An invalid header yields its error and ends the iteration. So does a partial batch, with
-/// [`BatchError::Truncated`]. That is no failure in a `Fetch` response, whose last batch may be cut off.
+/// The iteration ends after the first error. A partial batch yields [`BatchError::Truncated`]. This error is normal at
+/// the end of a `Fetch` response, whose last batch may be cut off.
 pub(crate) const fn split(bytes: &[u8]) -> Split<'_> {
     Split { rest: bytes }
 }

@@ -56,13 +56,14 @@ impl Frame {
             let base = 1u64 << (WINDOW_LOG_MIN + u32::from(descriptor >> 3));
             self.window = base + base / 8 * u64::from(descriptor & 7);
         }
+        // The values 0 to 3 mean an id of 0, 1, 2 or 4 bytes.
         let dictionary_id_len = (1 << (flags & 3)) >> 1;
         skip(rest, dictionary_id_len)?;
         let size_flag = flags >> 6;
         let size_len = if size_flag == 0 { usize::from(self.is_single_segment) } else { 1 << size_flag };
         let size = if size_len == 0 { 0 } else { rest.try_get_uint_le(size_len).ok()? };
         if self.is_single_segment {
-            // A size of two bytes is stored with an offset.
+            // The window is the content size. A two-byte size field stores that size minus 256.
             self.window = if size_len == 2 { size + 256 } else { size };
         }
 
@@ -93,7 +94,8 @@ impl Frame {
 }
 
 fn skip(rest: &mut &[u8], len: u64) -> Option<()> {
-    *rest = rest.get(usize::try_from(len).ok()?..)?;
+    let len = usize::try_from(len).ok()?;
+    *rest = rest.get(len..)?;
     Some(())
 }
 
@@ -109,6 +111,7 @@ pub(super) fn decoder_bytes(payload: &[u8]) -> usize {
             Some(log) if is_first => 1 << log,
             _ => frame.window,
         };
+        // The decoder rejects a larger window without allocating it.
         if window <= 1 << WINDOW_LOG_MAX {
             largest_window = largest_window.max(window);
         }

@@ -42,8 +42,8 @@ pub(super) use merge_topics;
 /// a duplicate is an error.
 pub(super) fn leave_to_handler<T>(_: &mut Vec<T>) {}
 
-/// Keeps the duplicates in a list, because each occurrence gets its own result, as in Kafka. Either clients match the
-/// results by position, or a result is little more than an error code.
+/// Keeps the duplicates in a list, because each occurrence gets its own result, as in Kafka. Use this if clients match
+/// the results by position, or if a result is too small to inflate the response.
 pub(super) fn respond_to_each<T>(_: &mut Vec<T>) {}
 
 /// The keys of the items of a nullable list.

@@ -96,7 +96,8 @@ impl ClassParser {
         // The first item may be a literal `]`.
         let mut class = self.bracketed_item(rest, ignores_case)?;
         while !eat(rest, "]") {
-            class.union(&self.bracketed_item(rest, ignores_case)?);
+            let item = self.bracketed_item(rest, ignores_case)?;
+            class.union(&item);
             self.spend(class.ranges().len())?;
         }
         Ok(negated_if(is_negated, class))
@@ -106,7 +107,7 @@ impl ClassParser {
         if let Some(class) = self.posix_class(rest, ignores_case)? {
             return Ok(class);
         }
-        // A `-` after such a class is a literal.
+        // A POSIX or escaped class cannot start a range, so a `-` after it is a literal.
         if let Some(class) = self.escaped_class(rest, ignores_case)? {
             return Ok(class);
         }
@@ -243,7 +244,8 @@ fn unicode_class(name: &str) -> Result<ClassUnicode, RegexError> {
     }
 }
 
-/// Consumes a literal or an escape that stands for one code point. Only inside brackets can the pattern end here.
+/// Consumes a literal or an escape that stands for one code point. `rest` can be empty only inside brackets, so the end
+/// of the pattern means an unclosed class.
 fn code_point(rest: &mut &str) -> Result<u32, RegexError> {
     match next_char(rest).ok_or(RegexError::UnclosedClass)? {
         '\\' => escaped_code_point(rest).ok_or(RegexError::Escape),
@@ -284,7 +286,8 @@ fn hexadecimal(rest: &mut &str) -> Option<u32> {
     u32::from_str_radix(digits, 16).ok().filter(|code| *code <= u32::from(char::MAX))
 }
 
-/// The characters from `first` to `last`. Either may be a surrogate, which no text contains.
+/// The characters from `first` to `last`. No text contains surrogates, so a bound that is a surrogate moves inwards to
+/// the nearest character.
 fn range(first: u32, last: u32) -> ClassUnicode {
     let first = char::from_u32(first).unwrap_or('\u{e000}');
     let last = char::from_u32(last).unwrap_or('\u{d7ff}');

@@ -153,7 +153,7 @@ impl Parser<'_> {
                 self.out.push_str(NO_CHARACTER);
                 return Ok(());
             }
-            // No topic name can tell larger counts apart.
+            // The item fits into a topic name at most `count_max` times, so all larger counts are equivalent.
             let count_max = topic_names::BYTES_MAX / item.chars_min.max(1);
             count.min = count.min.min(count_max + 1);
             count.max = count.max.filter(|max| *max <= count_max);
@@ -311,10 +311,11 @@ fn counted_repetition(text: &str) -> Option<(Count, &str)> {
     } else {
         Some(number(&mut rest)?)
     };
-    Some((Count { min, max }, rest.strip_prefix('}')?))
+    let after = rest.strip_prefix('}')?;
+    Some((Count { min, max }, after))
 }
 
-/// Consumes a decimal number without leading zeros. A number that overflows is returned as the largest one.
+/// Consumes a decimal number without leading zeros. A number that overflows becomes `usize::MAX`.
 fn number(rest: &mut &str) -> Option<usize> {
     let digits = take_while(rest, |char| char.is_ascii_digit());
     if digits.is_empty() || (digits.starts_with('0') && digits != "0") {

@@ -256,7 +256,7 @@ impl<'a> Walk<'a> {
         let mut string_bytes = 0;
         for field in fields {
             if field.tag.is_none() && field.is_in_version(self.layout.version) {
-                // Most fields are of this kind, and need no call.
+                // Most fields have a fixed size. Skipping them here avoids a recursive call.
                 if let Shape::Fixed { bytes } = field.shape {
                     self.skip(bytes)?;
                     continue;
@@ -310,6 +310,7 @@ impl<'a> Walk<'a> {
         if count > ELEMENTS_MAX - self.elements {
             return Err(WalkError::TooManyElements);
         }
+        // The smallest capacity that a `Vec` allocates.
         let capacity_min = if element_bytes == 1 { 8 } else { 4 };
         let bytes = count.next_power_of_two().max(capacity_min) * element_bytes;
         self.elements += count;

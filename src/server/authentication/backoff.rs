@@ -29,7 +29,8 @@ const FAILURE_EXPIRY: Duration = Duration::from_mins(1);
 /// The maximum size of each of the two tables.
 const ENTRIES_MAX: usize = 10_000;
 
-/// This many failures of an address are all logged. After that, only those whose count is a power of two are.
+/// The first failures of an address are all logged, up to this many. A later failure is logged only if the failure
+/// count is a power of two.
 const LOGGED_FAILURES: u32 = 8;
 /// The maximum length of a user name in the log.
 const LOGGED_USER_CHARS_MAX: usize = 100;
@@ -45,6 +46,7 @@ pub(super) struct AuthBackoff {
 struct Tables {
     /// The failure count of each address, and the time of its last failure.
     addresses: BTreeMap<IpAddr, (u32, Instant)>,
+    /// The queue of each address and hashed user name.
     users: BTreeMap<(IpAddr, u64), Queue>,
 }
 
@@ -54,6 +56,7 @@ struct Queue {
     last_response: Instant,
     /// When the slot of the last guess ends.
     slots_end: Instant,
+    /// The hashes of the last failed SASL messages, newest first.
     recent_guesses: [Option<u64>; 4],
 }
 

@@ -62,7 +62,8 @@ pub(super) async fn authenticate(
     }
     let shared = Arc::clone(&context.shared);
     let stop = context.stop.clone();
-    // At the connection limit, evict an unauthenticated connection, so that the next client can be accepted.
+    // At the connection limit, the next client can be accepted only if a connection closes. A maximum of 0 makes `add`
+    // evict an unauthenticated one.
     let unauthenticated_max = if took_last_slot { 0 } else { security.unauthenticated_max };
     let slot = shared.auth.unauthenticated.add(ip, unauthenticated_max);
 
@@ -111,8 +112,8 @@ async fn accept_tls(
         CloseReason::Unauthenticated(reason)
     };
     let (reader, writer) = stream.into_split();
-    let accepted = tls_handshake(Arc::clone(&tls.config), tokio::io::join(ReadAhead::new(reader), writer));
-    let stream = accepted.await.map_err(|error| match tls::describe_failure(&error) {
+    let accepted = tls_handshake(Arc::clone(&tls.config), tokio::io::join(ReadAhead::new(reader), writer)).await;
+    let stream = accepted.map_err(|error| match tls::describe_failure(&error) {
         Some(reason) => on_failure(reason),
         None => CloseReason::Io(error),
     })?;

@@ -28,12 +28,14 @@ impl<R: AsyncRead + Unpin> AsyncRead for ReadAhead<R> {
     fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, out: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let Self { reader, buffer, has_more } = self.get_mut();
         if buffer.is_empty() && !*has_more {
+            // Little data is expected, so free the buffer and read directly into `out`.
             *buffer = BytesMut::new();
             let read = Pin::new(reader).poll_read(context, out);
             *has_more = out.remaining() == 0;
             return read;
         }
         if buffer.is_empty() {
+            // More data is expected, so refill the buffer. Free it again if nothing has arrived.
             buffer.reserve(BUFFER_BYTES);
             let read = pin!(reader.read_buf(buffer)).poll(context)?;
             *has_more = buffer.len() >= BUFFER_BYTES;

@@ -97,6 +97,7 @@ fn start_request(
         return Ok(StartedRequest { work, correlation_id, timer });
     }
 
+    // Before authentication, `ApiVersions` is the only API that the session does not intercept.
     FrameError::check(body.len(), UNRESERVED_FRAME_BYTES)?;
     let work = match Request::decode(api, header.version, body) {
         Ok(Request::ApiVersions(request)) => api_versions::handle(context, &request).erase(),
@@ -111,7 +112,8 @@ fn start_request(
 
 async fn handle_raw_token(message: Bytes, session: &mut SaslSession, context: &Context) -> Result<Bytes, CloseReason> {
     let request = message!(SaslAuthenticateRequest { auth_bytes: message });
-    match await_response(session.handle(context, Some(request.into()))).await? {
+    let work = session.handle(context, Some(request.into()));
+    match await_response(work).await? {
         Response::SaslAuthenticate(response) if !session.has_failed() => {
             let len = u32::try_from(response.auth_bytes.len()).map_err(|_| FAILED)?;
             Ok([&len.to_be_bytes(), &*response.auth_bytes].concat().into())

@@ -93,8 +93,9 @@ impl EnabledMechanism {
             Mechanism::Plain => Verifier::Passwords(passwords(settings, listener)?),
             Mechanism::Scram(scram) => Verifier::Scram(scram),
             Mechanism::Bearer => {
-                if settings.text(JWKS_URL).is_none() && jaas::file_omits(settings, listener, "OAuthBearerLoginModule")?
-                {
+                let is_unconfigured = settings.text(JWKS_URL).is_none()
+                    && jaas::file_omits(settings, listener, "OAuthBearerLoginModule")?;
+                if is_unconfigured {
                     tracing::warn!("listener {listener} does not offer OAUTHBEARER: {JWKS_URL} is not set");
                     return Ok(None);
                 }
@@ -132,7 +133,7 @@ impl EnabledMechanism {
 fn evaluate_password(passwords: &BTreeMap<String, String>, message: &str) -> Option<Evaluation> {
     let (user, password) = read_plain(message)?;
     // An unknown user's password is still compared, against "", so that the check takes as long as for a known user.
-    // This never matches, because passwords cannot be empty.
+    // That comparison always fails, because a client's password cannot be empty.
     let expected = passwords.get(user).map_or("", String::as_str);
     let user = user.to_owned();
     if is_same_secret(expected.as_bytes(), password.as_bytes()) {
@@ -148,7 +149,7 @@ fn evaluate_proof(challenge: &Challenge, scram: ScramMechanism, message: &str, a
     let is_current = challenge.is_for(access.credential(&user, scram));
     // The proof is checked even for an unknown user, so that the check takes as long as for a known user.
     match challenge.check(message) {
-        Some(message) if is_current => Evaluation::Success { user, message, valid_for: None },
+        Some(server_final) if is_current => Evaluation::Success { user, message: server_final, valid_for: None },
         _ => Evaluation::Failure { user, reason: INVALID_CREDENTIALS },
     }
 }

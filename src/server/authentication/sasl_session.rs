@@ -20,8 +20,7 @@ use crate::server::context::Context;
 use crate::server::work::{Outcome, Work};
 use crate::types::{ErrorCode, Principal};
 
-/// The maximum session lifetime. Clients store the lifetime in 32-bit millisecond timers, which a longer one would
-/// overflow.
+/// The maximum session lifetime. A longer lifetime would overflow the 32-bit millisecond timers of clients.
 const SESSION_LIFETIME_MAX: Duration = Duration::from_hours(24 * 24);
 /// The cost of parsing and hashing a byte of a SASL message.
 const HASHED_BYTE_COST: usize = 64;
@@ -59,16 +58,18 @@ impl SaslSession {
         matches!(self.step, Step::Failed)
     }
 
-    /// Whether the session handles this request instead of the usual handler. Before authentication it handles
-    /// everything but `ApiVersions`. After authentication, only a session with a limited lifetime intercepts anything:
-    /// SASL requests and, once it has expired, all requests.
+    /// Whether the session handles this request instead of the usual handler.
+    ///
+    /// - Before authentication, it intercepts everything but `ApiVersions`.
+    /// - A session that never expires intercepts nothing.
+    /// - Any other session intercepts SASL requests until it expires, and all requests after that.
     pub(in crate::server) fn intercepts(&self, api: ApiKey) -> bool {
         let Some(identity) = &self.identity else { return api != ApiKey::ApiVersions };
         identity.expires_at.is_some_and(|expires_at| is_sasl(api) || Instant::now() >= expires_at)
     }
 
-    /// The cost of handling the client's next message, which has this size. Only a token takes a signature check. The
-    /// key derivation of SCRAM is the client's work.
+    /// The cost of handling the client's next message of `bytes` bytes. An OAUTHBEARER token is always long work,
+    /// because its signature must be checked. SCRAM is cheap, because the client does the key derivation.
     pub(in crate::server) fn cost_of_next(&self, bytes: usize) -> usize {
         match self.step {
             Step::Authenticate(Mechanism::Bearer, _) => usize::MAX,
@@ -85,7 +86,9 @@ impl SaslSession {
     /// Advances the SASL exchange. Any request that does not advance it fails the session.
     pub(super) fn handle(&mut self, context: &Context, request: Option<Request>) -> Work {
         let illegal_state = ErrorCode::IllegalSaslState;
-        match (request, std::mem::replace(&mut self.step, Step::Failed)) {
+        // The step stays `Failed` unless a successful handler sets the next one.
+        let step = std::mem::replace(&mut self.step, Step::Failed);
+        match (request, step) {
             (Some(Request::SaslHandshake(request)), Step::Handshake) => self.handshake(context, &request.mechanism),
             (Some(Request::SaslHandshake(_)), _) => {
                 Work::respond(message!(SaslHandshakeResponse { error_code: illegal_state.code() }))
@@ -165,12 +168,12 @@ impl SaslSession {
         metrics.record(mechanism.name(), if result.is_ok() { success_label } else { "failed" });
 
         let response = match result {
-            Ok((message, valid_for)) => {
+            Ok((final_message, valid_for)) => {
                 let lifetime = session_lifetime(valid_for, enabled.session_lifetime);
                 let expires_at = lifetime.map(|duration| respond_at + duration);
                 self.identity = Some(Identity { principal: Principal::user(&user), mechanism, expires_at });
                 self.step = Step::Handshake;
-                success_response(message, lifetime)
+                success_response(final_message, lifetime)
             }
             Err(reason) => failure_response(ErrorCode::SaslAuthenticationFailed, reason),
         };

@@ -55,11 +55,13 @@ impl Table {
     /// Evicts the oldest connection of the network with the most connections.
     fn evict(&mut self) {
         let Some(&(_, oldest, network)) = self.ranks.last() else { return };
-        if let Some(eviction) = self.update(network, |connections| connections.remove(&oldest)) {
+        let removed = self.update(network, |connections| connections.remove(&oldest));
+        if let Some(eviction) = removed {
             eviction.cancel();
         }
     }
 
+    /// Applies `change` to a network's connections, and keeps `ranks` and `count` consistent with them.
     fn update<T>(&mut self, network: IpAddr, change: impl FnOnce(&mut ConnectionsById) -> T) -> T {
         let rank = |connections: &ConnectionsById| {
             connections.last_key_value().map(|(oldest, _)| (connections.len(), *oldest, network))

@@ -1,7 +1,7 @@
 //! ACL authorization. Every request passes through [`authorize`] before it reaches its handler.
 //!
-//! Kafka makes these checks in `KafkaApis` and `ControllerApis`. For each API, [`rules`] lists the permissions that it
-//! requires, removes unauthorized items from the request, and removes from the response whatever the client may not
+//! Kafka makes these checks in `KafkaApis` and `ControllerApis`. [`rules`] lists the permissions that each API
+//! requires. It removes unauthorized items from the request, and removes from the response whatever the client may not
 //! see. Checks that depend on group state (regex subscriptions, internal topics) are made by the coordinator, with the
 //! same [`AuthorizerConfig`].
 
@@ -69,6 +69,7 @@ pub(super) fn authorize(context: &Context, mut request: Request, serve: impl FnO
                     amend(&authorizer, response);
                 }
             }
+            // With `acks=0` there is no response to amend, so only a disconnect can report the denied topics.
             Outcome::NoResponse if amend.is_some() => return Outcome::Close(PRODUCE_DENIED),
             _ => {}
         }
@@ -149,7 +150,8 @@ impl RequestAuthorizer {
     /// rejected here, because the topic could exist by the time the request is served.
     pub(super) fn topic_by_id(&self, operation: Operation, id: TopicId) -> AuthzResult {
         let image = self.context.handle().image();
-        self.topic(operation, image.topic_name(id).ok_or(ErrorCode::UnknownTopicId)?)
+        let name = image.topic_name(id).ok_or(ErrorCode::UnknownTopicId)?;
+        self.topic(operation, name)
     }
 
     /// Requires `operation` on the topic or `on_cluster` on the cluster.

@@ -64,8 +64,9 @@ impl RequestAuthorizer {
     }
 
     fn delete_topic(&self, image: &MetadataImage, name: &str) -> AuthzResult {
-        let may_know_it_is_missing = self.acls.can_describe_topic(name) && image.topic(name).is_none();
-        if may_know_it_is_missing && !self.acls.allows(Delete, ResourceType::Topic, name) {
+        // Only a client that may describe the topic may learn that it does not exist.
+        let is_visibly_missing = self.acls.can_describe_topic(name) && image.topic(name).is_none();
+        if is_visibly_missing && !self.acls.allows(Delete, ResourceType::Topic, name) {
             return Err(ErrorCode::UnknownTopicOrPartition);
         }
         self.topic(Delete, name)?;

@@ -1,7 +1,7 @@
 //! Removes from responses whatever the client is not authorized to see.
 //!
-//! An unauthorized resource that the request did not name is omitted. One that it named gets the same error whether or
-//! not it exists.
+//! An unauthorized resource is omitted, unless the request named it. A named resource gets an error, which is the same
+//! whether or not the resource exists.
 
 use std::collections::BTreeSet;
 
@@ -21,6 +21,7 @@ impl RequestAuthorizer {
         if self.acls.allows_on_cluster(Describe) {
             self.acls.mask_operations(operations, ResourceType::Cluster, CLUSTER_NAME);
         } else {
+            // A negative value means that the operations were not requested, and is kept.
             *operations = (*operations).min(0);
         }
     }

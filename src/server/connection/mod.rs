@@ -11,7 +11,7 @@
 //! responses or stops sending in the middle of a frame is disconnected after a timeout, which is shorter if other
 //! clients are waiting for its memory.
 //!
-//! Before each step of a request, the connection estimates its [`cost`], and leaves the worker for a long one
+//! The connection estimates the [`cost`] of each step of a request in advance. Long steps run on a blocking thread
 //! ([`offload`]).
 
 mod output;
@@ -73,7 +73,7 @@ struct InFlight {
 }
 
 impl InFlight {
-    /// Polls for the outcome. It is returned off the worker if encoding and dropping it is long work.
+    /// Polls for the outcome. If encoding and dropping the response is long work, the task first leaves the worker.
     fn poll_outcome(&mut self, context: &mut TaskContext<'_>) -> Poll<Outcome> {
         if self.is_long {
             ready!(offload::poll_leave_worker());
@@ -243,9 +243,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
         let Some(Received { cost, .. }) = self.received else { return Ok(false) };
         let memory = self.admission.admit(cost, self.reserve_mode()).await?;
-        if let Some(received) = self.received.take()
-            && let Err(error) = self.start(received, memory).await
-        {
+        let received = self.received.take().expect("the admitted request is still stored");
+        let started = self.start(received, memory).await;
+        if let Err(error) = started {
             self.close_malformed(error);
         }
         Ok(true)
@@ -284,7 +284,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Decodes the header of a complete frame and computes how much memory the request needs.
     fn inspect(&mut self, frame: &Bytes) -> Result<Received, CloseReason> {
         let (header, body) = Header::decode(frame, self.context.shared.numbering())?;
-        if self.context.set_client_id(header.client_id.as_ref()) {
+        let has_new_client_id = self.context.set_client_id(header.client_id.as_ref());
+        if has_new_client_id {
             self.registration.set_client_id(&self.context.client_id);
         }
         let api = header.api.ok_or(WireError::UnknownApi(header.api_key))?;
@@ -382,7 +383,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Err(WireError::UnsupportedVersion { api, version });
         }
 
-        // Leave before taking a slot in the runtime's queue, so that no slot is held during the wait for a thread.
+        // A long request leaves the worker before it takes a slot in the runtime's queue. Otherwise it would hold the
+        // slot while it waits for a thread.
         offload::prepare(request.cost).await;
         if let Some(session) = &mut self.sasl
             && session.intercepts(api)
@@ -395,11 +397,14 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
         let decode = || Request::decode(api, version, body.clone());
         let faults = &self.context.shared.faults;
-        let injected = if faults.has_any(api) { faults.intercept(&self.context, decode()?).await } else { None };
-        match injected {
-            Some(fault) => self.begin_with_fault(request, fault).await,
-            None => self.begin_without_faults(request, decode).await,
+        if faults.has_any(api) {
+            let decoded = decode()?;
+            let injected = faults.intercept(&self.context, decoded).await;
+            if let Some(fault) = injected {
+                return self.begin_with_fault(request, fault).await;
+            }
         }
+        self.begin_without_faults(request, decode).await
     }
 
     async fn begin_with_fault(&mut self, request: &mut Starting<'_>, fault: InjectedFault) -> Result<Work, WireError> {
@@ -412,7 +417,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             Handling::Process(selected) => self.begin_without_faults(request, || Ok(selected.clone())).await?,
             Handling::Respond(response) => Work::respond(response),
             Handling::Close(reason) => {
-                // A connection cannot lose one request and deliver the next, so start no further ones.
+                // A real connection that loses a request also loses all later ones, so start no further requests.
                 self.closing = Some(CloseReason::Rejected(reason));
                 Work::Done(Outcome::Close(reason))
             }
@@ -442,9 +447,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 offload::leave_worker().await;
             }
             match self.submit(request, &decode, slot)? {
-                Work::Long => request.cost = usize::MAX,
+                Work::Long => {}
                 work => return Ok(work),
             }
+
+            // The request turned out to be long work and has had no effect. Start it again off the worker.
+            request.cost = usize::MAX;
             offload::leave_worker().await;
         }
     }
@@ -511,11 +519,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     fn poll_responses(&mut self, context: &mut TaskContext<'_>) -> bool {
         let _busy = self.throttle.busy.start();
         let mut has_completed_any = false;
-        while !self.output.is_full()
-            && let Some(oldest) = self.in_flight.front_mut()
-            && let Poll::Ready(outcome) = oldest.poll_outcome(context)
-            && let Some(mut request) = self.in_flight.pop_front()
-        {
+        while !self.output.is_full() {
+            let Some(oldest) = self.in_flight.front_mut() else { break };
+            let Poll::Ready(outcome) = oldest.poll_outcome(context) else { break };
+            let mut request = self.in_flight.pop_front().expect("the polled request is still in flight");
             has_completed_any = true;
             self.finish(&request, outcome);
             self.admission.release(&mut request.memory);
@@ -562,8 +569,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         // The closure only reads `in_flight`, but borrows it mutably to stay `Send`. A shared borrow is not `Send`,
         // because `Work` is not `Sync`.
         let blocks_others = move || {
-            let in_flight = in_flight.iter_mut().filter_map(|request| request.memory.request.as_deref());
-            in_flight.map(Reservation::pool).any(Pool::is_contended) || admission.pools().any(Pool::is_contended)
+            let reservations = in_flight.iter_mut().filter_map(|request| request.memory.request.as_deref());
+            reservations.map(Reservation::pool).any(Pool::is_contended) || admission.pools().any(Pool::is_contended)
         };
         let bytes = self.output.write(&mut self.stream, blocks_others).await?;
         self.context.shared.metrics.requests.record_sent(bytes);
@@ -585,7 +592,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if !self.in_flight.is_empty() {
             return None;
         }
-        Some((self.last_activity + self.idle_timeout?, CloseReason::Idle))
+        let idle_timeout = self.idle_timeout?;
+        Some((self.last_activity + idle_timeout, CloseReason::Idle))
     }
 
     /// Gives a client that has reached its deadline more time, if it qualifies. Returns whether it did.
@@ -610,8 +618,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             if self.timer.as_mut().poll(context).is_pending() {
                 return Poll::Pending;
             }
-            if Instant::now() >= deadline && !self.extend_deadline(&reason) {
-                return Poll::Ready(reason);
+            if Instant::now() >= deadline {
+                let is_extended = self.extend_deadline(&reason);
+                if !is_extended {
+                    return Poll::Ready(reason);
+                }
             }
             if let Some((deadline, _)) = self.deadline() {
                 self.timer.as_mut().reset(deadline);

@@ -96,7 +96,8 @@ impl Output {
         loop {
             let remaining = self.segments.len();
             let next_check = deadline.min(Instant::now() + STALL_TIME);
-            if let Ok(written) = timeout_at(next_check, write_all(stream, &mut self.segments)).await {
+            let attempt = timeout_at(next_check, write_all(stream, &mut self.segments)).await;
+            if let Ok(written) = attempt {
                 return Ok(written?);
             }
             if next_check == deadline {
@@ -125,7 +126,7 @@ async fn write_all<S: AsyncWrite + Unpin>(stream: &mut S, output: &mut Segments)
             return Err(std::io::ErrorKind::WriteZero.into());
         }
         output.advance(written);
-        // A client that reads fast never makes a write wait.
+        // If the client reads fast, no write has to wait. This task must then yield on its own.
         offload::spend(written);
         if !output.is_empty() {
             offload::pause().await;

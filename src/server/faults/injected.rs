@@ -49,7 +49,7 @@ enum Change {
 /// The result of applying a fault to a request that it matches.
 pub(super) struct Applied {
     pub(super) injected: InjectedFault,
-    /// Whether this counts as a hit, which it does not if the client only has to restart its session.
+    /// Whether this counts as a hit. It is false if the response only makes the client restart its session.
     pub(super) is_hit: bool,
 }
 
@@ -119,7 +119,8 @@ impl ResponseFault {
         Self { respond_at: Instant::now() + delay, change }
     }
 
-    /// Applies the error, delay or loss to the outcome of `work`, and combines it with that of the unaffected `rest`.
+    /// Applies the error, delay or loss to the outcome of `work`. If the request was split, merges the result with the
+    /// outcome of `rest`, the unaffected part.
     pub(in crate::server) fn apply(self, mut work: Work, rest: Option<Work>) -> Work {
         Work::running(async move {
             let mut outcome = poll_fn(|context| work.poll_outcome(context)).await;

@@ -133,10 +133,13 @@ impl Faults {
                 }
             }
         };
-        tokio::time::timeout(timeout, waiting).await.unwrap_or_else(|_| self.check_hits(id, hits))
+        match tokio::time::timeout(timeout, waiting).await {
+            Ok(result) => result,
+            Err(_elapsed) => self.check_hits(id, hits),
+        }
     }
 
-    /// The result of a wait that ends now.
+    /// The result that a wait would have if it ended now. [`FaultError::TimedOut`] means that more hits can still come.
     fn check_hits(&self, id: u64, wanted: u32) -> Result<u32, FaultError> {
         let pending = self.pending.lock();
         let entry = pending.faults.iter().chain(&pending.finished).find(|entry| entry.id == id);
@@ -209,7 +212,7 @@ impl Faults {
 }
 
 impl Entry {
-    /// Applies the fault to a request, or describes the part of the request that does not match.
+    /// Applies the fault to a request. If the request does not match, the error describes why.
     fn hit(&mut self, context: &Context, request: &Request) -> Result<InjectedFault, String> {
         if self.fault.client_id.as_deref().is_some_and(|id| id != &*context.client_id) {
             return Err(format!("was from client {:?}", abbreviated(&context.client_id, EXCERPT_BYTES_MAX)));

@@ -58,8 +58,8 @@ impl Selector {
         }
     }
 
-    /// Splits a request into the matching items and the rest. Returns `None` if the whole request matches, and an error
-    /// that describes the request if nothing does.
+    /// Splits a request into the matching items and the rest. Returns `None` if the whole request matches. If no item
+    /// matches, the error describes the request.
     pub(super) fn split(&self, context: &Context, request: &Request) -> Result<Option<Split>, String> {
         if *self == Self::default() {
             return Ok(None);
@@ -154,8 +154,8 @@ fn describe(item: Item<'_>) -> String {
     if parts.is_empty() { "no group or transactional id".to_owned() } else { parts.join(", ") }
 }
 
-/// Lists the items of a request that can cover items without naming them: a fetch, which may have a session, and a
-/// request for the metadata of all topics.
+/// Returns a request that names every item that `request` covers. A Fetch can cover unnamed partitions through its
+/// session, and a Metadata request can cover all topics. Returns `None` for any other request.
 fn list_implied_items(context: &Context, image: &MetadataImage, request: &Request) -> Option<Request> {
     if let Request::Fetch(request) = request {
         return Some(fetch::list_partitions(context, request).into());

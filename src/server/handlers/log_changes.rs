@@ -5,5 +5,6 @@ use crate::storage::log::Watcher;
 /// Waits until `watcher` has a token to take.
 pub(super) async fn any_change(watcher: &Watcher) {
     let mut tokens = watcher.subscribe();
-    tokens.wait_for(|tokens| !tokens.is_empty()).await.map(drop).expect("the watcher keeps the channel open");
+    let changed = tokens.wait_for(|tokens| !tokens.is_empty()).await;
+    changed.expect("the wait cannot fail, because the watcher keeps the channel open");
 }

@@ -25,15 +25,17 @@ impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> Partit
 
     /// Adds a topic with its partitions.
     pub(super) fn add_topic(&mut self, name: StrBytes, partitions: impl Iterator<Item = (i32, Result<F, ErrorCode>)>) {
-        let partitions = partitions.map(|(index, input)| match input {
-            Ok(input) => {
-                self.inputs.push(input);
-                (index, None)
+        let mut rejections = Vec::with_capacity(partitions.size_hint().0);
+        for (index, input) in partitions {
+            match input {
+                Ok(input) => {
+                    self.inputs.push(input);
+                    rejections.push((index, None));
+                }
+                Err(error) => rejections.push((index, Some(error))),
             }
-            Err(error) => (index, Some(error)),
-        });
-        let partitions = partitions.collect();
-        self.topics.push((name, partitions));
+        }
+        self.topics.push((name, rejections));
     }
 
     /// Submits all inputs in order, and builds the response once all have replies.
@@ -46,20 +48,25 @@ impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> Partit
         let pending = if self.inputs.is_empty() { Vec::new() } else { slot.call_all(self.inputs) };
         Work::running(async move {
             let mut outcomes = Pending::all(pending).await.into_iter();
-            let by_topic = topics.into_iter().map(|(name, partitions)| {
-                let partitions = partitions.into_iter().map(|(index, rejection)| match rejection {
-                    Some(error) => (index, Err(error)),
-                    None => (index, partition_result(outcomes.next())),
-                });
-                (name, partitions.collect())
-            });
-            let results = by_topic.collect();
-            Outcome::Response(build_response(results))
+            let mut by_topic = Vec::with_capacity(topics.len());
+            for (name, partitions) in topics {
+                let mut results = Vec::with_capacity(partitions.len());
+                for (index, rejection) in partitions {
+                    match rejection {
+                        Some(error) => results.push((index, Err(error))),
+                        None => results.push((index, partition_result(outcomes.next()))),
+                    }
+                }
+                by_topic.push((name, results));
+            }
+            Outcome::Response(build_response(by_topic))
         })
     }
 }
 
 fn partition_result<R>(outcome: Option<Result<Result<R, ErrorCode>, Unavailable>>) -> Result<R, ErrorCode> {
-    let outcome = outcome.expect("every submitted partition has an outcome");
-    outcome.map_err(|unavailable| unavailable.error_code(true))?
+    match outcome.expect("every submitted partition has an outcome") {
+        Ok(reply) => reply,
+        Err(unavailable) => Err(unavailable.error_code(true)),
+    }
 }

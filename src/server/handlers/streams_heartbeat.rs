@@ -13,7 +13,8 @@ pub(in crate::server) fn submit(
     request: StreamsGroupHeartbeatRequest,
     slot: Slot,
 ) -> Work<StreamsGroupHeartbeatResponse> {
-    // A test with a manual clock waits for the response before it advances the clock, so a hold would never end.
+    // With a manual clock, the response is never held. A test waits for the response before it advances the clock, so
+    // the hold would never end.
     let can_wait = request.member_epoch == JOIN_EPOCH && !context.handle().has_manual_clock();
     let input = if can_wait { Coordinator::StreamsGroupJoin } else { Coordinator::StreamsGroupHeartbeat };
     Work::Submitted(slot.submit(|to| Input::Coordinator(input(context.wrap(to, request)))))

@@ -68,9 +68,9 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
     loop {
         tokio::select! {
             accepted = acceptor.accept(&listeners, &counts, &shared) => {
-                if let Some(connection) = accepted
-                    && let Some(permit) = acquire_permit(&counts, &mut overrides, &shared, connection.client.ip).await
-                {
+                let Some(connection) = accepted else { continue };
+                let permit = acquire_permit(&counts, &mut overrides, &shared, connection.client.ip).await;
+                if let Some(permit) = permit {
                     connections.spawn(serve_connection(connection, permit, Arc::clone(&shared), stop.child_token()));
                 }
             }
@@ -82,7 +82,8 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
 
     drop(listeners);
     let all_ended = async { while connections.join_next().await.is_some() {} };
-    if tokio::time::timeout(DRAIN_TIMEOUT, all_ended).await.is_err() {
+    let drained = tokio::time::timeout(DRAIN_TIMEOUT, all_ended).await;
+    if drained.is_err() {
         tracing::warn!(open = connections.len(), "closing connections that still have requests in flight");
         connections.shutdown().await;
     }
@@ -92,7 +93,8 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
 pub(crate) async fn reject_connections(listeners: &[KafkaListener]) {
     let mut first_index = 0;
     loop {
-        if accept_next(listeners, &mut first_index).await.is_err() {
+        let has_failed = accept_next(listeners, &mut first_index).await.is_err();
+        if has_failed {
             tokio::time::sleep(ACCEPT_PAUSE).await;
         }
     }
@@ -144,12 +146,14 @@ impl Acceptor {
         let max = self.wait_for_capacity(counts, shared).await;
         let static_rate = shared.handle.config().max_connection_creation_rate;
         let rate = effective_limit(shared, "max.connection.creation.rate", static_rate);
+        // Only query the wait here. The connection is counted once it has been accepted.
         if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
             tokio::time::sleep(wait).await;
         }
         match accept_next(listeners, &mut self.next_listener).await {
             Ok(mut connection) => {
                 throttle::pace_accepts(shared, rate, 1);
+                // `counts` does not include this connection yet.
                 connection.client.took_last_slot = counts.is_at(max - 1);
                 Some(connection)
             }
@@ -239,7 +243,8 @@ async fn serve_connection(
 ) {
     let AcceptedConnection { client, security, endpoint } = connection;
     let ip = client.ip;
-    if !throttle::throttle_ip(&shared, ip).await {
+    let is_allowed = throttle::throttle_ip(&shared, ip).await;
+    if !is_allowed {
         return;
     }
     // With Nagle's algorithm, each response could wait for the TCP acknowledgement of the previous one. A failure here

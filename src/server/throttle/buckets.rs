@@ -62,7 +62,8 @@ impl Buckets {
         self.charge_within(allowance, used, now, Duration::MAX).unwrap_or_default()
     }
 
-    /// Like [`Buckets::charge`], but records nothing and returns `None` if the wait would exceed `wait_max`.
+    /// Records usage and returns how long the client must wait. If the wait would exceed `wait_max`, records nothing
+    /// and returns `None`.
     pub(super) fn charge_within(
         &self,
         allowance: Allowance,
@@ -80,6 +81,7 @@ impl Buckets {
         let has_own_bucket = levels.empty_at.len() < BUCKETS_MAX || levels.empty_at.contains_key(&allowance.key);
         let key = if has_own_bucket { allowance.key } else { OVERFLOW_KEY };
         let empty_at = levels.empty_at.entry(key).or_insert(now);
+        // A bucket's level is the time that it takes to drain. The client waits for the part above one window.
         let level = empty_at.saturating_duration_since(now).saturating_add(cost).min(self.window + THROTTLE_TIME_MAX);
         let wait = level.saturating_sub(self.window);
         if wait > wait_max {

@@ -30,12 +30,13 @@ pub(in crate::server) async fn throttle_ip(shared: &Shared, ip: IpAddr) -> bool 
     let Some(rate) = rate else { return true };
 
     let allowance = shared.buckets.allowance(ip, *rate);
-    let wait = shared.buckets.charge_within(allowance, 1.0, Instant::now(), WAIT_MAX);
-    if wait.is_none() {
+    let Some(wait) = shared.buckets.charge_within(allowance, 1.0, Instant::now(), WAIT_MAX) else {
         shared.metrics.requests.record_rejected();
         let reason = format!("its address opens more than {rate} connections per second (connection_creation_rate)");
         shared.rejection_log.log(&format!("/{ip}").into(), "", &reason);
-    }
-    tokio::time::sleep(wait.unwrap_or(WAIT_MAX)).await;
-    wait.is_some()
+        tokio::time::sleep(WAIT_MAX).await;
+        return false;
+    };
+    tokio::time::sleep(wait).await;
+    true
 }

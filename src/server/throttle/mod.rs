@@ -106,8 +106,9 @@ impl Throttle {
         self.produce = allowance(context, &access, Quota::ProducerByteRate);
         self.fetch = allowance(context, &access, Quota::ConsumerByteRate);
         self.request_time = allowance(context, &access, Quota::RequestPercentage);
-        if was_timed != self.request_time.is_some() {
-            self.busy = if was_timed { BusyTime::default() } else { BusyTime::enabled() };
+        let is_timed = self.request_time.is_some();
+        if is_timed != was_timed {
+            self.busy = if is_timed { BusyTime::enabled() } else { BusyTime::default() };
         }
     }
 

@@ -77,8 +77,8 @@ pub(super) use flat_selection;
 /// - `topic` is the type of a topic's entry. It is followed by the fields that identify a topic in both messages.
 /// - `failed` builds a partition's entry from the partition and an error code.
 /// - `duplicates` is applied to the list of topics, and removes or keeps duplicate partitions.
-/// - `select_by` is empty, or has the field with a partition's index in the request and in the response. The `ItemKey`s
-///   and fields of the request's group and transactional id follow, if it has any.
+/// - `select_by` is empty if faults cannot select items. Otherwise it starts with the partition index fields, as
+///   `request_field => response_field`. For a group or transactional id, its `ItemKey` and field follow.
 macro_rules! partition_list {
     (
         $topics:ident.$partitions:ident => $topic_entries:ident.$partition_entries:ident,

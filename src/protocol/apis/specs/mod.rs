@@ -61,7 +61,7 @@ impl<R: Exchange> Spec<R> {
 pub(super) enum Selection<R: Exchange> {
     /// A fault cannot select by the request's content.
     None,
-    /// The request is a single item of the returned group.
+    /// The request is a single item. The function returns its group id.
     Group(fn(&R) -> &str),
     /// The request is a single item with values for `keys`.
     Whole { keys: &'static [ItemKey], item: fn(&R) -> Item<'_> },
@@ -70,7 +70,7 @@ pub(super) enum Selection<R: Exchange> {
         keys: &'static [ItemKey],
         /// Removes the items that the callback rejects.
         retain: fn(&mut R, i16, &mut Keep<'_>),
-        /// Adds the entries of the failed items (second argument) to the response to the rest.
+        /// Adds the entries of the second response, for the failed items, to the first response.
         merge: fn(&mut R::Answer, R::Answer),
     },
 }

@@ -65,7 +65,7 @@ impl Specified for MetadataRequest {
                     topics.retain(|topic| keep(Item::of_topic_name_or_id(topic.name.as_deref(), topic.topic_id)));
                 }
             },
-            // The response to a request for all topics also has the failed ones.
+            // If the request is for all topics, the normal response already lists the failed topics. Replace them.
             merge: |response, failed| {
                 response.topics.retain(|old| failed.topics.iter().all(|new| new.name != old.name));
                 response.topics.extend(failed.topics);

@@ -222,7 +222,8 @@ impl BatchHeader {
     /// # Errors
     /// [`BatchError::Truncated`] or [`BatchError::BadCrc`].
     pub fn check_crc(&self, batch: &[u8]) -> Result<(), BatchError> {
-        let computed = crc_of(batch.get(..self.total_len()).ok_or(BatchError::Truncated)?)?;
+        let batch = batch.get(..self.total_len()).ok_or(BatchError::Truncated)?;
+        let computed = crc_of(batch)?;
         if computed == self.crc { Ok(()) } else { Err(BatchError::BadCrc { stored: self.crc, computed }) }
     }
 
@@ -353,7 +354,8 @@ fn set_crc(batch: &mut [u8]) -> Result<(), BatchError> {
 }
 
 fn crc_of(batch: &[u8]) -> Result<u32, BatchError> {
-    Ok(crc32c::crc32c(batch.get(ATTRIBUTES_AT..).ok_or(BatchError::Truncated)?))
+    let covered = batch.get(ATTRIBUTES_AT..).ok_or(BatchError::Truncated)?;
+    Ok(crc32c::crc32c(covered))
 }
 
 fn put<const N: usize>(batch: &mut [u8], at: usize, bytes: [u8; N]) -> Result<(), BatchError> {

@@ -131,14 +131,14 @@ pub fn validate(records: &[u8], rules: &Rules<'_>) -> Result<Validated, Invalid>
     check_and_convert(records, rules, None, &mut Effort::unlimited()).map(Checked::into_validated)
 }
 
-/// Like [`validate`], but waits for the memory that the codecs need. Rejects a batch whose decoder needs more memory
-/// than the per-operation limit.
+/// Validates a batch within the memory budget. Waits for the memory that the codecs need, and rejects a batch whose
+/// decoder needs more than the per-operation limit.
 pub(crate) fn validate_within(records: &[u8], rules: &Rules<'_>, budget: &Budget) -> Result<Validated, Invalid> {
     validate_with_effort(records, rules, budget, &mut Effort::unlimited()).map(Checked::into_validated)
 }
 
-/// Like [`validate_within`], but copies no batch that it leaves unchanged, and stops at the limit of `effort`. The
-/// result is void if [`Effort::is_exhausted`].
+/// Validates a batch within the memory budget and the limit of `effort`. An unchanged batch is borrowed, not copied.
+/// The caller must discard the result if [`Effort::is_exhausted`].
 pub(crate) fn validate_with_effort<'a>(
     records: &'a [u8],
     rules: &Rules<'_>,
@@ -175,12 +175,12 @@ fn check_and_convert<'a>(
         None => None,
     };
 
-    let (largest_timestamp, decompressed_bytes) =
-        match check_records(&header, batch, rules, effort.decompressed_bytes_max()) {
-            // The error may be due to the limit. If it is not, reporting the invalid records is costly too.
-            Err(_) if effort.is_limited() => return Err(effort.give_up().into()),
-            result => result?,
-        };
+    let scanned = check_records(&header, batch, rules, effort.decompressed_bytes_max());
+    if scanned.is_err() && effort.is_limited() {
+        // Either the scan reached the effort's limit, or there are invalid records, which are costly to report.
+        return Err(effort.give_up().into());
+    }
+    let (largest_timestamp, decompressed_bytes) = scanned?;
     effort.spend_on_decompression(decompressed_bytes)?;
     if let Some(target) = target {
         effort.spend_on_compression(target, decompressed_bytes.max(payload.len()))?;
@@ -302,7 +302,9 @@ fn check_max_message_bytes(batch: &[u8], rules: &Rules<'_>) -> Result<(), Invali
 }
 
 fn exceeds(batch: &[u8], max: i32) -> bool {
-    usize::try_from(max).map_or(true, |max| batch.len() > max)
+    // Every batch exceeds a negative limit.
+    let Ok(max) = usize::try_from(max) else { return true };
+    batch.len() > max
 }
 
 fn check_header(header: &BatchHeader) -> Result<(), Invalid> {
@@ -440,7 +442,8 @@ fn recompress(
 ) -> Result<BytesMut, Invalid> {
     let source = header.attributes.compression()?;
     let max = total_decompressed_bytes_max(rules);
-    let mut records = source.reader(header.payload(batch)?, max)?;
+    let source_payload = header.payload(batch)?;
+    let mut records = source.reader(source_payload, max)?;
     let payload = target.compress(&mut records, payload_bytes_max).map_err(|error| {
         error_without_log_start(ErrorCode::MessageTooLarge, format!("recompressing as {}: {error}", target.name()))
     })?;

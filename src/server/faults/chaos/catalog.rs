@@ -127,8 +127,10 @@ struct Exposure<'a> {
 }
 
 impl<'a> Exposure<'a> {
-    /// Returns `None` if a fault would stall the group for a session timeout. Clients do not retry leaving, and a client
-    /// that misses the member id that the broker assigned joins again as another member.
+    /// Returns `None` if a fault would stall the group for a session timeout. There are two such cases:
+    ///
+    /// - The member is leaving. Clients do not retry that request.
+    /// - The broker assigns the member id. A client that misses the response joins again as another member.
     fn of(request: WorkloadRequest<'a>, api: ApiKey, version: i16) -> Option<Self> {
         use WorkloadRequest as Api;
         let at_coordinator = |others| Self::with_errors(coordinator_errors(api, version, others));
@@ -250,8 +252,11 @@ fn has_first_batch_of_producer(request: &ProduceRequest) -> bool {
 
 /// Selects one of the values by a random `choice`. Returns `None` if there are none.
 fn pick<T: Copy>(values: &[T], choice: u64) -> Option<T> {
-    let index = choice.checked_rem(u64::try_from(values.len()).ok()?)?;
-    values.get(usize::try_from(index).ok()?).copied()
+    if values.is_empty() {
+        return None;
+    }
+    let index = usize::try_from(choice % values.len() as u64).expect("the remainder is below a `usize` length");
+    values.get(index).copied()
 }
 
 fn quoted(name: &str) -> String {

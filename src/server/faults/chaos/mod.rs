@@ -1,7 +1,7 @@
 //! Chaos mode: keeps injecting the faults of a real cluster, on a schedule that a seed fixes (see `docs/chaos.md`).
 //!
-//! Requests trigger all faults, so even a short test meets them, and they land on the clients that are at work. A crash
-//! is only requested here. The server's host executes it.
+//! Every fault is triggered by a request. Even a short test therefore gets faults, and they hit the active clients.
+//! This module only requests a crash. The server's host executes it.
 
 mod catalog;
 mod options;
@@ -129,15 +129,20 @@ impl ChaosControl {
             Effect::Crash(_) => Some(Fault::of(request.api()).lost_response().delay(CRASH_WAIT)),
             Effect::Expire(timer) => {
                 // The member or the transaction may be gone already.
-                let existed = context.handle().expire_now(timer).await.ok()?;
+                let Ok(existed) = context.handle().expire_now(timer).await else { return None };
                 if !existed {
                     return None;
                 }
+                // The request itself is processed normally.
                 None
             }
         };
         // Chaos may have been turned off meanwhile.
-        self.run.lock().as_mut()?.report.record(event);
+        let mut guard = self.run.lock();
+        let run = guard.as_mut()?;
+        run.report.record(event);
+        drop(guard);
+
         let fault = fault?;
         InjectedFault::whole(&fault, context, request)
     }

@@ -81,7 +81,8 @@ impl Schedule {
                 continue;
             }
             let Some(action) = catalog::action(kind, request, version, choice) else { continue };
-            if self.take_token(kind, api, now) {
+            let is_within_rate_limit = self.take_token(kind, api, now);
+            if is_within_rate_limit {
                 return Some(Scheduled { kind, request: number, action });
             }
         }
@@ -91,7 +92,7 @@ impl Schedule {
     fn take_token(&mut self, kind: ChaosKind, api: ApiKey, now: Duration) -> bool {
         let limit = RateLimit::of(kind);
         let intensity = self.options.intensity;
-        // Two periods keep the scaled number whole at low intensity.
+        // Low intensity halves the number of faults. Counting them over two periods avoids rounding that number.
         let interval = PERIOD * 2 / intensity.scale(limit.per_period * 2);
         let bucket_api = if limit.is_per_api { Some(api) } else { None };
         let full_at = self.full_at.entry((kind, bucket_api)).or_default();

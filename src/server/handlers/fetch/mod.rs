@@ -47,7 +47,7 @@ const OFFSETS_TOPIC_WAIT_MS_MAX: i32 = 30_000;
 
 /// Starts a fetch. It is the only request in flight on its connection.
 pub(in crate::server) fn start(context: &Context, request: FetchRequest) -> Work<FetchResponse> {
-    // The fetch has its own token, so that a wait for the consumer's group can end this long poll.
+    // A test that waits for the consumer's group may end this long poll early. The fetch therefore needs its own token.
     let context = Context { interrupt: Some(context.long_poll_end().child_token()), ..context.clone() };
     Work::running(async move { serve(&context, request).await })
 }
@@ -82,10 +82,12 @@ async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchRespons
         }
 
         let delayed = params.delay(&partitions, pass);
-        if delayed.wait(context, &fetch, params.deadline).await == WaitEnd::Deleted {
+        let wait_end = delayed.wait(context, &fetch, params.deadline).await;
+        if wait_end == WaitEnd::Deleted {
             params.deadline = context.handle().now();
         }
-        if fetch.add_ready_partitions() {
+        let has_new_partitions = fetch.add_ready_partitions();
+        if has_new_partitions {
             offload::prepare(cost::of_items(fetch.partitions().len())).await;
             partitions = params.prepare(context, &fetch).await;
         }
@@ -230,7 +232,7 @@ impl FetchParams {
         partitions.collect()
     }
 
-    /// If the fetch reads `__consumer_offsets`, brings that topic up to date or else fails its partitions.
+    /// Brings `__consumer_offsets` up to date if the fetch reads it. If that fails, its partitions get the error.
     async fn refresh_offsets_topic(&mut self, context: &Context, partitions: &mut [Partition]) {
         let Some(topic_id) = context.handle().image().topic(OFFSETS_TOPIC).map(|topic| topic.id) else { return };
         let is_in_topic =
@@ -239,7 +241,8 @@ impl FetchParams {
             return;
         }
         self.deadline = self.deadline.min(context.fetch_deadline(OFFSETS_TOPIC_WAIT_MS_MAX));
-        if let Err(error) = context.handle().refresh_offsets_topic().await {
+        let refreshed = context.handle().refresh_offsets_topic().await;
+        if let Err(error) = refreshed {
             for partition in partitions.iter_mut().filter(|partition| is_in_topic(partition)) {
                 partition.log = Err(NoLog::Rejected(error));
             }
@@ -254,7 +257,8 @@ impl FetchParams {
         }
     }
 
-    /// Whether `min_bytes` are available, waiting cannot help, the deadline has passed or the long poll is interrupted.
+    /// Whether to respond now. A fetch waits only while it has less than `min_bytes`, more data can arrive, and its
+    /// long poll has not ended.
     fn is_complete(&self, context: &Context, fetch: &FetchContext, pass: &ReadPass) -> bool {
         if pass.is_final || pass.bytes >= self.min_bytes {
             return true;

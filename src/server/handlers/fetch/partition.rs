@@ -62,7 +62,7 @@ pub(super) struct LogSnapshot {
 pub(super) enum NoLog {
     /// The partition does not exist, or the client is not authorized to read it.
     Unknown(ErrorCode),
-    /// The fetch came from a replica, and this broker has no followers. Or `__consumer_offsets` is out of date.
+    /// The fetch came from a replica (this broker has no followers), or `__consumer_offsets` could not be updated.
     Rejected(ErrorCode),
 }
 

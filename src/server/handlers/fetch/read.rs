@@ -50,6 +50,7 @@ pub(super) struct ReadPass {
 
 enum Precheck {
     Done(PartitionResult),
+    /// The partition has records to read, up to this offset.
     Readable(Bounds, Offset),
 }
 
@@ -68,13 +69,12 @@ pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limit
     loop {
         let grant = context.shared.fetch_memory.reserve(bytes_to_reserve, at_least_one).await;
         let limits = Limits { max_bytes: limits.max_bytes.min(grant.bytes()), ..limits };
-        let read = match read_all(partitions, &checks, limits, at_least_one, PartitionLog::fetch_from_memory) {
-            Err(Retry::NotInMemory) => {
-                read_files(context, Arc::clone(partitions), Arc::clone(&checks), limits, at_least_one).await
-            }
-            read => read,
-        };
-        let Ok(read) = read else {
+        let mut attempt = read_all(partitions, &checks, limits, at_least_one, PartitionLog::fetch_from_memory);
+        if matches!(attempt, Err(Retry::NotInMemory)) {
+            attempt = read_files(context, Arc::clone(partitions), Arc::clone(&checks), limits, at_least_one).await;
+        }
+        let Ok(read) = attempt else {
+            // The first batch exceeds the limits. Read again, and allow that batch to have any size.
             at_least_one = true;
             continue;
         };
@@ -154,8 +154,8 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
     if params.last_fetched_epoch >= 0 {
         match log.end_of_leader_epoch(params.last_fetched_epoch, limits.leader_epoch) {
             None => return done(PartitionResult::Failed(ErrorCode::OffsetOutOfRange)),
-            Some((epoch, end)) if epoch < params.last_fetched_epoch || end < params.fetch_offset => {
-                return done(PartitionResult::Diverging(bounds, epoch, end));
+            Some((epoch, epoch_end)) if epoch < params.last_fetched_epoch || epoch_end < params.fetch_offset => {
+                return done(PartitionResult::Diverging(bounds, epoch, epoch_end));
             }
             Some(_) => {}
         }

@@ -168,7 +168,8 @@ impl FetchSession {
         self.ready = self.partitions.keys().copied().collect();
     }
 
-    /// Makes the idle partitions whose logs have changed ready. Returns them, each with its log's state before the change.
+    /// Marks an idle partition as ready if its log has changed. Returns those partitions, each with its log's state
+    /// before the change.
     pub(super) fn wake_changed(&mut self) -> Vec<(Partition, LogSnapshot)> {
         let mut woken = Vec::new();
         for position in self.watcher.take() {

@@ -52,7 +52,7 @@ enum Kind {
 /// An incremental fetch's reference to its session.
 struct SessionUse {
     id: i32,
-    /// The session's epoch for as long as no later fetch has used it.
+    /// The epoch that this fetch gave the session. A later fetch changes the session's epoch again.
     epoch: i32,
     /// The number of partitions in the session.
     size: usize,
@@ -61,7 +61,7 @@ struct SessionUse {
 }
 
 impl SessionUse {
-    /// Locks the session, unless a later fetch has used it. This fetch is then stale and must not change it.
+    /// Locks the session. Returns `None` if a later fetch has used the session, which a stale fetch must not change.
     fn lock(&self) -> Option<MutexGuard<'_, FetchSession>> {
         let session = self.session.lock();
         (session.epoch() == self.epoch).then_some(session)
@@ -116,7 +116,8 @@ impl FetchContext {
     pub(super) async fn idle_partitions_changed(&self) -> Option<Vec<(Partition, LogSnapshot)>> {
         let Kind::Incremental(used) = &self.kind else { return std::future::pending().await };
         any_change(&used.watcher).await;
-        Some(used.lock()?.wake_changed())
+        let mut session = used.lock()?;
+        Some(session.wake_changed())
     }
 
     /// Adds the partitions that are no longer idle to those to read. Returns whether there were any.
@@ -214,7 +215,8 @@ impl FetchSessionCache {
             self.cache.lock().remove(id);
             return Ok(FetchContext { partitions, kind: Kind::Sessionless });
         }
-        if !self.cache.lock().resize(id, used.size, self.partitions_max) {
+        let fits = self.cache.lock().resize(id, used.size, self.partitions_max);
+        if !fits {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
         Ok(FetchContext { partitions, kind: Kind::Incremental(used) })
@@ -295,8 +297,9 @@ impl Cache {
         true
     }
 
-    /// The session that a new one of `size` partitions may evict: the least recently used if it has long been unused,
-    /// or else the smallest of the old sessions if it is smaller than the new one.
+    /// Chooses the session to evict for a new one of `size` partitions. The first choice is the least recently used
+    /// session, if it has been unused for [`EVICTION_MS`]. The second is the smallest session that is at least that
+    /// old, if it has fewer than `size` partitions.
     fn eviction_victim(&self, size: usize, now: TimestampMs) -> Option<i32> {
         let is_old = |since: TimestampMs| now.0.saturating_sub(since.0) > EVICTION_MS;
         let (id, least_recently_used) = self.entries.iter().min_by_key(|(_, entry)| entry.last_used)?;

@@ -84,7 +84,8 @@ impl DelayedFetch {
                 }
             }
             for index in self.watcher.take() {
-                if self.should_read_after_change(index) {
+                let should_read = self.record_change(index);
+                if should_read {
                     return;
                 }
             }
@@ -92,7 +93,7 @@ impl DelayedFetch {
     }
 
     /// Records a change to a partition's log, and returns whether the fetch should read again.
-    fn should_read_after_change(&mut self, index: usize) -> bool {
+    fn record_change(&mut self, index: usize) -> bool {
         let watched = self.partitions.get(index).expect("a token is the index of a partition");
         let bounds = watched.watch.log().bounds();
         let LogChange::Grown(bytes) = self.classify(watched, bounds) else { return true };
@@ -112,7 +113,7 @@ impl DelayedFetch {
             return LogChange::Grown(0);
         }
         let bytes = watch.log().appended_bytes().saturating_sub(snapshot.appended_bytes);
-        // No bytes means that the snapshot already counted the batches that are now readable.
+        // If `bytes` is 0, the newly readable batches were appended before the snapshot. Only a read shows their size.
         if self.bytes_needed <= 1 || bytes == 0 {
             return LogChange::MustRead;
         }

@@ -114,8 +114,10 @@ fn plan(context: &Context, request: ListOffsetsRequest, refreshed: Result<(), Er
     let is_read_committed = request.isolation_level == READ_COMMITTED;
     let mut lookups = Lookups::new();
     for topic in request.topics {
-        let is_ready = if &*topic.name == OFFSETS_TOPIC { refreshed } else { Ok(()) };
-        let topic_lookup = is_ready.and_then(|()| topics::find(&image, TopicRef::Name(&topic.name)));
+        let topic_lookup = match refreshed {
+            Err(error) if &*topic.name == OFFSETS_TOPIC => Err(error),
+            _ => topics::find(&image, TopicRef::Name(&topic.name)),
+        };
         let mut partitions = Vec::new();
         for partition in &topic.partitions {
             // A partition that is listed more than once gets a single entry, with an error.
@@ -146,23 +148,34 @@ fn lookup(
     let bounds = log.as_ref().map(|log| log.bounds()).unwrap_or_default();
     let end = bounds.readable_end(is_read_committed);
 
-    let version = context.version;
-    let offset = match requested.timestamp {
-        LATEST => return Ok(known_offset(end, current_epoch)),
-        EARLIEST => bounds.log_start,
-        EARLIEST_LOCAL if version >= EARLIEST_LOCAL_SINCE => bounds.log_start,
+    if context.version < first_version_with(requested.timestamp) {
+        return Err(ErrorCode::UnsupportedVersion);
+    }
+    match requested.timestamp {
+        LATEST => Ok(known_offset(end, current_epoch)),
+        EARLIEST | EARLIEST_LOCAL => {
+            let leader_epoch = log.map_or(current_epoch, |log| log.leader_epoch_at(bounds.log_start, current_epoch));
+            Ok(known_offset(bounds.log_start, leader_epoch))
+        }
         // There is no tiered storage.
-        LATEST_TIERED if version >= LATEST_TIERED_SINCE => return Ok(Lookup::Known(None)),
-        EARLIEST_PENDING_UPLOAD if version >= EARLIEST_PENDING_UPLOAD_SINCE => return Ok(Lookup::Known(None)),
-        MAX_TIMESTAMP if version < MAX_TIMESTAMP_SINCE => return Err(ErrorCode::UnsupportedVersion),
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(Lookup::Known(None)),
         timestamp @ (MAX_TIMESTAMP | 0..) => {
             let Some(log) = log else { return Ok(Lookup::Known(None)) };
-            return Ok(Lookup::Search(Search { log, timestamp, end, current_epoch }));
+            Ok(Lookup::Search(Search { log, timestamp, end, current_epoch }))
         }
-        _ => return Err(ErrorCode::UnsupportedVersion),
-    };
-    let leader_epoch = log.map_or(current_epoch, |log| log.leader_epoch_at(offset, current_epoch));
-    Ok(known_offset(offset, leader_epoch))
+        _ => Err(ErrorCode::UnsupportedVersion),
+    }
+}
+
+/// The first version whose requests may have this timestamp.
+fn first_version_with(timestamp: i64) -> i16 {
+    match timestamp {
+        MAX_TIMESTAMP => MAX_TIMESTAMP_SINCE,
+        EARLIEST_LOCAL => EARLIEST_LOCAL_SINCE,
+        LATEST_TIERED => LATEST_TIERED_SINCE,
+        EARLIEST_PENDING_UPLOAD => EARLIEST_PENDING_UPLOAD_SINCE,
+        _ => 0,
+    }
 }
 
 fn known_offset(offset: Offset, leader_epoch: i32) -> Lookup {

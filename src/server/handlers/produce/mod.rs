@@ -44,19 +44,20 @@ const IMPLICIT_ADD_SINCE: i16 = 12;
 const ABORTABLE_SINCE: i16 = 11;
 /// The client id that Kafka allows to write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
-/// A request with more bytes than this to decompress or compress is long work without a try on the worker.
+/// A larger request that needs a codec always counts as long work. Its validation is not attempted on the worker.
 const CODEC_BYTES_MAX: usize = 64 * 1024;
 
-/// The sizes of the batches that may stay in their frame. A smaller frame shares its buffer with others, and a larger
-/// batch must not be copied by the sequencer.
+/// A batch in this size range may stay in its frame instead of being copied. Smaller frames share their buffer with
+/// other frames. Larger batches are excluded because the sequencer may have to copy a batch that stays in its frame.
 const IN_FRAME_BYTES: RangeInclusive<usize> = 8 * 1024..=2 * 1024 * 1024;
-/// The rest of such a frame, which no memory pool counts, is at most the batch's size divided by this.
+/// A batch stays in its frame only if the rest of the frame is at most the batch's size divided by this. No memory pool
+/// counts that rest.
 const FRAME_SLACK_DIVISOR: usize = 32;
 
 /// The maximum number of invalid records that a response lists, over all its partitions.
 const RECORD_ERRORS_MAX: usize = 1_000;
 
-/// What a response has in place of an offset that it does not tell.
+/// The value of an offset field that a response leaves unset.
 const NO_OFFSET: i64 = -1;
 
 /// A batch that has passed validation.
@@ -121,6 +122,7 @@ pub(in crate::server) fn submit(context: &Context, request: &ProduceRequest, slo
     record_producer(context, &validated);
 
     let validated_bytes: usize = validated.iter().map(|valid| valid.batch.len()).sum();
+    // Recompression can make the batches larger than the request, for which memory was reserved.
     let growth = validated_bytes.saturating_sub(bytes);
     let memory = if growth > 0 { Some(produce_pool(context).charge(growth).into()) } else { None };
     let slot = slot.holding(memory);
@@ -204,7 +206,8 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
     for ((name, id), partitions) in dedup_partitions(topics) {
         let rules = rules_of(context, &image, topic_ref(context, name, id));
         let validator = Validator { context, image: &image, acks: request.acks, rules };
-        let partitions = partitions.into_iter().map(|(index, partition)| {
+        let mut rejections = Vec::with_capacity(partitions.len());
+        for (index, partition) in partitions {
             let outcome = if growth_allowance == 0 || effort.is_exhausted() {
                 Err(ErrorCode::RequestTimedOut.into())
             } else {
@@ -216,18 +219,17 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
                     let growth = valid.batch.len().saturating_sub(request_bytes);
                     growth_allowance = growth_allowance.saturating_sub(growth);
                     validated.push(valid);
-                    (index, None)
+                    rejections.push((index, None));
                 }
                 Err(mut rejection) => {
                     rejection.record_errors.truncate(record_errors_left);
                     rejection.record_errors.shrink_to_fit();
                     record_errors_left -= rejection.record_errors.len();
-                    (index, Some(rejection))
+                    rejections.push((index, Some(rejection)));
                 }
             }
-        });
-        let partitions = partitions.collect();
-        plan.topics.push(PlannedTopic { name: name.into(), id, partitions });
+        }
+        plan.topics.push(PlannedTopic { name: name.into(), id, partitions: rejections });
     }
 
     if let Some(error) = transaction_error(request) {
@@ -273,8 +275,8 @@ impl Validator<'_> {
         data: &produce_request::PartitionProduceData,
         effort: &mut Effort,
     ) -> Result<ValidBatch, BatchError> {
-        let rules = self.rules.as_ref().map_err(|error| *error)?;
-        let topic = self.image.topic_by_id(rules.topic_id()).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let topic_rules = self.rules.as_ref().map_err(|error| *error)?;
+        let topic = self.image.topic_by_id(topic_rules.topic_id()).ok_or(ErrorCode::UnknownTopicOrPartition)?;
         let partition = topics::partition_of(topic, data.index)?;
         if !(-1..=1).contains(&self.acks) {
             return Err(ErrorCode::InvalidRequiredAcks.into());
@@ -285,7 +287,7 @@ impl Validator<'_> {
         }
 
         let records = data.records.as_ref().expect("a request with null records has been rejected");
-        let rules = rules.of_partition(data.index, self.context.handle().wall(), self.context.version);
+        let rules = topic_rules.of_partition(data.index, self.context.handle().wall(), self.context.version);
         match batch::validate_with_effort(records, &rules, self.context.handle().memory(), effort) {
             Ok(valid) => Ok(ValidBatch { partition, meta: valid.meta, batch: self.take_batch(records, valid.batch) }),
             Err(invalid) if effort.is_exhausted() => Err(invalid.error.into()),
@@ -293,7 +295,8 @@ impl Validator<'_> {
         }
     }
 
-    /// Returns a batch with an allocation of its own. A batch that fills nearly the whole frame takes over the frame's.
+    /// Returns a batch that owns its memory. A batch that fills nearly the whole frame takes over the frame's
+    /// allocation instead of being copied.
     ///
     /// The connection drops its references to the frame right after it submits the batch. In the rare case that the
     /// sequencer is faster, it copies the batch to set its offset.

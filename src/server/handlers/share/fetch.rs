@@ -46,10 +46,12 @@ impl Default for ShareFetchLocks {
 }
 
 impl ShareFetchLocks {
-    async fn lock(&self, group: &str, logs: &[Log]) -> Option<MutexGuard<'_, ()>> {
+    async fn lock(&self, group: &str, logs: &[Log]) -> MutexGuard<'_, ()> {
         let lowest = logs.iter().map(|(partition, _)| *partition).min();
-        let index = usize::try_from(self.hasher.hash_one((group, lowest)) % LOCK_COUNT).ok()?;
-        Some(self.locks.get(index)?.lock().await)
+        let stripe = self.hasher.hash_one((group, lowest)) % LOCK_COUNT;
+        let index = usize::try_from(stripe).expect("a number below `LOCK_COUNT` fits");
+        let lock = self.locks.get(index).expect("there are `LOCK_COUNT` locks");
+        lock.lock().await
     }
 }
 
@@ -142,6 +144,7 @@ impl ShareFetch {
             return fetched;
         }
 
+        // Each fetch of a session starts at another partition, so that none starves under a tight limit.
         let first = update.fetch_count % logs.len();
         logs.rotate_left(first);
 
@@ -188,10 +191,10 @@ impl ShareFetch {
         let mut ranges_to_read = Vec::new();
         let mut without_start_offset = Vec::new();
         // The reply lists its partitions in the order of `logs`.
-        let mut logs = logs.iter();
-        for (partition, available) in available {
-            let Some(log) = logs.find(|(key, _)| *key == partition).cloned() else { break };
-            match available {
+        let mut remaining_logs = logs.iter();
+        for (partition, availability) in available {
+            let Some(log) = remaining_logs.find(|(key, _)| *key == partition).cloned() else { break };
+            match availability {
                 Available::NoStartOffset => without_start_offset.push(log),
                 Available::Offsets(offsets) => ranges_to_read.push((log, offsets)),
             }
@@ -214,7 +217,8 @@ impl ShareFetch {
         let limits = self.limits;
         let pending = self.submit(|to| share_partitions::Input::Acquire { to, session, batches, limits }).await?;
         drop(guard);
-        let Reply::Acquired(Some(acquired)) = pending.await? else { return Ok(Attempt::Done) };
+        let reply = pending.await?;
+        let Reply::Acquired(Some(acquired)) = reply else { return Ok(Attempt::Done) };
 
         offload::prepare(cost::of_bytes(read.bytes)).await;
         for ((partition, batches), acquired) in read.batches.into_iter().zip(acquired) {
@@ -265,7 +269,7 @@ impl ShareFetch {
             if self.readable_range(bounds) != *before {
                 return;
             }
-            // A deleted log changes no more, but a watch on it would end every wait at once.
+            // A deleted log is not watched. It can no longer change, yet its watch would end every wait at once.
             if !log.is_deleted() {
                 registrations.push(log.watch(bounds, &watcher, index));
             }
@@ -288,10 +292,11 @@ impl ShareFetch {
         let reset = OffsetReset::parse(&self.config.share_auto_offset_reset);
         let wall = self.context.handle().wall();
         let start_of = move |(partition, log): Log| (partition, start_offset(&log, reset, wall));
-        let lookups = self.context.shared.read_pool.run(move || logs.into_iter().map(start_of).collect::<Vec<_>>());
+        let look_up_all = move || logs.into_iter().map(start_of).collect::<Vec<_>>();
+        let lookups = self.context.shared.read_pool.run(look_up_all).await.ok_or(Unavailable::Panicked)?;
 
         let mut starts = Vec::new();
-        for (partition, start) in lookups.await.ok_or(Unavailable::Panicked)? {
+        for (partition, start) in lookups {
             match start {
                 Ok(start) => starts.push((partition, start.0)),
                 Err(code) => fetched.failed.push((partition, code)),
@@ -300,7 +305,8 @@ impl ShareFetch {
 
         let group = self.session.group.clone();
         let pending = self.submit(|to| share_partitions::Input::InitStartOffsets { to, group, starts }).await?;
-        pending.await.map(drop)
+        pending.await?;
+        Ok(())
     }
 
     async fn read(&self, ranges_to_read: Arc<[(Log, Vec<Range<i64>>)]>) -> Result<(Read, Reservation), Unavailable> {
@@ -355,7 +361,7 @@ struct Read {
     bytes: usize,
     /// The number of available offsets selected for this read.
     record_count: i64,
-    /// Whether the logs have more data than was read for delivery, so that waiting would not help.
+    /// Whether a log has readable data after the batches to deliver. Waiting for more data would then not help.
     has_more: bool,
     /// The first batch exceeds the limit, so nothing was read.
     is_first_batch_too_large: bool,
@@ -372,7 +378,8 @@ impl Read {
                 ..options
             };
             let batches = match log.read_for_share_group(offsets, remaining) {
-                Ok(batches) => batches?,
+                Ok(Some(batches)) => batches,
+                Ok(None) => return None,
                 // The log start offset has just moved. The next attempt will see it.
                 Err(ReadError::OffsetOutOfRange(_)) => Vec::new(),
                 Err(error) => {

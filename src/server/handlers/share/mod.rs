@@ -122,7 +122,7 @@ pub(in crate::server) fn fetch(context: &Context, request: &ShareFetchRequest, s
     run_fallible(async move {
         match submitted.await? {
             Ok(update) => {
-                // A request in a session is small, however many partitions the session has.
+                // The connection estimates the cost from the request, which does not list the session's partitions.
                 let fetched = if cost::of_items(update.partitions.len()) > LONG_COST {
                     Box::pin(off_worker(fetch.records(&update))).await
                 } else {
@@ -217,7 +217,7 @@ fn config_of(context: &Context, session: &SessionId) -> GroupConfig {
     GroupConfig::from_metadata(context.handle().config(), &context.handle().image(), &session.group)
 }
 
-/// Submits the request before returning the future, so that its position in the processing order is fixed by this call.
+/// Submits the request immediately, which fixes its position in the processing order. Returns the pending reply.
 fn submit(slot: Slot, request: ShareRequest) -> Pending<Result<SessionUpdate, ErrorCode>> {
     slot.call(|to| Call::begin_share_request(to, request))
 }
