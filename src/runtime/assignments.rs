@@ -58,8 +58,14 @@ pub(super) fn queue_full(task: AssignmentTask) -> coordinator::Input {
 struct AssignorRunner {
     assignors: Assignors,
     timeout: Duration,
-    /// For each group with a computation: the assignor's name, and a token that is alive until the computation ends.
-    running: BTreeMap<GroupId, (String, Weak<()>)>,
+    running: BTreeMap<GroupId, Computation>,
+}
+
+/// A call of an assignor, which may have outlived its timeout.
+struct Computation {
+    assignor: String,
+    /// Alive until the call returns.
+    token: Weak<()>,
 }
 
 impl AssignorRunner {
@@ -70,10 +76,7 @@ impl AssignorRunner {
         let timeout = self.timeout;
         async move {
             let outcome = match spawn_result {
-                Ok(outcome) => match tokio::time::timeout(timeout, outcome).await {
-                    Ok(outcome) => outcome.unwrap_or_else(|_| Err("it exited without a result".to_owned())),
-                    Err(_) => Err(format!("it took longer than {} ms", timeout.as_millis())),
-                },
+                Ok(receiver) => wait_for_outcome(receiver, timeout).await,
                 Err(reason) => Err(reason),
             };
             if let Err(reason) = &outcome {
@@ -89,31 +92,47 @@ impl AssignorRunner {
         name: &str,
         spec: GroupSpec,
     ) -> Result<oneshot::Receiver<Outcome>, String> {
-        self.running.retain(|_, (_, token)| token.strong_count() > 0);
+        self.running.retain(|_, computation| computation.token.strong_count() > 0);
         if self.running.contains_key(group) {
             return Err("its previous call for this group has not returned".to_owned());
         }
-        if self.running.values().filter(|(assignor, _)| assignor == name).count() >= THREADS_MAX {
+        let threads = self.running.values().filter(|computation| computation.assignor == name).count();
+        if threads >= THREADS_MAX {
             return Err(format!("it is busy with {THREADS_MAX} other groups"));
         }
+
         let assignors = self.assignors.clone();
         let assignor = name.to_owned();
         let (sender, receiver) = oneshot::channel();
         let token = Arc::new(());
-        self.running.insert(group.clone(), (assignor.clone(), Arc::downgrade(&token)));
+        self.running.insert(group.clone(), Computation { assignor: assignor.clone(), token: Arc::downgrade(&token) });
+
         let work = move || {
             let outcome = catch_unwind(AssertUnwindSafe(|| assignors.assign(&assignor, &spec)));
             drop(token);
+            let outcome = outcome.unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_message(&*panic))));
             // After a timeout the receiver has been dropped.
-            let _ =
-                sender.send(outcome.unwrap_or_else(|panic| Err(format!("it panicked: {}", panic_message(&*panic)))));
+            let _ = sender.send(outcome);
         };
-        let thread = std::thread::Builder::new().name("assignor".to_owned()).spawn(work);
-        thread.map(|_| receiver).map_err(|error| format!("its thread could not be spawned: {error}"))
+
+        match std::thread::Builder::new().name("assignor".to_owned()).spawn(work) {
+            Ok(_) => Ok(receiver),
+            Err(error) => Err(format!("its thread could not be spawned: {error}")),
+        }
+    }
+}
+
+async fn wait_for_outcome(receiver: oneshot::Receiver<Outcome>, timeout: Duration) -> Outcome {
+    match tokio::time::timeout(timeout, receiver).await {
+        Ok(Ok(outcome)) => outcome,
+        Ok(Err(_)) => Err("it exited without a result".to_owned()),
+        Err(_) => Err(format!("it took longer than {} ms", timeout.as_millis())),
     }
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message")
+    if let Some(text) = panic.downcast_ref::<&str>() {
+        return text;
+    }
+    panic.downcast_ref::<String>().map_or("no message", String::as_str)
 }

@@ -13,7 +13,10 @@ use tokio::time::Instant;
 pub(crate) struct BusyTime(Option<Arc<AtomicU64>>);
 
 /// Adds the elapsed time to its `BusyTime` when dropped.
-pub(crate) struct Stopwatch(Arc<AtomicU64>, Instant);
+pub(crate) struct Stopwatch {
+    total_ns: Arc<AtomicU64>,
+    started: Instant,
+}
 
 impl BusyTime {
     /// Creates a `BusyTime` that is enabled and starts at zero.
@@ -23,17 +26,20 @@ impl BusyTime {
 
     /// Starts a measurement. Returns `None` if measuring is disabled.
     pub(crate) fn start(&self) -> Option<Stopwatch> {
-        self.0.as_ref().map(|sum| Stopwatch(Arc::clone(sum), Instant::now()))
+        let total_ns = Arc::clone(self.0.as_ref()?);
+        Some(Stopwatch { total_ns, started: Instant::now() })
     }
 
     /// Returns the time accumulated since the last call.
     pub(crate) fn take(&self) -> Duration {
-        Duration::from_nanos(self.0.as_ref().map_or(0, |sum| sum.swap(0, Ordering::Relaxed)))
+        let Some(total_ns) = &self.0 else { return Duration::ZERO };
+        Duration::from_nanos(total_ns.swap(0, Ordering::Relaxed))
     }
 }
 
 impl Drop for Stopwatch {
     fn drop(&mut self) {
-        self.0.fetch_add(u64::try_from(self.1.elapsed().as_nanos()).unwrap_or(0), Ordering::Relaxed);
+        let elapsed_ns = u64::try_from(self.started.elapsed().as_nanos()).unwrap_or(0);
+        self.total_ns.fetch_add(elapsed_ns, Ordering::Relaxed);
     }
 }

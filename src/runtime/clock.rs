@@ -139,16 +139,20 @@ impl Clock {
         loop {
             // Register before reading the time, so that a concurrent `advance` is not missed.
             let advanced = self.adjustment.wake.notified();
-            let Ok(remaining_ms) = u64::try_from(deadline.0.saturating_sub(self.now().0)) else { return };
+            let remaining_ms = deadline.0.saturating_sub(self.now().0);
+            if remaining_ms <= 0 {
+                return;
+            }
+
+            let remaining = Duration::from_millis(remaining_ms.unsigned_abs());
             match self.source {
-                _ if remaining_ms == 0 => return,
                 Source::System { .. } => tokio::select! {
-                    () = tokio::time::sleep(Duration::from_millis(remaining_ms)) => return,
+                    () = tokio::time::sleep(remaining) => return,
                     () = advanced => {}
                 },
                 Source::Fixed(_) => advanced.await,
                 #[cfg(test)]
-                Source::Simulated(..) => return tokio::time::sleep(Duration::from_millis(remaining_ms)).await,
+                Source::Simulated(..) => return tokio::time::sleep(remaining).await,
             }
         }
     }
@@ -187,7 +191,8 @@ mod tests {
     #[tokio::test]
     async fn system_clock_keeps_running_after_being_advanced() {
         let clock = Clock::system();
-        let (now, wall) = (clock.now(), clock.wall());
+        let now = clock.now();
+        let wall = clock.wall();
         let sleeper = tokio::spawn({
             let clock = clock.clone();
             async move { clock.sleep_until(now.plus_ms(3_600_000)).await }

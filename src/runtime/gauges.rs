@@ -16,12 +16,16 @@ struct Labels {
 }
 
 static LABELS: LazyLock<Labels> = LazyLock::new(|| Labels {
-    classic: CLASSIC_STATES.map(|label| ClassicGroupState::ALL.iter().copied().find(|state| state.label() == label)),
+    classic: CLASSIC_STATES.map(|label| find(ClassicGroupState::ALL, |state| state.label() == label)),
     consumers: CONSUMER_STATES
-        .map(|label| ConsumerGroupState::ALL.iter().copied().find(|state| state.name().eq_ignore_ascii_case(label))),
-    streams: STREAMS_STATES.map(|label| StreamsGroupState::ALL.iter().copied().find(|state| state.label() == label)),
-    protocols: PROTOCOLS.map(|label| GroupType::ALL.iter().copied().find(|group_type| group_type.name() == label)),
+        .map(|label| find(ConsumerGroupState::ALL, |state| state.name().eq_ignore_ascii_case(label))),
+    streams: STREAMS_STATES.map(|label| find(StreamsGroupState::ALL, |state| state.label() == label)),
+    protocols: PROTOCOLS.map(|label| find(GroupType::ALL, |group_type| group_type.name() == label)),
 });
+
+fn find<T: Copy>(all: &[T], has_label: impl Fn(&T) -> bool) -> Option<T> {
+    all.iter().copied().find(has_label)
+}
 
 /// The current counts of groups and offsets.
 pub(super) fn group_counts(engine: &Engine) -> GroupCounts {
@@ -48,7 +52,8 @@ pub(super) fn group_counts(engine: &Engine) -> GroupCounts {
 }
 
 fn share_counts(engine: &Engine) -> ShareCounts {
-    let (groups, meters) = (engine.coordinator().counts(), engine.share_partitions.soft.meters());
+    let groups = engine.coordinator().counts();
+    let meters = engine.share_partitions.soft.meters();
     ShareCounts {
         empty: gauge(groups.shares(ShareGroupState::Empty)),
         stable: gauge(groups.shares(ShareGroupState::Stable)),

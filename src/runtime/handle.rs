@@ -87,8 +87,8 @@ pub(super) struct Shared {
     pub(super) logs: Arc<Logs>,
     pub(super) memory: Budget,
     pub(super) clock: Clock,
-    /// The triggers for a retention pass and a compaction pass.
-    pub(super) maintenance_triggers: [Trigger; 2],
+    pub(super) retention_trigger: Trigger,
+    pub(super) compaction_trigger: Trigger,
     pub(super) offsets_topic_readers: mpsc::Sender<offsets_topic::Reader>,
     /// The LSN of the last change that is durable and visible to all readers.
     pub(super) changes: watch::Receiver<Lsn>,
@@ -105,12 +105,8 @@ impl Handle {
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
     pub(crate) async fn reserve(&self) -> Result<Slot, Unavailable> {
-        match self.shared.inbox.clone().reserve_owned().await {
-            Ok(permit) => {
-                Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), shared: Arc::clone(&self.shared) })
-            }
-            Err(_) => Err(self.stop_reason()),
-        }
+        let permit = self.shared.inbox.clone().reserve_owned().await.map_err(|_| self.stop_reason())?;
+        Ok(Slot { permit, busy: BusyTime::default(), memory: Vec::new(), shared: Arc::clone(&self.shared) })
     }
 
     /// Reserves a slot, submits one input and waits for its reply.
@@ -200,10 +196,8 @@ impl Handle {
         // Process timers first, because a group's offsets expire only after its members have expired.
         self.process_due_timers().await?;
         self.expire_now(Expiry::PeriodicChecks).await?;
-        for trigger in &self.shared.maintenance_triggers {
-            self.run_pass(trigger, None).await?;
-        }
-        Ok(())
+        self.run_pass(&self.shared.retention_trigger, None).await?;
+        self.run_pass(&self.shared.compaction_trigger, None).await
     }
 
     /// Compacts a topic now, including its active segments and regardless of its dirty ratio and compaction lag.
@@ -211,11 +205,10 @@ impl Handle {
     /// # Errors
     /// [`Unavailable`] if the runtime has stopped.
     pub(crate) async fn compact_now(&self, topic: TopicId) -> Result<(), Unavailable> {
-        let [retention, compaction] = &self.shared.maintenance_triggers;
         // Only segments that are closed and checkpointed can be compacted.
-        self.run_pass(retention, Some(topic)).await?;
+        self.run_pass(&self.shared.retention_trigger, Some(topic)).await?;
         self.checkpoint().await?;
-        self.run_pass(compaction, Some(topic)).await
+        self.run_pass(&self.shared.compaction_trigger, Some(topic)).await
     }
 
     /// Starts a checkpoint if necessary, and waits until every change so far is in the KV store.
@@ -345,7 +338,8 @@ impl Shared {
             checkpointed: watch::channel(Lsn(0)).1,
             durability: Durability::Synced,
             backups: None,
-            maintenance_triggers: [(); 2].map(|()| mpsc::channel(1).0),
+            retention_trigger: mpsc::channel(1).0,
+            compaction_trigger: mpsc::channel(1).0,
             offsets_topic_readers: mpsc::channel(1).0,
         }
     }
@@ -359,7 +353,8 @@ impl Shared {
         let (sender, receiver) = oneshot::channel();
         let Call { input, extract } = build(to);
         let pending = Pending { receiver, extract, shared: Arc::clone(self) };
-        (Submission { input, caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new() }, pending)
+        let submission = Submission { input, caller: Some((to, sender)), busy: busy.clone(), memory: Vec::new() };
+        (submission, pending)
     }
 }
 

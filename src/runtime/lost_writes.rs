@@ -15,6 +15,15 @@ use crate::types::Lsn;
 /// The number of transactional ids, each of up to 32 KiB, that one journal entry fences.
 const FENCED_PER_ENTRY: usize = 500;
 
+/// Where data that may lack acknowledged changes comes from.
+#[derive(Clone, Copy)]
+pub(super) enum DataOrigin {
+    /// The previous run in this data directory.
+    PreviousRun,
+    /// A backup, a dump, or a KV store that has outlived its journal.
+    Restored,
+}
+
 impl Recovered {
     /// Takes the precautions if the previous run may have lost writes, and sets up the [`LossMarker`] for this run.
     pub(super) fn check_for_lost_writes(&mut self, options: &Options) -> Result<(), OpenError> {
@@ -22,8 +31,11 @@ impl Recovered {
         let is_journal_new = self.journal.is_blank() && self.checkpoint_lsn > Lsn(0);
         let last_run = LossMarker::last_run(&*self.disk, &options.data_dir, self.engine.last_lsn())?;
         match last_run {
-            LastRun::Synced if !is_journal_new && options.durability != Durability::Relaxed => return Ok(()),
-            LastRun::Synced if !is_journal_new => {}
+            LastRun::Synced if !is_journal_new => {
+                if options.durability != Durability::Relaxed {
+                    return Ok(());
+                }
+            }
             // There is no sign of a loss, but an old dump or a disk that drops writes without a reboot would leave none.
             // Skipping ids disturbs no client.
             LastRun::Synced | LastRun::Killed => {
@@ -35,13 +47,15 @@ impl Recovered {
             LastRun::MayHaveLostWrites => {
                 // No journal reaches this LSN, so the next startup repeats the precautions if this one is interrupted.
                 LossMarker::create(&self.disk, &options.data_dir, Lsn(u64::MAX))?;
-                let aborted_transactions = self.guard_against_lost_writes(is_journal_new)?;
+                let origin = if is_journal_new { DataOrigin::Restored } else { DataOrigin::PreviousRun };
+                let aborted_transactions = self.guard_against_lost_writes(origin)?;
                 tracing::warn!(
                     aborted_transactions,
                     "recent changes may be missing after a power loss or a rollback; all transactional producers are fenced"
                 );
             }
         }
+
         self.journal.sync()?;
         let marker = LossMarker::create(&self.disk, &options.data_dir, self.engine.last_lsn())?;
         if options.durability == Durability::Relaxed {
@@ -59,17 +73,22 @@ impl Recovered {
     /// - The producer ids that may have been allocated are skipped. If two producers had the same id, the broker could
     ///   discard the records of one as duplicates.
     /// - So are the schema ids, because serializers have cached them.
-    pub(super) fn guard_against_lost_writes(&mut self, is_restored: bool) -> Result<usize, OpenError> {
+    pub(super) fn guard_against_lost_writes(&mut self, origin: DataOrigin) -> Result<usize, OpenError> {
         // This comes first, because an abort allocates a producer id if the epoch is exhausted.
         self.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
-        let skip = if is_restored { registry::Input::SkipIdsAfterRestore } else { registry::Input::SkipIds };
+        let skip = match origin {
+            DataOrigin::PreviousRun => registry::Input::SkipIds,
+            DataOrigin::Restored => registry::Input::SkipIdsAfterRestore,
+        };
         self.step(Input::Registry(skip))?;
+
         let open = self.engine.transactions.hard.open_transactions();
         for id in &open {
             let abort = transactions::Input::Expired(TimerKey::TransactionTimeout(id.clone()));
             // The log would report each abort as a timeout.
             with_default(NoSubscriber::new(), || self.step(Input::Transactions(abort)))?;
         }
+
         for ids in self.engine.transactions.hard.transactional_ids().chunks(FENCED_PER_ENTRY) {
             self.step(Input::Transactions(transactions::Input::FenceProducers(ids.to_vec())))?;
         }

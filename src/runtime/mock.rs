@@ -39,12 +39,17 @@ pub(crate) fn handle(
 impl Inbox {
     /// Waits for the next submission: one input, or several that were submitted together.
     pub(crate) async fn next(&mut self) -> Vec<PendingInput> {
-        self.queue.recv().await.unwrap_or_default().into_iter().map(PendingInput).collect()
+        let submissions = self.queue.recv().await.unwrap_or_default();
+        submissions.into_iter().map(PendingInput).collect()
     }
 
     /// Takes all queued inputs without waiting.
     pub(crate) fn drain(&mut self) -> Vec<PendingInput> {
-        std::iter::from_fn(|| self.queue.try_recv().ok()).flatten().map(PendingInput).collect()
+        let mut inputs = Vec::new();
+        while let Ok(submissions) = self.queue.try_recv() {
+            inputs.extend(submissions.into_iter().map(PendingInput));
+        }
+        inputs
     }
 
     /// Publishes a metadata image.
@@ -60,12 +65,14 @@ impl PendingInput {
 
     /// Splits this into the input and the sender for its reply.
     pub(crate) fn into_parts(self) -> (Input, ReplySender) {
-        (self.0.input, ReplySender(self.0.caller.map(|(_, sender)| sender)))
+        let sender = self.0.caller.map(|(_, sender)| sender);
+        (self.0.input, ReplySender(sender))
     }
 
     /// Sends the reply.
     pub(crate) fn reply(self, outcome: Result<Reply, Unavailable>) {
-        self.into_parts().1.send(outcome);
+        let (_, sender) = self.into_parts();
+        sender.send(outcome);
     }
 }
 

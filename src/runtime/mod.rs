@@ -81,7 +81,8 @@ pub(crate) use persist::read_only::{
 pub(crate) use persist::text::to_line as record_line;
 pub(crate) use successor::PredecessorState;
 
-use crate::storage::disk::Disk;
+use crate::config::Config;
+use crate::storage::disk::{Disk, Volume};
 use crate::storage::log::BackgroundWrite;
 use crate::types::{Lsn, TopicId, TopicName};
 
@@ -138,12 +139,10 @@ impl LoadedRuntime {
     /// Like [`Runtime::load`], but accesses the journal and the partition logs through `disk`.
     fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
         let mut options = options.clone();
-        // Find the size of the volume. The data directory may not exist yet, so try its ancestors too. The last
-        // ancestor of a relative path is empty, hence the ".".
-        let mut volumes = options.data_dir.ancestors().map(|dir| disk.volume(&Path::new(".").join(dir)));
-        if let Some(volume) = volumes.find_map(Result::ok) {
+        if let Some(volume) = volume_of(&*disk, &options.data_dir) {
             Arc::make_mut(&mut options.config).fit_to_volume(volume.total_bytes);
         }
+
         let mut opened = persist::loader::load(&options, Arc::clone(&disk))?;
         opened.recovered.prepare_to_serve(&mut options)?;
         opened.recovered.engine.env.retention_hold_end = backup::resume_retention_hold(&options);
@@ -159,7 +158,10 @@ impl LoadedRuntime {
     /// Starts the tasks and threads. Must be called within a tokio runtime.
     #[allow(clippy::too_many_lines, reason = "the wiring is easier to follow in one function")]
     pub(crate) fn start(self) -> Runtime {
-        let Self { opened: persist::loader::OpenedDataDir { dir, recovered: mut recovery }, options, disk } = self;
+        let Self { opened, options, disk } = self;
+        let persist::loader::OpenedDataDir { dir, recovered: mut recovery } = opened;
+
+        // The state that the threads share.
         let settings = options.config.with_dynamic(&recovery.engine.image().broker_configs);
         let space = maintenance::disk_space::DiskMonitor::new(
             Arc::clone(&disk),
@@ -174,6 +176,8 @@ impl LoadedRuntime {
         let dumps = checkpoint::dumps::PeriodicDumps::if_enabled(disk, &dir, &options, &progress, &space);
         progress.journal_bytes.store(recovery.journal.consumed_bytes(), Ordering::Release);
         progress.stored_lsn.store(recovery.checkpoint_lsn.0, Ordering::Release);
+
+        // The channels between them.
         let (status, status_rx) = watch::channel(Status::Serving);
         let (image, image_rx) = watch::channel(Arc::clone(recovery.engine.image()));
         let (access, access_rx) = watch::channel(Arc::clone(recovery.engine.access()));
@@ -183,15 +187,20 @@ impl LoadedRuntime {
         let (checkpoints, checkpoints_rx) = mpsc::channel(checkpoint::WORK_QUEUED_MAX);
         let (assignments, assignments_rx) = mpsc::channel(assignments::QUEUED_MAX);
         let (checkpoint_done, checkpoint_rx) = watch::channel(recovery.checkpoint_lsn);
-        let queued_max = usize::try_from(options.config.queued_max_requests).unwrap_or(1).max(1);
-        let (inbox, inbox_rx) = mpsc::channel(queued_max);
+        let (inbox, inbox_rx) = mpsc::channel(inbox_capacity(&options.config));
+
         let stop = CancellationToken::new();
         let maintenance_stop = stop.child_token();
         let backups = backup::Backups::new(&checkpoints, &space, &options, maintenance_stop.clone());
-        let (compaction_lock, trim_lock) = (Arc::clone(&backups.compaction_lock), Arc::clone(&backups.trim_lock));
-        let hold_end = recovery.engine.env.retention_hold_end;
-        let hold = hold_end.map(|end| maintenance::retention::Hold { end, image: Arc::clone(recovery.engine.image()) });
+        let compaction_lock = Arc::clone(&backups.compaction_lock);
+        let trim_lock = Arc::clone(&backups.trim_lock);
+        let hold = recovery.engine.env.retention_hold_end.map(|end| {
+            let image = Arc::clone(recovery.engine.image());
+            maintenance::retention::Hold { end, image }
+        });
         let crashed = Arc::new(AtomicBool::new(false));
+
+        // The path of a request: sequencer, committer, checkpointer.
         let policy = checkpoint::policy::CheckpointPolicy::of(&options.config);
         let batcher = sequencer::batching::Batcher::after_load(
             recovery.engine,
@@ -246,7 +255,10 @@ impl LoadedRuntime {
             clock: options.clock.clone(),
             stop: stop.clone(),
         };
-        let (schedules, triggers) = maintenance::Schedule::channel(&space);
+
+        // The handle.
+        let (retention_schedule, retention_trigger) = maintenance::Schedule::channel(&space);
+        let (compaction_schedule, compaction_trigger) = maintenance::Schedule::channel(&space);
         let (offsets_topic_readers, readers_rx) = mpsc::channel(maintenance::offsets_topic::READERS_QUEUED_MAX);
         let shared = handle::Shared {
             inbox,
@@ -260,7 +272,8 @@ impl LoadedRuntime {
             logs: recovery.logs,
             memory: memory.clone(),
             clock: options.clock.clone(),
-            maintenance_triggers: triggers,
+            retention_trigger,
+            compaction_trigger,
             offsets_topic_readers,
             changes: published_lsn_rx,
             checkpointed: checkpoint_rx,
@@ -271,11 +284,14 @@ impl LoadedRuntime {
         // Every thread that writes shares the directory lock, so the lock is held even after the `Runtime` is dropped.
         let dir = Arc::new(dir);
         let handle = Handle { shared: Arc::new(shared) };
+
         // Do not retry writes on NFS. There, an error may belong to an earlier write and is reported only once, so a
         // successful retry could hide lost data.
         if !crate::platform::system::is_nfs(&options.data_dir) {
             recovery.space_wait.enable(Arc::clone(&space), maintenance_stop.clone());
         }
+
+        // Maintenance.
         let trimmer = maintenance::retention::Trimmer {
             space: Arc::clone(&space),
             dir: Arc::downgrade(&dir),
@@ -293,7 +309,7 @@ impl LoadedRuntime {
         };
         let maintenance = maintenance::run(
             handle.clone(),
-            schedules,
+            maintenance::Schedules { retention: retention_schedule, compaction: compaction_schedule },
             retention,
             cleaner_jobs,
             readers_rx,
@@ -301,25 +317,30 @@ impl LoadedRuntime {
             maintenance_stop.clone(),
         );
         let assignments = assignments::run(handle.clone(), options.assignors, assignments_rx, maintenance_stop.clone());
+        let crash_guard = CrashGuard { sequencer: sequencer.abort_handle(), crashed };
+        let maintenance = panics::spawn_task("maintenance task", &status, async {
+            tokio::join!(maintenance, assignments);
+        });
+        let maintenance_guard = maintenance_stop.drop_guard();
+
+        let threads = vec![
+            panics::spawn_thread("committer", &status, &dir, move || committer.run()),
+            panics::spawn_thread("segment-writer", &status, &dir, move || {
+                writes.into_iter().for_each(BackgroundWrite::run);
+            }),
+            panics::spawn_thread("checkpointer", &status, &dir, move || checkpointer.run()),
+            panics::spawn_thread("log-cleaner", &status, &dir, move || cleaner.run()),
+        ];
         Runtime {
+            handle,
             loaded: recovery.loaded,
             stop,
-            crash_guard: CrashGuard { sequencer: sequencer.abort_handle(), crashed },
             sequencer,
-            maintenance: panics::spawn_task("maintenance task", &status, async {
-                tokio::join!(maintenance, assignments);
-            }),
-            maintenance_guard: maintenance_stop.drop_guard(),
-            handle,
-            threads: vec![
-                panics::spawn_thread("committer", &status, &dir, move || committer.run()),
-                panics::spawn_thread("segment-writer", &status, &dir, move || {
-                    writes.into_iter().for_each(BackgroundWrite::run);
-                }),
-                panics::spawn_thread("checkpointer", &status, &dir, move || checkpointer.run()),
-                panics::spawn_thread("log-cleaner", &status, &dir, move || cleaner.run()),
-            ],
+            maintenance,
+            maintenance_guard,
+            threads,
             status,
+            crash_guard,
         }
     }
 }
@@ -344,14 +365,10 @@ impl Runtime {
         // A task that has panicked has set the status.
         let _ = self.maintenance.await;
         let _ = self.sequencer.await;
-        let threads = self.threads;
-        let _ = tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join()))).await;
-        let fatal_error = match &*self.status.borrow() {
-            Status::Failed(failure) => Some(failure.clone()),
-            Status::Serving | Status::Stopped => None,
-        };
-        if let Some(failure) = fatal_error {
-            return Err(failure);
+        join_threads(self.threads).await;
+
+        if let Status::Failed(failure) = &*self.status.borrow() {
+            return Err(failure.clone());
         }
         self.status.send_replace(Status::Stopped);
         Ok(())
@@ -364,9 +381,28 @@ impl Runtime {
         let _ = self.maintenance.await;
         drop(self.crash_guard);
         let _ = self.sequencer.await;
-        let threads = self.threads;
-        let _ = tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join()))).await;
+        join_threads(self.threads).await;
     }
+}
+
+/// The volume that holds `data_dir`. The directory may not exist yet, so its ancestors are tried too.
+fn volume_of(disk: &dyn Disk, data_dir: &Path) -> Option<Volume> {
+    // The last ancestor of a relative path is empty, hence the ".".
+    data_dir.ancestors().find_map(|dir| disk.volume(&Path::new(".").join(dir)).ok())
+}
+
+/// The capacity of the sequencer's queue, in requests.
+fn inbox_capacity(config: &Config) -> usize {
+    usize::try_from(config.queued_max_requests).unwrap_or(1).max(1)
+}
+
+async fn join_threads(threads: Vec<JoinHandle<()>>) {
+    let joining = tokio::task::spawn_blocking(move || {
+        for thread in threads {
+            let _ = thread.join();
+        }
+    });
+    let _ = joining.await;
 }
 
 /// Returns a random seed that differs between runs.

@@ -17,7 +17,7 @@ use super::handle::Shared;
 use super::persist::{self, PersistError};
 use super::sequencer::Sequencer;
 use super::sequencer::batching::Batcher;
-use super::{BATCHES_QUEUED_MAX, Clock, Handle, Loaded, Reply, Status, assignments};
+use super::{BATCHES_QUEUED_MAX, Clock, Handle, Loaded, Reply, Status, assignments, inbox_capacity};
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::protocol::Response;
@@ -69,15 +69,7 @@ impl Engine {
             Input::ResetSessions(group) => {
                 self.coordinator.hard.reset_sessions(&mut self.coordinator.soft, &self.env, &group);
             }
-            Input::Query(to, query) => {
-                let result =
-                    catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, |machine, _, _| {
-                        machine.query(&query)
-                    });
-                if let Some((value, required_lsn)) = result {
-                    self.finish(Vec::new(), required_lsn, vec![(to, Box::new(value))], Reply::GatewayQuery, step);
-                }
-            }
+            Input::Query(to, query) => self.remote_query(to, &query, step),
             Input::ConfirmOwnership(to) => {
                 self.last_lsn = self.last_lsn.next();
                 step.entry = Some(Entry { lsn: self.last_lsn, items: Vec::new() });
@@ -86,19 +78,31 @@ impl Engine {
         }
     }
 
+    fn remote_query(&mut self, to: ReplyTo, query: &GatewayQuery, step: &mut Step) {
+        let result = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, |machine, _, _| {
+            machine.query(query)
+        });
+        let Some((value, required_lsn)) = result else { return };
+        self.finish(Vec::new(), required_lsn, vec![(to, Box::new(value))], Reply::GatewayQuery, step);
+    }
+
     fn remote_heartbeat(&mut self, context: RequestContext<StreamsGroupHeartbeatRequest>, step: &mut Step) {
         let to = context.to;
         self.step_coordinator(coordinator::Input::StreamsGroupHeartbeat(context), Some(to), step);
+
+        // The topics live in the other cluster, so the caller creates them.
         let mut to_create = Vec::new();
-        step.next.retain_mut(|next| {
-            let super::Input::Metadata(metadata::Input::CreateInternalTopics { topics, .. }) = next else {
-                return true;
-            };
-            to_create.append(topics);
-            false
-        });
-        if let Some(OutgoingReply { outcome: Ok(reply), .. }) =
-            step.replies.iter_mut().find(|outgoing| outgoing.to == to)
+        for next in std::mem::take(&mut step.next) {
+            match next {
+                super::Input::Metadata(metadata::Input::CreateInternalTopics { topics, .. }) => {
+                    to_create.extend(topics)
+                }
+                other => step.next.push(other),
+            }
+        }
+
+        let Some(outgoing) = step.replies.iter_mut().find(|outgoing| outgoing.to == to) else { return };
+        if let Ok(reply) = &mut outgoing.outcome
             && let Reply::Response(Response::StreamsGroupHeartbeat(response)) = reply
         {
             *reply = Reply::GatewayHeartbeat(std::mem::take(response), to_create);
@@ -107,10 +111,12 @@ impl Engine {
 
     fn update_topics(&mut self, changes: TopicChanges) {
         for (name, current) in changes {
-            let before = self.image().topic(&name).map(|topic| topic.id);
-            let Some(topic_id) = current.map(|(id, _)| id).or(before) else { continue };
-            let value =
-                current.map(|(_, partition_count)| TopicValue { name, partition_count, configs: BTreeMap::new() });
+            let (topic_id, value) = if let Some((topic_id, partition_count)) = current {
+                (topic_id, Some(TopicValue { name, partition_count, configs: BTreeMap::new() }))
+            } else {
+                let Some(deleted) = self.image().topic(&name) else { continue };
+                (deleted.id, None)
+            };
             self.load(Lsn(0), &persist::Record::Metadata(metadata::Record::Topic { topic_id, value }));
         }
         self.refresh_env();
@@ -136,15 +142,16 @@ impl RemoteRuntime {
         // Disable offset expiration. Offsets are stored in the other cluster, so the sweep would delete every empty
         // group.
         config.offsets_retention_check_interval_ms = i64::MAX;
-        let (rng, config) = (Rng::from_seed(seed), Arc::new(config));
+
         let mut engine = Engine::new(Env {
             now: clock.now(),
             wall_ahead_ms: 0,
             retention_hold_end: None,
-            rng,
+            rng: Rng::from_seed(seed),
             image: Arc::default(),
-            config,
+            config: Arc::new(config),
         });
+
         for (key, value) in records {
             let (lsn, record) = persist::read(key, Some(value))?;
             engine.load(lsn, &record);
@@ -171,13 +178,15 @@ impl RemoteRuntime {
         engine.update_topics(topics);
         engine.read_clock(&clock);
         engine.finish_load(Lsn(0), &Identity { cluster_id: ClusterId::default(), node_id: -1 });
+
         let config = Arc::clone(&engine.env.config);
         let progress = Arc::new(Progress::new(engine.last_lsn()));
-        let (inbox, inbox_rx) = mpsc::channel(usize::try_from(config.queued_max_requests).unwrap_or(1).max(1));
+        let (inbox, inbox_rx) = mpsc::channel(inbox_capacity(&config));
         let (image, image_rx) = watch::channel(Arc::clone(engine.image()));
         let (committer, mut batches) = mpsc::channel(BATCHES_QUEUED_MAX);
         let (assignments, assignments_rx) = mpsc::channel(assignments::QUEUED_MAX);
         let shared = Shared::minimal(inbox, image_rx, config, Arc::new(Logs::none()), clock.clone());
+
         let sequencer = Sequencer {
             batcher: Batcher::without_store(engine, Arc::clone(&progress), Arc::clone(&metrics)),
             inbox: inbox_rx,
@@ -190,11 +199,13 @@ impl RemoteRuntime {
             stop: stop.clone(),
         };
         let handle = Handle { shared: Arc::new(shared) };
+
         let assignor_task = assignments::run(handle.clone(), Assignors::default(), assignments_rx, stop);
         let sequencer_task = async {
             tokio::join!(sequencer.run(), assignor_task);
             Ok(())
         };
+
         let committer_task = async move {
             while let Some(first) = batches.recv().await {
                 let batch = CommitBatch::merge_queued(first, &mut batches);
@@ -202,10 +213,8 @@ impl RemoteRuntime {
                     let timing = metrics.time_journal_sync();
                     journal.commit(&batch.entries).await?;
                     timing.done();
-                    metrics.record_group_commit(
-                        batch.entries.len(),
-                        total_bytes(&batch.entries).try_into().unwrap_or(u64::MAX),
-                    );
+                    let bytes = u64::try_from(total_bytes(&batch.entries)).unwrap_or(u64::MAX);
+                    metrics.record_group_commit(batch.entries.len(), bytes);
                     if let Some(new_image) = batch.image {
                         image.send_replace(new_image);
                     }
@@ -218,6 +227,8 @@ impl RemoteRuntime {
             }
             Ok(())
         };
-        (handle, async { tokio::try_join!(sequencer_task, committer_task).map(drop) })
+
+        let run = async { tokio::try_join!(sequencer_task, committer_task).map(drop) };
+        (handle, run)
     }
 }

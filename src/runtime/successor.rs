@@ -37,11 +37,14 @@ impl Engine {
 /// treat as fatal, with `UNKNOWN_MEMBER_ID`, which makes them rejoin.
 pub(super) fn successor_reply(response: CheckedResponse) -> Reply {
     let mut response = response.into_inner();
-    let error = match response.api().membership() {
-        Membership::EpochHeartbeat => response.top_level_error_mut(),
-        Membership::Join | Membership::Other => None,
+    let is_heartbeat = match response.api().membership() {
+        Membership::EpochHeartbeat => true,
+        Membership::Join | Membership::Other => false,
     };
-    if let Some(error) = error.filter(|error| **error == ErrorCode::GroupIdNotFound.code()) {
+    if is_heartbeat
+        && let Some(error) = response.top_level_error_mut()
+        && *error == ErrorCode::GroupIdNotFound.code()
+    {
         *error = ErrorCode::UnknownMemberId.code();
     }
     Reply::Response(response)
@@ -52,6 +55,7 @@ impl Recovered {
     /// over the schema ids. All changes are durable before any request is served.
     pub(super) fn prepare_to_serve(&mut self, options: &mut Options) -> Result<(), OpenError> {
         self.check_for_lost_writes(options)?;
+
         let predecessor = options.predecessor.take();
         let previous_epoch = predecessor.as_ref().map_or(0, |predecessor| predecessor.leader_epoch);
         if let Some(predecessor) = predecessor {
@@ -60,6 +64,7 @@ impl Recovered {
             while self.step(Input::Partitions(partitions::Input::RemoveProducers))? {}
             self.step(Input::Registry(registry::Input::Inherit(predecessor.registry)))?;
         }
+
         self.begin_leader_epoch(previous_epoch)?;
         if self.engine.env.config.schema_registry_listen.is_some() {
             self.step(Input::Registry(registry::Input::Enable))?;

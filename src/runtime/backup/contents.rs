@@ -57,9 +57,10 @@ pub(crate) struct StoredGroup {
 impl BackupContents {
     /// Adds an entry of the KV store. The entries must come in key order, which has the topics first.
     pub(crate) fn load(&mut self, key: &[u8], value: &[u8], filter: OffsetFilter<'_>) -> Result<(), StoreError> {
-        match persist::read(key, Some(value))?.1 {
+        let (_, record) = persist::read(key, Some(value))?;
+        match record {
             Record::Metadata(metadata::Record::Topic { topic_id: id, value: Some(value) }) => {
-                let (name, partition_count, configs) = (value.name, value.partition_count, value.configs);
+                let metadata::TopicValue { name, partition_count, configs } = value;
                 self.names.insert(id, name.clone());
                 let topic =
                     StoredTopic { name: name.clone(), id, partition_count, configs, partitions: BTreeMap::new() };
@@ -73,9 +74,12 @@ impl BackupContents {
                 }
             }
             Record::SharePartitions(share_partitions::Record::SharePartition { group, partition, value }) => {
-                if let Some(topic) = self.names.get(&partition.topic_id).cloned().filter(|_| value.start_offset >= 0) {
+                if value.start_offset >= 0
+                    && let Some(topic) = self.names.get(&partition.topic_id).cloned()
+                {
                     let offset = (value.start_offset, String::new());
-                    self.add_offset(group, (topic, partition.partition), offset, filter).is_share_group = true;
+                    let group = self.add_offset(group, (topic, partition.partition), offset, filter);
+                    group.is_share_group = true;
                 }
             }
             _ => {}
@@ -101,26 +105,34 @@ impl BackupContents {
 
     fn load_partition(&mut self, record: partitions::Record) {
         use partitions::Record as R;
-        let mut update = |partition: TopicPartition, change: &dyn Fn(&mut StoredPartition)| {
-            if let Some(topic) = self.names.get(&partition.topic_id).and_then(|name| self.topics.get_mut(name)) {
-                change(topic.partitions.entry(partition.partition).or_default());
-            }
-        };
         match record {
             R::LogStartOffset { partition, value: Some(value) } => {
-                update(partition, &|stored| stored.offsets.start = value.log_start);
+                let Some(stored) = self.partition_entry(partition) else { return };
+                stored.offsets.start = value.log_start;
             }
             R::LogEndOffset { partition, value: Some(value) } => {
-                update(partition, &|stored| stored.offsets.end = value.next_offset);
+                let Some(stored) = self.partition_entry(partition) else { return };
+                stored.offsets.end = value.next_offset;
             }
-            R::Aborted { partition, last_offset, value: Some(value) } => update(partition, &|stored| {
+            R::Aborted { partition, last_offset, value: Some(value) } => {
+                let Some(stored) = self.partition_entry(partition) else { return };
                 stored.uncommitted.insert((value.producer_id, last_offset), value.first_offset);
-            }),
-            R::Producer { partition, producer_id, value: Some(value) } => update(partition, &|stored| {
-                stored.uncommitted.extend(value.open_since.map(|first| ((producer_id, NO_MARKER), first)));
-            }),
+            }
+            R::Producer { partition, producer_id, value: Some(value) } => {
+                let Some(stored) = self.partition_entry(partition) else { return };
+                if let Some(first_offset) = value.open_since {
+                    stored.uncommitted.insert((producer_id, NO_MARKER), first_offset);
+                }
+            }
             _ => {}
         }
+    }
+
+    /// The entry of a partition, created if necessary. Returns `None` if its topic does not exist.
+    fn partition_entry(&mut self, partition: TopicPartition) -> Option<&mut StoredPartition> {
+        let name = self.names.get(&partition.topic_id)?;
+        let topic = self.topics.get_mut(name)?;
+        Some(topic.partitions.entry(partition.partition).or_default())
     }
 
     /// Discards the unreadable records of a restored partition. Returns `None` if the backup has no such partition.
@@ -134,11 +146,13 @@ impl BackupContents {
             return Ok(None);
         };
         let Some(stored) = topic.partitions.get(&partition.partition) else { return Ok(None) };
+
         let aborted = stored.uncommitted.keys().filter(|(_, offset)| *offset != NO_MARKER);
         let markers = aborted.filter_map(|(producer_id, offset)| abort_marker(*producer_id, *offset)).collect();
         let Range { start: log_start, end } = stored.offsets;
         let offsets = RecoveredOffsets { partition, durable_end: end, log_start, journal_end: end };
-        Ok(Some((topic.name.clone(), salvage(disk, logs_dir, offsets, &markers)?)))
+        let summary = salvage(disk, logs_dir, offsets, &markers)?;
+        Ok(Some((topic.name.clone(), summary)))
     }
 }
 

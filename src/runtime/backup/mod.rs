@@ -103,12 +103,19 @@ impl Backups {
     /// Keeps the segment files until the guard is dropped, the disk needs their space or the runtime stops.
     async fn hold_files(self: &Arc<Self>, logs: &Arc<Logs>) -> DropGuard {
         let trimming = Arc::clone(&self.trim_lock).read_owned().await;
-        let holds = (trimming, self.pause_compaction().await, logs.hold_deletions());
-        let (released, backups, logs) = (self.stop.child_token(), Arc::clone(self), Arc::clone(logs));
+        let compaction = self.pause_compaction().await;
+        let deletions = logs.hold_deletions();
+
+        let released = self.stop.child_token();
+        let backups = Arc::clone(self);
+        let logs = Arc::clone(logs);
         let guard = released.clone().drop_guard();
         tokio::spawn(async move {
             released.run_until_cancelled(backups.space.wait_until_critical()).await;
-            drop(holds);
+            drop(trimming);
+            drop(compaction);
+            drop(deletions);
+
             let delete = Work::Task(Box::new(move |_| {
                 if let Err(error) = logs.run_deferred_deletes() {
                     tracing::warn!(%error, "files that were kept for a backup could not be removed");
@@ -136,7 +143,8 @@ impl ViewRequest {
     /// The checkpointer's part of the request. The KV store must then be at the same LSN as `segments`.
     pub(super) fn into_work(self, segments: Segments) -> Work {
         Work::Task(Box::new(move |store| {
-            drop(self.reply.send((ExportedStore::create(store, &self.temp_dir), segments)));
+            let state = ExportedStore::create(store, &self.temp_dir);
+            let _ = self.reply.send((state, segments));
         }))
     }
 }
@@ -160,13 +168,16 @@ impl Handle {
         let backups = Arc::clone(self.shared.backups.as_ref().ok_or(ViewError::NoData)?);
         let status = Arc::clone(&backups.status);
         let attempt = tokio::task::spawn_blocking(|| Attempt::begin(status)).await.map_err(|_| ViewError::Dropped)?;
-        let (time, logs) = (self.wall(), Arc::clone(self.logs()));
+        let time = self.wall();
+        let logs = Arc::clone(self.logs());
         let hold = backups.hold_files(&logs).await;
+
         // On a nearly full disk, the remaining space is reserved for the journal.
         let temp_dir = if backups.space.is_below_floor() { std::env::temp_dir() } else { backups.data_dir.clone() };
         let (reply, contents) = oneshot::channel();
         self.reserve().await?.submit_detached(Input::Backup(ViewRequest { temp_dir, reply }));
         let (state, segments) = contents.await.map_err(|_| ViewError::Dropped)?;
+
         let cluster_id = self.image().cluster_id.clone();
         Ok(BackupView { cluster_id, time, state: state?, segments, logs, backups, attempt, _hold: hold })
     }

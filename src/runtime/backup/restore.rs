@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use crate::runtime::engine::Identity;
+use crate::runtime::lost_writes::DataOrigin;
 use crate::runtime::persist::loader::{RecoverySource, recover};
 use crate::runtime::{OpenError, Options, journal_options};
 use crate::storage::disk::{DescriptorBudget, Disk, RealDisk};
@@ -15,8 +16,10 @@ use crate::types::{Rng, TimestampMs};
 ///
 /// The logs are opened as at startup, which checks that they match the KV store.
 pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, OpenError> {
-    let (options, disk) = (Options::offline(dir.path())?, Arc::new(RealDisk::new()) as Arc<dyn Disk>);
+    let options = Options::offline(dir.path())?;
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk::new());
     Journal::create(&journal_options(dir, &disk))?;
+
     let source = RecoverySource {
         disk,
         journal_dir: dir.journal_dir(),
@@ -26,9 +29,10 @@ pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, O
         open_files_max: DescriptorBudget::of_process().log_files,
     };
     let mut recovered = recover(&options, source, Rng::from_seed(options.seed))?;
+
     // This writes the manifest, so that the first startup reads no segments.
     recovered.log_writer.begin_checkpoint(recovered.checkpoint_lsn).run()?;
-    let aborted = recovered.guard_against_lost_writes(true)?;
+    let aborted = recovered.guard_against_lost_writes(DataOrigin::Restored)?;
     recovered.journal.sync()?;
     Ok(aborted)
 }
@@ -36,7 +40,8 @@ pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, O
 /// Returns the time until which a restored broker keeps expired records and offsets.
 pub(in crate::runtime) fn resume_retention_hold(options: &Options) -> Option<TimestampMs> {
     let wall = options.clock.wall();
-    let remaining_ms = retention_hold::resume(&options.durability.disk(), &options.data_dir, wall)?.0 - wall.0;
+    let hold_end = retention_hold::resume(&options.durability.disk(), &options.data_dir, wall)?;
+    let remaining_ms = hold_end.0 - wall.0;
     let minutes = remaining_ms / 60_000;
     tracing::warn!(
         "this data directory was restored, so no records or committed offsets expire for {} h {} min; to end the hold \

@@ -27,10 +27,14 @@ impl BackupStatus {
         let data_dir = options.data_dir.clone();
         let last_success = last_backup::read(&data_dir);
         options.metrics.backup.set_status(last_success, last_backup::is_incomplete(&data_dir));
-        if Settings::for_http(options.config.explicit_settings().clone()).is_on(REMOTE_SETTING).unwrap_or(false) {
+
+        let http_settings = Settings::for_http(options.config.explicit_settings().clone());
+        if http_settings.is_on(REMOTE_SETTING).unwrap_or(false) {
             options.metrics.backup.set_enabled();
         }
-        let (disk, metrics) = (options.durability.disk(), Arc::clone(&options.metrics));
+
+        let disk = options.durability.disk();
+        let metrics = Arc::clone(&options.metrics);
         Self { disk, data_dir, metrics, last_success: Mutex::new(last_success) }
     }
 }

@@ -1,6 +1,7 @@
 //! The latest values from multi-puts. They get their complete keys and envelopes only when they are stored.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 use super::prefixes::remove_prefixed;
 use crate::storage::journal::MultiPut;
@@ -39,11 +40,15 @@ impl BareValues {
             None => self.by_prefix.entry(put.prefix.clone()).or_default(),
         };
         for (suffix, payload) in put.values() {
-            let value = values.entry(u32::from_be_bytes(suffix)).or_insert_with(|| {
-                self.bytes += put.prefix.len() + VALUE_OVERHEAD_BYTES;
-                BareValue::default()
-            });
+            let value = match values.entry(u32::from_be_bytes(suffix)) {
+                Entry::Occupied(entry) => entry.into_mut(),
+                Entry::Vacant(entry) => {
+                    self.bytes += put.prefix.len() + VALUE_OVERHEAD_BYTES;
+                    entry.insert(BareValue::default())
+                }
+            };
             self.bytes = self.bytes + payload.len() - value.payload.len();
+
             value.record_type = put.record_type;
             value.version = put.version;
             value.lsn = lsn;

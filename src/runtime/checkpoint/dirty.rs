@@ -61,14 +61,18 @@ impl DirtyState {
     /// capacity. Most updates keep the value's size and are done in place.
     fn set(&mut self, key: &[u8], value: Option<&[u8]>) {
         self.bare_values.remove(key);
-        if let (Some(Some(old)), Some(new)) = (self.values.get_mut(key), value)
+        if let Some(new) = value
+            && let Some(Some(old)) = self.values.get_mut(key)
             && old.len() == new.len()
         {
-            return old.copy_from_slice(new);
+            old.copy_from_slice(new);
+            return;
         }
-        let replaced = self.values.insert(key.into(), value.map(Into::into));
-        self.bytes =
-            self.bytes + estimated_bytes(key, value) - replaced.map_or(0, |old| estimated_bytes(key, old.as_deref()));
+
+        self.bytes += estimated_bytes(key, value);
+        if let Some(replaced) = self.values.insert(key.into(), value.map(Into::into)) {
+            self.bytes -= estimated_bytes(key, replaced.as_deref());
+        }
     }
 
     fn delete_prefix(&mut self, prefix: &Bytes) {
@@ -84,12 +88,17 @@ impl DirtyState {
         let Ok(header) = BatchHeader::parse(batch) else { return };
         let end = header.next_offset();
         self.appended_bytes += header.total_len() as u64;
-        if self.log_ends.insert(partition, end).is_none() {
+        let is_new_partition = self.log_ends.insert(partition, end).is_none();
+        if is_new_partition {
             self.bytes += KEY_OVERHEAD_BYTES;
         }
-        let producer_id = header.producer_id;
-        if producer_id.0 >= 0 && self.producers.insert((partition, producer_id)) {
-            self.bytes += KEY_OVERHEAD_BYTES;
+
+        let has_producer = header.producer_id.0 >= 0;
+        if has_producer {
+            let is_new_producer = self.producers.insert((partition, header.producer_id));
+            if is_new_producer {
+                self.bytes += KEY_OVERHEAD_BYTES;
+            }
         }
     }
 
@@ -146,17 +155,19 @@ impl DirtyState {
     /// Adds the current log end offset and producer state of every partition that was appended to. The journal holds an
     /// append as a record batch, whereas the KV store holds only the resulting partition state.
     pub(crate) fn resolve_log_ends(&mut self, states: &PartitionStates) {
-        let ends = self.log_ends.keys().filter_map(|partition| {
-            let value = states.log_end_offset_value(*partition)?;
-            Some(partitions::Record::LogEndOffset { partition: *partition, value: Some(value) })
-        });
-        let producers =
-            self.producers.iter().filter(|(partition, _)| states.log_end_offset_value(*partition).is_some());
-        let producers = producers.map(|(partition, producer_id)| {
-            let value = states.producer_state_value(*partition, *producer_id);
-            partitions::Record::Producer { partition: *partition, producer_id: *producer_id, value }
-        });
-        let records: Vec<_> = ends.chain(producers).collect();
+        let mut records = Vec::new();
+        for &partition in self.log_ends.keys() {
+            if let Some(value) = states.log_end_offset_value(partition) {
+                records.push(partitions::Record::LogEndOffset { partition, value: Some(value) });
+            }
+        }
+        for &(partition, producer_id) in &self.producers {
+            if states.log_end_offset_value(partition).is_some() {
+                let value = states.producer_state_value(partition, producer_id);
+                records.push(partitions::Record::Producer { partition, producer_id, value });
+            }
+        }
+
         for record in records {
             match persist::partition_item(self.last_lsn, record) {
                 Item::Put { key, value } => self.set(&key, Some(&value)),
@@ -179,15 +190,28 @@ impl DirtyState {
     pub(crate) fn overlay(&mut self, store: &mut dyn KvStore, visit: Visit<'_>) -> Result<(), StoreError> {
         self.complete_bare_values();
         let mut changed = self.values.iter().peekable();
-        store.load(&mut |key, value| {
+        store.load(&mut |key, stored_value| {
+            // Visit the changes up to and including this key.
             let mut is_changed = false;
-            while let Some((changed, value)) = changed.next_if(|(changed, _)| changed.as_ref() <= key) {
-                is_changed = **changed == *key;
-                value.as_ref().map_or(Ok(()), |value| visit(changed, value))?;
+            while let Some((changed_key, value)) = changed.next_if(|(changed_key, _)| changed_key.as_ref() <= key) {
+                is_changed = **changed_key == *key;
+                if let Some(value) = value {
+                    visit(changed_key, value)?;
+                }
             }
-            if is_changed || self.has_deleted_prefix_of(key) { Ok(()) } else { visit(key, value) }
+            if is_changed || self.has_deleted_prefix_of(key) {
+                return Ok(());
+            }
+            visit(key, stored_value)
         })?;
-        changed.try_for_each(|(key, value)| value.as_ref().map_or(Ok(()), |value| visit(key, value)))
+
+        // These keys come after the store's last key.
+        for (key, value) in changed {
+            if let Some(value) = value {
+                visit(key, value)?;
+            }
+        }
+        Ok(())
     }
 
     /// Returns the changes for a checkpoint: prefix deletions first, then the latest value of each key.
@@ -261,7 +285,8 @@ mod tests {
             topic_id: TopicId::ZERO,
             sent: None,
         };
-        let (topic, partition) = (pick(rng, ["in", "in", "out"]).into(), pick(rng, [0, 1, 300]));
+        let topic = pick(rng, ["in", "in", "out"]).into();
+        let partition = pick(rng, [0, 1, 300]);
         match rng.below(20) {
             0 => Record::GroupDeleted { group },
             1..=3 => Record::OffsetCommit { group, topic, partition, value: None },
@@ -273,7 +298,8 @@ mod tests {
     fn multi_puts_give_the_same_checkpoint_as_one_put_per_offset() {
         for seed in 0..200 {
             let mut rng = Rng::from_seed(seed);
-            let (mut mixed, mut single) = (DirtyState::default(), DirtyState::default());
+            let mut mixed = DirtyState::default();
+            let mut single = DirtyState::default();
             for lsn in (1..20).map(Lsn) {
                 let records: Vec<_> = (0..=rng.below(6)).map(|_| any_record(&mut rng)).collect();
                 let puts = Entry { lsn, items: records.iter().map(|record| coordinator_item(lsn, record)).collect() };

@@ -13,7 +13,7 @@ use std::sync::atomic::Ordering;
 
 use super::CheckpointBatch;
 use crate::metrics::Metrics;
-use crate::runtime::commit::Progress;
+use crate::runtime::commit::{NO_DUMP, Progress};
 use crate::runtime::maintenance::disk_space::DiskMonitor;
 use crate::runtime::persist::dump::{DumpError, DumpWriter, read_dump};
 use crate::runtime::{Clock, Options};
@@ -38,9 +38,16 @@ pub(crate) struct PeriodicDumps {
     progress: Arc<Progress>,
     space: Arc<DiskMonitor>,
     metrics: Arc<Metrics>,
-    /// The newest dump's LSN, and the total bytes journaled when it was written.
-    newest: Option<(Lsn, u64)>,
+    newest: Option<NewestDump>,
     last_attempt: Option<TimestampMs>,
+}
+
+/// The dump for which the journal is retained.
+#[derive(Clone, Copy)]
+struct NewestDump {
+    lsn: Lsn,
+    /// The total bytes journaled when the dump was written, or 0 if an earlier run wrote it.
+    journal_bytes: u64,
 }
 
 /// Lists the dumps in a directory with their LSNs, oldest first.
@@ -49,11 +56,13 @@ pub(crate) fn dumps_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Lsn, PathBuf)
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries.map_err(StoreError::io("list", dir))?,
     };
-    let dumps = entries.into_iter().filter_map(|entry| {
-        let lsn = Lsn(entry.name.strip_suffix(DUMP_SUFFIX)?.parse().ok()?);
-        Some((lsn, dir.join(entry.name)))
-    });
-    let mut dumps: Vec<_> = dumps.collect();
+
+    let mut dumps = Vec::new();
+    for entry in entries {
+        let Some(number) = entry.name.strip_suffix(DUMP_SUFFIX) else { continue };
+        let Ok(lsn) = number.parse() else { continue };
+        dumps.push((Lsn(lsn), dir.join(entry.name)));
+    }
     dumps.sort();
     Ok(dumps)
 }
@@ -71,7 +80,9 @@ impl PeriodicDumps {
         if config.dump_interval_ms <= 0 {
             return None;
         }
-        let (cluster_id, dir) = (dir.cluster_id().clone(), dir.dumps_dir());
+
+        let cluster_id = dir.cluster_id().clone();
+        let dir = dir.dumps_dir();
         let newest = dumps_in(&*disk, &dir).ok().and_then(|mut dumps| dumps.pop());
         let dumps = Self {
             disk,
@@ -84,7 +95,7 @@ impl PeriodicDumps {
             progress: Arc::clone(progress),
             space: Arc::clone(space),
             metrics: Arc::clone(&options.metrics),
-            newest: newest.map(|(lsn, _)| (lsn, 0)),
+            newest: newest.map(|(lsn, _)| NewestDump { lsn, journal_bytes: 0 }),
             last_attempt: None,
         };
         dumps.publish_newest();
@@ -93,14 +104,15 @@ impl PeriodicDumps {
 
     /// Publishes the newest dump's LSN, from which the committer retains the journal.
     fn publish_newest(&self) {
-        let lsn = self.newest.map_or(u64::MAX, |(lsn, _)| lsn.0);
+        let lsn = self.newest.map_or(NO_DUMP, |newest| newest.lsn.0);
         self.progress.dumped_lsn.store(lsn, Ordering::Release);
     }
 
     /// Dumps the store if a dump is due. `checkpoint` is the last checkpoint written to the store.
     pub(crate) fn write_if_due(&mut self, store: &mut dyn KvStore, checkpoint: &CheckpointBatch) {
         let recycled = Lsn(self.progress.recycled_lsn.load(Ordering::Acquire));
-        if self.newest.take_if(|(lsn, _)| *lsn < recycled).is_some() {
+        if self.newest.is_some_and(|newest| newest.lsn < recycled) {
+            self.newest = None;
             tracing::warn!("the disk was nearly full, so the journal needed by the newest dump was not retained");
             self.metrics.set_dump_failed(true);
             // Write the next dump as soon as there is enough disk space.
@@ -114,20 +126,21 @@ impl PeriodicDumps {
 
     /// Writes a dump if the interval has passed, or if the journal has grown too much since the newest dump.
     fn write_if_stale(&mut self, store: &mut dyn KvStore, checkpoint: &CheckpointBatch) {
-        let (now, lsn, journal_bytes) = (self.clock.now(), checkpoint.lsn, checkpoint.journal_bytes);
+        let CheckpointBatch { lsn, journal_bytes, .. } = *checkpoint;
+        let now = self.clock.now();
         let is_interval_over = self.last_attempt.is_none_or(|last| now >= last.plus_ms(self.interval_ms));
-        let is_journal_long = self
-            .newest
-            .is_some_and(|(_, bytes_at_dump)| journal_bytes.saturating_sub(bytes_at_dump) >= self.journal_bytes_max);
-        if !(is_interval_over || is_journal_long) {
+        let bytes_since_dump = self.newest.map(|newest| journal_bytes.saturating_sub(newest.journal_bytes));
+        let is_journal_long = bytes_since_dump.is_some_and(|bytes| bytes >= self.journal_bytes_max);
+        if !is_interval_over && !is_journal_long {
             return;
         }
+
         self.last_attempt = Some(now);
         let unfinished = self.dir.join(UNFINISHED_FILE_NAME);
         let result = self.write(store, lsn, &unfinished).and_then(|()| self.install(lsn, &unfinished));
         self.metrics.set_dump_failed(result.is_err());
         self.newest = match result {
-            Ok(()) => Some((lsn, journal_bytes)),
+            Ok(()) => Some(NewestDump { lsn, journal_bytes }),
             Err(error) => {
                 tracing::warn!(%error, "failed to write a state dump; the journal is no longer retained for the previous dump");
                 // The partial file only wastes space. If it cannot be removed now, the next dump tries again.
@@ -142,12 +155,15 @@ impl PeriodicDumps {
         if self.disk.exists(path).map_err(DumpError::io("check for", path))? {
             self.disk.remove_file(path).map_err(DumpError::io("remove", path))?;
         }
+
         let file = self.disk.open(path, OpenMode::CreateNew).map_err(DumpError::io("create", path))?;
         let out = BufWriter::new(SpaceCheckedWriter { out: Stream::new(file), space: &self.space });
-        let mut dump = DumpWriter::begin(out, &self.cluster_id, lsn, false)?;
+        let has_batches = false;
+        let mut dump = DumpWriter::begin(out, &self.cluster_id, lsn, has_batches)?;
         store.load(&mut |key, value| dump.record(key, value).map_err(|error| StoreError::Visitor(Box::new(error))))?;
         let (out, _) = dump.finish()?;
         out.get_ref().out.sync().map_err(DumpError::io("sync", path))?;
+
         // Verify the dump by reading it back, because the journal will be truncated up to its LSN.
         read_dump(&*self.disk, path, &mut |_, _| Ok(())).map(|_| ())
     }
@@ -156,11 +172,14 @@ impl PeriodicDumps {
     fn install(&self, lsn: Lsn, unfinished: &Path) -> Result<(), DumpError> {
         let path = self.dir.join(format!("{:020}{DUMP_SUFFIX}", lsn.0));
         self.disk.rename(unfinished, &path).map_err(DumpError::io("rename", unfinished))?;
-        for dir in [Some(&*self.dir), self.dir.parent()].into_iter().flatten() {
-            self.disk.sync_dir(dir).map_err(DumpError::io("sync", dir))?;
+        self.disk.sync_dir(&self.dir).map_err(DumpError::io("sync", &self.dir))?;
+        if let Some(parent) = self.dir.parent() {
+            self.disk.sync_dir(parent).map_err(DumpError::io("sync", parent))?;
         }
+
         let dumps = dumps_in(&*self.disk, &self.dir)?;
-        for (_, old) in dumps.iter().take(dumps.len().saturating_sub(self.dumps_max)) {
+        let excess = dumps.len().saturating_sub(self.dumps_max);
+        for (_, old) in dumps.iter().take(excess) {
             if let Err(error) = self.disk.remove_file(old) {
                 tracing::warn!(%error, dump = %old.display(), "an old dump could not be removed");
             }

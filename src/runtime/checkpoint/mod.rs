@@ -87,9 +87,11 @@ impl Checkpointer {
                     continue;
                 }
             };
+
             let metrics = Arc::clone(&self.metrics);
             let timer = metrics.time_checkpoint();
-            if let Err(failure) = sync_segments(&job).and_then(|()| self.write_to_store(job)) {
+            let result = sync_segments(&job).and_then(|()| self.write_to_store(job));
+            if let Err(failure) = result {
                 tracing::error!(%failure, "checkpoint failed; the broker is shutting down and will recover from the journal on restart");
                 self.status.send_replace(Status::Failed(failure));
                 return;
@@ -108,11 +110,13 @@ impl Checkpointer {
         if let Err(error) = excess_spares.remove() {
             tracing::warn!(%error, "old journal files could not be removed");
         }
+
         let changes = std::mem::take(&mut batch.dirty).into_changes();
         self.reserve_for(&changes).map_err(|error| Failure::store(&error))?;
         self.store.checkpoint(batch.lsn, &changes).map_err(|error| Failure::store(&error))?;
         drop(changes);
         segments.complete();
+
         if let Some(dumps) = &mut self.dumps {
             dumps.write_if_due(self.store.as_mut(), &batch);
         }
@@ -133,6 +137,7 @@ impl Checkpointer {
         if bytes_max == 0 || self.space.usable_bytes() > RESERVE_BELOW_BYTES {
             return Ok(());
         }
+
         let is_full = |error: &StoreError| matches!(error, StoreError::Io { source, .. } if is_out_of_space(source));
         self.space_wait.retry(is_full, || self.store.reserve(changes, bytes_max))
     }

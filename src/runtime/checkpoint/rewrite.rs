@@ -20,6 +20,7 @@ pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
     dirty.resolve_log_ends(engine.partitions());
     // The new store needs the memory.
     drop(engine);
+
     // As in every checkpoint, sync the segments before writing the store.
     log_writer.begin_checkpoint(lsn).run()?;
     let mut new_store = StoreBuilder::begin(&dir, false)?;
@@ -28,8 +29,10 @@ pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
     })?;
     drop(store);
     drop(new_store.finish(lsn)?);
+
     // Retain the journal that the newest dump needs, as a running broker would.
     let dump = dumps_in(&*disk, &dir.dumps_dir())?.pop();
-    journal.recycle(dump.map_or(lsn, |(dump, _)| dump.min(lsn)))?;
+    let obsolete_lsn = dump.map_or(lsn, |(dump_lsn, _)| dump_lsn.min(lsn));
+    journal.recycle(obsolete_lsn)?;
     Ok(journal.take_all_spares().remove()?)
 }

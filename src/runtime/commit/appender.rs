@@ -46,16 +46,19 @@ impl Appender {
                 _ => segment_settings(image, &self.config, partition.topic_id),
             };
             cached = Some((partition.topic_id, settings));
+
             let is_synced = to_sync.contains(&partition);
             if !is_synced && !is_relaxed {
                 self.writer.append(partition, Offset(base_offset), batch, &settings, now)?;
                 continue;
             }
+
             let BatchLocation { segment, position } =
                 self.writer.append_to_buffer(partition, Offset(base_offset), batch, &settings, now)?;
             let header = *batch.first_chunk().expect("the log accepts only batches with a header");
             *item = Item::Reference(Box::new(Reference { partition, segment, position, header, is_synced }));
         }
+
         if !is_relaxed {
             return Ok(self.writer.begin_syncs(&to_sync));
         }
@@ -72,12 +75,19 @@ impl Appender {
                 *bytes.entry(*partition).or_default() += batch.len();
             }
         }
+
         let bytes_min = usize::try_from(self.config.journal_bypass_min_bytes).unwrap_or(usize::MAX);
-        bytes.retain(|partition, bytes| match self.durability {
-            Durability::Synced => *bytes >= bytes_min,
-            Durability::Relaxed | Durability::Ephemeral => self.recovered.remove(partition),
-        });
-        bytes.into_keys().collect()
+        let mut to_sync = BTreeSet::new();
+        for (partition, bytes) in bytes {
+            let needs_sync = match self.durability {
+                Durability::Synced => bytes >= bytes_min,
+                Durability::Relaxed | Durability::Ephemeral => self.recovered.remove(&partition),
+            };
+            if needs_sync {
+                to_sync.insert(partition);
+            }
+        }
+        to_sync
     }
 }
 

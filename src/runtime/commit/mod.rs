@@ -121,6 +121,9 @@ impl CommitBatch {
     }
 }
 
+/// The value of [`Progress::dumped_lsn`] when no dump needs the journal. It is above every LSN.
+pub(super) const NO_DUMP: u64 = u64::MAX;
+
 /// The journal positions that the sequencer, the committer and the checkpointer share.
 #[derive(Debug)]
 pub(super) struct Progress {
@@ -128,8 +131,8 @@ pub(super) struct Progress {
     pub(super) durable_lsn: AtomicU64,
     /// Everything up to this LSN is in the KV store.
     pub(super) stored_lsn: AtomicU64,
-    /// The LSN of the newest dump, or `u64::MAX` if there is none. The journal is retained from this LSN unless the
-    /// disk is nearly full.
+    /// The LSN of the newest dump, or [`NO_DUMP`]. The journal is retained from this LSN unless the disk
+    /// is nearly full.
     pub(super) dumped_lsn: AtomicU64,
     /// The journal files up to this LSN have been recycled.
     pub(super) recycled_lsn: AtomicU64,
@@ -143,7 +146,7 @@ impl Progress {
         Self {
             durable_lsn: AtomicU64::new(last_lsn.0),
             stored_lsn: AtomicU64::new(0),
-            dumped_lsn: AtomicU64::new(u64::MAX),
+            dumped_lsn: AtomicU64::new(NO_DUMP),
             recycled_lsn: AtomicU64::new(0),
             journal_bytes: AtomicU64::new(0),
         }
@@ -155,6 +158,11 @@ const GROUP_COMMIT_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// A fatal error, with the batch whose requests must be failed.
 pub(super) type CommitError = Box<(CommitBatch, Failure)>;
+
+/// A fatal error that leaves no batch with requests to fail.
+fn without_batch(failure: Failure) -> CommitError {
+    Box::new((CommitBatch::default(), failure))
+}
 
 /// What wakes the committer.
 #[allow(clippy::large_enum_variant, reason = "events are not stored")]
@@ -214,6 +222,7 @@ impl Committer {
                 return;
             }
         }
+
         let is_graceful = !self.crashed.load(Ordering::Acquire) && *self.status.borrow() == Status::Serving;
         if is_graceful && let Err(failure) = self.remove_loss_marker() {
             self.fail(CommitBatch::default(), failure);
@@ -257,7 +266,10 @@ impl Committer {
         let mut batch = CommitBatch::merge_queued(first, &mut self.batches);
         // Recycle before the write as well as after it. The sequencer may have accepted this batch only because a
         // checkpoint made old journal files recyclable.
-        match self.recycle().and_then(|()| self.append(&mut batch)) {
+        if let Err(failure) = self.recycle() {
+            return Err(Box::new((batch, failure)));
+        }
+        match self.append(&mut batch) {
             Ok(syncs) => Ok(self.staged.push(batch, syncs)),
             Err(failure) => Err(Box::new((batch, failure))),
         }
@@ -274,20 +286,22 @@ impl Committer {
     /// Performs one group commit, if the first staged batch is synced: makes that batch and the synced ones after it
     /// durable, then sends their replies.
     pub(super) fn group_commit(&mut self) -> Result<(), CommitError> {
-        let first = self.staged.pop_synced().map_err(|failure| Box::new((CommitBatch::default(), failure)))?;
-        let Some(first) = first else { return Ok(()) };
+        let Some(first) = self.staged.pop_synced().map_err(without_batch)? else { return Ok(()) };
         // The failed sync of a later batch is reported by the next call.
         let mut batch = first.merge_all(|| self.staged.pop_synced().ok().flatten());
         let pause = batch.pause.take();
         if let Err(failure) = self.write(&batch) {
             return Err(Box::new((batch, failure)));
         }
+
         let last_lsn = batch.entries.last().map(|entry| entry.lsn);
         let publish_result = self.publish(batch);
         if let Some(last) = last_lsn {
             self.published_lsn.send_replace(last);
         }
-        publish_result.and_then(|()| self.recycle()).map_err(|failure| Box::new((CommitBatch::default(), failure)))?;
+        publish_result.map_err(without_batch)?;
+
+        self.recycle().map_err(without_batch)?;
         if let Some(pause) = pause {
             pause.block(self.last_checkpoint);
         }
@@ -298,18 +312,24 @@ impl Committer {
     fn recycle(&mut self) -> Result<(), Failure> {
         let stored = self.progress.stored_lsn.load(Ordering::Acquire);
         self.journal.confirm_references(Lsn(stored))?;
+
         // When the disk is nearly full, stop retaining the journal for the newest dump, to free space for clients.
         let dumped =
-            if self.space.is_below_floor() { u64::MAX } else { self.progress.dumped_lsn.load(Ordering::Acquire) };
+            if self.space.is_below_floor() { NO_DUMP } else { self.progress.dumped_lsn.load(Ordering::Acquire) };
         let obsolete = stored.min(dumped);
-        if obsolete > self.progress.recycled_lsn.fetch_max(obsolete, Ordering::AcqRel) {
+        let already_recycled = self.progress.recycled_lsn.fetch_max(obsolete, Ordering::AcqRel);
+        if obsolete > already_recycled {
             self.journal.recycle(Lsn(obsolete))?;
             self.metrics.set_journal_live_bytes(self.journal.live_bytes());
         }
+
         // Normally the next checkpoint deletes the spare files, but there may be no checkpoint until disk space is
         // freed.
-        if self.space.is_below_floor() && self.journal.release_spares() {
-            self.space.poll();
+        if self.space.is_below_floor() {
+            let has_released = self.journal.release_spares();
+            if has_released {
+                self.space.poll();
+            }
         }
         Ok(())
     }
@@ -319,6 +339,7 @@ impl Committer {
         let Some(last_lsn) = entries.last().map(|entry| entry.lsn) else { return Ok(()) };
         let bytes = u64::try_from(total_bytes(entries) + batch.bypassed_bytes).unwrap_or(u64::MAX);
         let live_bytes_before = self.journal.live_bytes();
+
         self.journal.write(entries)?;
         if self.durability == Durability::Synced {
             self.sync()?;
@@ -330,11 +351,13 @@ impl Committer {
         if let Some(marker) = &self.loss_marker {
             marker.advance(last_lsn).map_err(|error| Failure::data_dir(&error))?;
         }
+
         self.metrics.record_group_commit(entries.len(), bytes);
         self.metrics.set_journal_live_bytes(self.journal.live_bytes());
         self.progress.journal_bytes.store(self.journal.consumed_bytes(), Ordering::Release);
         // Count the journal's growth too: it writes whole blocks, which are much larger than small entries.
-        self.space.record_write(bytes.saturating_add(self.journal.live_bytes().saturating_sub(live_bytes_before)));
+        let growth = self.journal.live_bytes().saturating_sub(live_bytes_before);
+        self.space.record_write(bytes.saturating_add(growth));
         Ok(())
     }
 
@@ -375,6 +398,7 @@ impl Committer {
         for (partition, base_offset) in committed.rolls {
             self.appender.writer.roll(partition, base_offset)?;
         }
+
         if let Some(access) = committed.access {
             self.access.send_replace(access);
         }
@@ -384,27 +408,33 @@ impl Committer {
         if let Some(image) = committed.image {
             self.image.send_replace(image);
         }
+
         // Advance the durable LSN only after publishing. A reply whose `required_lsn` is durable skips the committer,
         // and its caller must already be able to read the changes.
         if let Some(last) = committed.entries.last() {
             let previous = self.progress.durable_lsn.swap(last.lsn.0, Ordering::AcqRel);
             assert!(previous < last.lsn.0, "the durable LSN only advances");
         }
-        drop((committed.entries, committed.memory));
+        drop(committed.entries);
+        drop(committed.memory);
         for (sender, outcome) in committed.replies {
             // The client may have disconnected.
             let _ = sender.send(outcome);
         }
+
         if !deleted_topics.is_empty() {
             self.sync_everything()?;
             for topic in deleted_topics {
                 self.appender.writer.delete_topic(topic);
             }
         }
-        committed.checkpoint.map_or(Ok(()), |batch| self.start_checkpoint(batch))?;
+        if let Some(checkpoint_batch) = committed.checkpoint {
+            self.start_checkpoint(checkpoint_batch)?;
+        }
         for request in committed.backups {
+            let work = request.into_work(self.appender.writer.segment_files());
             // If the queue is full, the backup fails and commits go on.
-            let _ = self.checkpoints.try_send(request.into_work(self.appender.writer.segment_files()));
+            let _ = self.checkpoints.try_send(work);
         }
         Ok(())
     }
@@ -413,22 +443,23 @@ impl Committer {
         let durable_lsn = Lsn(self.progress.durable_lsn.load(Ordering::Acquire));
         assert_eq!(checkpoint_batch.lsn, durable_lsn, "a checkpoint covers exactly the journaled changes");
         assert!(self.staged.is_empty(), "the logs have no batches beyond the checkpoint");
+
+        let has_dump = self.progress.dumped_lsn.load(Ordering::Acquire) != NO_DUMP;
         // After the checkpoint, compaction may delete segments too. Recovery from an older dump would look for them.
-        if self.appender.writer.has_pending_deletes() || self.progress.dumped_lsn.load(Ordering::Acquire) != u64::MAX {
+        if self.appender.writer.has_pending_deletes() || has_dump {
             self.sync_everything()?;
         }
         if self.durability == Durability::Relaxed {
             // The journal must be durable up to the checkpoint, or the next startup would find a gap.
             self.sync()?;
         }
+
         let segments = self.appender.writer.begin_checkpoint(checkpoint_batch.lsn);
         self.last_checkpoint = checkpoint_batch.lsn;
+        let excess_spares = self.journal.take_excess_spares();
+        let job = checkpoint::Job { batch: checkpoint_batch, segments, excess_spares };
         // A closed channel means that the checkpointer has failed. It reports that failure to the sequencer itself.
-        let _ = self.checkpoints.blocking_send(Work::Checkpoint(checkpoint::Job {
-            batch: checkpoint_batch,
-            segments,
-            excess_spares: self.journal.take_excess_spares(),
-        }));
+        let _ = self.checkpoints.blocking_send(Work::Checkpoint(job));
         Ok(())
     }
 
@@ -438,6 +469,7 @@ impl Committer {
         tracing::error!(%failure, "write failed; the broker is shutting down. {}", self.durability.after_failure());
         self.status.send_replace(Status::Failed(failure));
         self.batches.close();
+
         let queued = std::iter::from_fn(|| self.batches.blocking_recv());
         for failed in [batch].into_iter().chain(self.staged.drain()).chain(queued) {
             for (sender, _) in failed.replies {

@@ -49,10 +49,12 @@ impl Handle {
             Some(backups) => Some(backups.pause_compaction().await),
             None => None,
         };
+
         let (begun, begun_rx) = oneshot::channel();
         let (end, ended) = oneshot::channel();
         self.reserve().await?.submit_detached(Input::Pause(Pause { begun, ended }));
         let guard = PauseGuard { _end: end, _compaction: compaction };
+
         let last_checkpoint = begun_rx.await.map_err(|_| self.stop_reason())?;
         self.checkpointed(last_checkpoint).await?;
         Ok(guard)
@@ -67,9 +69,14 @@ impl Handle {
         work: impl FnOnce(&mut dyn KvStore) -> T + Send + 'static,
     ) -> Result<T, Unavailable> {
         let (sender, receiver) = oneshot::channel();
-        let task = Work::Task(Box::new(move |store| drop(sender.send(work(store)))));
+        let task = Work::Task(Box::new(move |store| {
+            let _ = sender.send(work(store));
+        }));
+
         let checkpointer = self.shared.backups.as_ref().and_then(|backups| backups.checkpointer.upgrade());
-        checkpointer.ok_or_else(|| self.stop_reason())?.send(task).await.map_err(|_| self.stop_reason())?;
+        let Some(checkpointer) = checkpointer else { return Err(self.stop_reason()) };
+        checkpointer.send(task).await.map_err(|_| self.stop_reason())?;
+        drop(checkpointer);
         receiver.await.map_err(|_| self.stop_reason())
     }
 }

@@ -47,7 +47,8 @@ impl Staged {
             && let Some(result) = self.pending.last_mut()
         {
             self.failure = match ready!(Pin::new(result).poll(context)) {
-                Ok(result) => result.err().map(Failure::from),
+                Ok(Ok(())) => None,
+                Ok(Err(error)) => Some(Failure::from(error)),
                 Err(_) => Some(Failure::panicked("segment sync")),
             };
             self.pending.pop();

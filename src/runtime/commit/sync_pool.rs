@@ -57,7 +57,9 @@ impl SyncPool {
                 let _ = catch_unwind(AssertUnwindSafe(|| job.run()));
             }
         });
-        self.threads.extend(started.ok());
+        if let Ok(thread) = started {
+            self.threads.push(thread);
+        }
     }
 }
 

@@ -35,9 +35,11 @@ impl Engine {
             Err(error) => {
                 let reply = partitions::Reply::Rejected { error, log_start_offset: Offset(-1) };
                 let required_lsn = self.transactions.hard.lsn();
-                return self.finish(Vec::new(), required_lsn, vec![(to, reply)], Reply::Partitions, step);
+                self.finish(Vec::new(), required_lsn, vec![(to, reply)], Reply::Partitions, step);
+                return;
             }
         };
+
         let decision = decide(&mut self.partitions, &mut self.env, partitions::Input::Append(append), caller, step);
         let mut items = Vec::new();
         self.replay_txn(&txn_records, &mut items);
@@ -64,6 +66,7 @@ impl Engine {
             Ok(records) => (records, None),
             Err(error) => (Vec::new(), Some(error)),
         };
+
         let input = coordinator::Input::TxnOffsetCommit(commit, txn_error);
         let decision = decide(&mut self.coordinator, &mut self.env, input, caller, step);
         let mut decision = decision.unwrap_or_else(Decision::empty);
@@ -105,12 +108,15 @@ impl Engine {
                 self.transactions.hard.reset(&mut self.transactions.soft, &mut self.env, ());
                 return;
             };
-            (partition_records, group_records) = (markers, offset_records);
+            partition_records = markers;
+            group_records = offset_records;
         }
+
         let mut items = Vec::new();
         self.replay_txn(&decision.records, &mut items);
         self.replay_partitions(partition_records, &mut items, step);
         self.replay_coordinator(&group_records, &mut items, step);
+
         for ended_txn in &decision.effects {
             let has_pending_offsets = self.coordinator.hard.has_pending_offsets(ended_txn.producer_id);
             assert!(!has_pending_offsets, "a transaction that has ended has no pending offsets");

@@ -238,22 +238,10 @@ impl Engine {
             }
             Input::Partitions(input) => self.step_partitions(input, "DeleteRecords request", caller, &mut step),
             Input::Retention { to, partition, offset } => {
-                self.step_partitions(
-                    partitions::Input::AdvanceLogStartOffset { to, partition, offset },
-                    "retention",
-                    caller,
-                    &mut step,
-                );
+                let input = partitions::Input::AdvanceLogStartOffset { to, partition, offset };
+                self.step_partitions(input, "retention", caller, &mut step);
             }
-            Input::Transactions(input) => {
-                let abort_reason = events::abort_reason(&input);
-                if let Some(decision) = decide(&mut self.transactions, &mut self.env, input, caller, &mut step) {
-                    if let Some(reason) = abort_reason {
-                        events::log_transactions(&decision, reason);
-                    }
-                    self.apply_txn(decision, caller, &mut step);
-                }
-            }
+            Input::Transactions(input) => self.step_transactions(input, caller, &mut step),
             Input::SharePartitions(input) => {
                 if let Some(decision) = decide(&mut self.share_partitions, &mut self.env, input, caller, &mut step) {
                     self.apply_share_partitions(decision, Vec::new(), &mut step);
@@ -288,6 +276,15 @@ impl Engine {
         }
     }
 
+    fn step_transactions(&mut self, input: transactions::Input, caller: Option<ReplyTo>, step: &mut Step) {
+        let abort_reason = events::abort_reason(&input);
+        let Some(decision) = decide(&mut self.transactions, &mut self.env, input, caller, step) else { return };
+        if let Some(reason) = abort_reason {
+            events::log_transactions(&decision, reason);
+        }
+        self.apply_txn(decision, caller, step);
+    }
+
     /// Expires a timer early, for tests. The expiration is the very next input, so that no request can renew the timer.
     fn expire_now(&mut self, to: ReplyTo, timer: &Expiry, step: &mut Step) {
         match timer {
@@ -310,6 +307,7 @@ impl Engine {
                 ]);
             }
         }
+
         if step.next.is_empty() {
             self.finish(Vec::new(), self.last_lsn, vec![(to, false)], Reply::Done, step);
         } else {
@@ -318,30 +316,46 @@ impl Engine {
     }
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
-        let (group, origin) = (Coordinator::scope(&input), events::groups::Origin::of(&input));
+        let group = Coordinator::scope(&input);
+        let origin = events::groups::Origin::of(&input);
         let needs_records = input.changes_only_by_records();
         let decide = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.decide(soft, env, input);
         if let Some(decision) = catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, decide) {
             step.is_inert = needs_records && decision.records.is_empty();
-            let is_routine = origin.is_routine(&decision.records);
-            if !is_routine {
+            if origin.is_routine(&decision.records) {
+                self.apply_coordinator(decision, Vec::new(), step);
+            } else {
                 origin.log_deletions(&decision.records);
-            }
-            let group_to_log =
-                group.as_ref().filter(|_| !is_routine).map(|group| (group, self.coordinator.hard.type_of(group)));
-            self.apply_coordinator(decision, Vec::new(), step);
-            if let Some((group, type_before)) = group_to_log {
-                events::groups::log_type_change(group, type_before, self.coordinator.hard.type_of(group));
-                for history_entry in self.coordinator.soft.take_new_decisions(group) {
-                    events::groups::log_rebalance(group, history_entry);
-                }
+                self.apply_and_log_group_changes(decision, group.as_ref(), step);
             }
         }
+
         if step.is_inert {
             return;
         }
+        let Some(group) = group else { return };
         let MachineState { hard, soft } = &mut self.coordinator;
-        step.stabilized = group.and_then(|group| hard.track_stability(soft, group, self.env.now));
+        step.stabilized = hard.track_stability(soft, group, self.env.now);
+    }
+
+    /// Applies a coordinator decision, and logs how it has changed the type and the members of `group`.
+    fn apply_and_log_group_changes(
+        &mut self,
+        decision: Decision<Coordinator>,
+        group: Option<&GroupId>,
+        step: &mut Step,
+    ) {
+        let Some(group) = group else {
+            self.apply_coordinator(decision, Vec::new(), step);
+            return;
+        };
+
+        let type_before = self.coordinator.hard.type_of(group);
+        self.apply_coordinator(decision, Vec::new(), step);
+        events::groups::log_type_change(group, type_before, self.coordinator.hard.type_of(group));
+        for history_entry in self.coordinator.soft.take_new_decisions(group) {
+            events::groups::log_rebalance(group, history_entry);
+        }
     }
 
     fn explain(&mut self, to: ReplyTo, group: &GroupId, step: &mut Step) {
@@ -349,7 +363,8 @@ impl Engine {
         let result = catch_panic(&mut self.coordinator, &mut self.env, None, Some(to), step, explain);
         let Some((mut explanation, mut required_lsn)) = result else { return };
         if let coordinator::GroupExplanation::Share(share_group) = &mut explanation {
-            (share_group.progress, required_lsn) = (self.share_progress(group), self.last_lsn);
+            share_group.progress = self.share_progress(group);
+            required_lsn = self.last_lsn;
         }
         self.finish(Vec::new(), required_lsn, vec![(to, Box::new(explanation))], Reply::Explanation, step);
     }
@@ -361,13 +376,12 @@ impl Engine {
         self.replay_coordinator(&decision.records, &mut items, step);
         self.update_share_partitions(&decision, &mut items);
         self.finish(items, decision.required_lsn, decision.replies, wrap, step);
+
         for effect in decision.effects {
             match effect {
                 coordinator::Effect::CreateInternalTopics { group, topics } => {
-                    step.next.push(Input::Metadata(metadata::Input::CreateInternalTopics {
-                        group,
-                        topics: topics.into_iter().map(to_metadata_topic).collect(),
-                    }));
+                    let topics = topics.into_iter().map(to_metadata_topic).collect();
+                    step.next.push(Input::Metadata(metadata::Input::CreateInternalTopics { group, topics }));
                 }
                 // `update_share_partitions` has already added these to the entry.
                 coordinator::Effect::InitializeShareState { .. } | coordinator::Effect::DeleteShareState { .. } => {}
@@ -408,13 +422,15 @@ impl Engine {
         }
         self.refresh_env();
         self.finish(items, decision.required_lsn, decision.replies, Reply::response, step);
+
         for effect in decision.effects {
-            step.next.push(Input::Coordinator(match effect {
+            let input = match effect {
                 metadata::Effect::InternalTopicResults { group, results } => {
                     coordinator::Input::InternalTopicsCreated { group, outcome: results }
                 }
                 metadata::Effect::TopicsDeleted { topics } => coordinator::Input::TopicsDeleted { topics, after: None },
-            }));
+            };
+            step.next.push(Input::Coordinator(input));
         }
     }
 
@@ -519,12 +535,12 @@ impl Engine {
             reply_lsn = lsn;
             step.entry = Some(Entry { lsn, items });
         }
+
         assert!(reply_lsn <= self.last_lsn, "a reply must not depend on a future LSN");
-        step.replies.extend(replies.into_iter().map(|(to, reply)| OutgoingReply {
-            to,
-            outcome: Ok(wrap(reply)),
-            required_lsn: reply_lsn,
-        }));
+        step.replies.reserve(replies.len());
+        for (to, reply) in replies {
+            step.replies.push(OutgoingReply { to, outcome: Ok(wrap(reply)), required_lsn: reply_lsn });
+        }
     }
 }
 

@@ -79,6 +79,7 @@ impl Engine {
             // The topic has been deleted.
             (_, None) => {}
         }
+
         let mut items = Vec::new();
         if let Some(page) = page {
             self.append_page(page, &mut items, step);
@@ -89,13 +90,13 @@ impl Engine {
     fn subscribe(&mut self, to: ReplyTo, step: &mut Step) {
         let expires = self.env.now.plus_ms(SUBSCRIPTION_MS);
         let topic = self.env.image.topic(OFFSETS_TOPIC).map(|topic| (topic.id, topic.partition_count));
-        let previous = self.offsets_subscription.take().filter(|previous| Some(previous.topic) == topic);
-        self.offsets_subscription = topic.map(|topic| Subscription { topic, expires, gap: None });
-        // Nothing is known about the topic's contents at first.
-        let gap = match previous {
-            Some(previous) => previous.gap,
-            None => Some(Gap { since: Lsn(0), has_deletions: true }),
+        let gap = match self.offsets_subscription.take() {
+            Some(previous) if Some(previous.topic) == topic => previous.gap,
+            // Nothing is known about the topic's contents at first.
+            _ => Some(Gap { since: Lsn(0), has_deletions: true }),
         };
+        self.offsets_subscription = topic.map(|topic| Subscription { topic, expires, gap: None });
+
         let mut required_lsn = Lsn(0);
         if gap.is_some() {
             let decision = self.metadata.hard.limit_offsets_topic_segments(&self.env);
@@ -117,6 +118,8 @@ impl Engine {
         let lsn = self.last_lsn.next();
         let is_subscribed = self.offsets_subscription.as_ref().is_some_and(|current| self.env.now < current.expires);
         let mut page = if is_subscribed { self.offsets_topic_page() } else { None };
+
+        // A record is added to the page before it is replayed. Once one does not fit, the whole page is dropped.
         let mut rest = records;
         while let Some(current) = &mut page
             && let Some(record) = rest.split_off_first()
@@ -127,7 +130,9 @@ impl Engine {
             }
             self.coordinator.hard.replay(lsn, record);
         }
+
         self.coordinator.hard.replay_all(lsn, rest);
+
         if let Some(page) = page {
             self.append_page(page, items, step);
         } else if let Some(subscription) = &mut self.offsets_subscription

@@ -42,16 +42,19 @@ impl Engine {
     /// Applies the share partition resets that a coordinator decision implies: deleted groups, and start offsets that
     /// are set or deleted.
     pub(crate) fn update_share_partitions(&mut self, decision: &Decision<Coordinator>, items: &mut Vec<Item>) {
-        let group_removals = decision.records.iter().filter_map(|record| match record {
-            coordinator::Record::GroupDeleted { group } => Some(Reset::RemoveGroup(group, None)),
-            _ => None,
-        });
-        let requested_resets = decision.effects.iter().filter_map(|effect| match effect {
-            Effect::InitializeShareState { group, starts } => Some(Reset::StartOffsets(group, starts)),
-            Effect::DeleteShareState { group, topic } => Some(Reset::RemoveGroup(group, Some(*topic))),
-            _ => None,
-        });
-        group_removals.chain(requested_resets).for_each(|reset| self.reset_share_partitions(&reset, items));
+        for record in &decision.records {
+            if let coordinator::Record::GroupDeleted { group } = record {
+                self.reset_share_partitions(&Reset::RemoveGroup(group, None), items);
+            }
+        }
+        for effect in &decision.effects {
+            let reset = match effect {
+                Effect::InitializeShareState { group, starts } => Reset::StartOffsets(group, starts),
+                Effect::DeleteShareState { group, topic } => Reset::RemoveGroup(group, Some(*topic)),
+                _ => continue,
+            };
+            self.reset_share_partitions(&reset, items);
+        }
     }
 
     /// A share group's progress in each partition. A reply that includes it depends on the engine's last LSN.
@@ -68,7 +71,8 @@ impl Engine {
                 self.share_partitions.hard.progress(&self.share_partitions.soft, env, group, log_offsets)
             })
         });
-        let replies = page.map(|page| (to, Box::new(page))).into_iter().collect();
+        let Some(page) = page else { return };
+        let replies = vec![(to, Box::new(page))];
         self.finish(Vec::new(), self.last_lsn(), replies, Reply::GroupStats, step);
     }
 
@@ -86,7 +90,8 @@ impl Engine {
             step,
             |machine, soft, env| machine.describe_offsets(soft, env, &context.request, log_offsets),
         );
-        let replies = response.map(|response| context.reply(response)).into_iter().collect();
+        let Some(response) = response else { return };
+        let replies = vec![context.reply(response)];
         self.finish(Vec::new(), self.last_lsn(), replies, Reply::response, step);
     }
 
@@ -104,16 +109,19 @@ impl Engine {
             let input = partitions::Input::Append(append);
             let Some(decision) = decide(&mut self.partitions, &mut self.env, input, Some(to), step) else { return };
             if decision.records.is_empty() {
-                return self.apply_partitions(decision, Vec::new(), step);
+                self.apply_partitions(decision, Vec::new(), step);
+                return;
             }
             append_records = decision.records;
         }
+
         let scope = Some(letters.group.clone());
         let completion =
             catch_panic(&mut self.share_partitions, &mut self.env, scope, Some(to), step, |machine, soft, _| {
                 machine.complete_dead_letters(soft, letters, !append_records.is_empty())
             });
         let Some(share_decision) = completion else { return };
+
         let mut items = Vec::new();
         if share_decision.is_some() {
             self.replay_partitions(append_records, &mut items, step);

@@ -64,14 +64,30 @@ fn log_topic(image: &MetadataImage, id: TopicId, after: Option<&TopicValue>) {
 /// Lists the differences, if any. A value is shown only if its key is in `keys` and is not sensitive.
 fn config_changes(before: &Configs, after: &Configs, keys: &[Key]) -> Option<String> {
     let names = after.keys().chain(before.keys().filter(|name| !after.contains_key(*name)));
-    let changes = names.filter(|name| before.get(*name) != after.get(*name)).map(|name| {
+    let mut changes = Vec::new();
+    for name in names {
+        let old = before.get(name).map(String::as_str);
+        let new = after.get(name).map(String::as_str);
+        if old == new {
+            continue;
+        }
+
         let is_public = keys.iter().any(|key| key.name == name && !key.is_sensitive());
-        let [before, after] = [before, after]
-            .map(|configs| configs.get(name).map(|value| if is_public { truncated(value) } else { "[hidden]" }));
-        let was = before.map(|value| format!(" (was {value})")).unwrap_or_default();
-        after.map_or_else(|| format!("{name} removed{was}"), |value| format!("{name}={value}{was}"))
-    });
-    Some(shortened(changes.collect::<Vec<_>>().join(", "))).filter(|text| !text.is_empty())
+        let shown = |value| if is_public { truncated(value) } else { "[hidden]" };
+        let was = match old {
+            Some(old) => format!(" (was {})", shown(old)),
+            None => String::new(),
+        };
+        changes.push(match new {
+            Some(new) => format!("{name}={}{was}", shown(new)),
+            None => format!("{name} removed{was}"),
+        });
+    }
+
+    if changes.is_empty() {
+        return None;
+    }
+    Some(shortened(changes.join(", ")))
 }
 
 /// Logs what `record` is about to change in `image`.
@@ -91,8 +107,9 @@ pub(in crate::runtime) fn log_registry(image: &RegistryImage, record: &registry:
             if *settings == before.settings && *mode == before.mode {
                 return;
             }
-            let (compatibility, normalize, mode) =
-                (settings.compatibility.map(debug), settings.normalize, mode.map(debug));
+            let compatibility = settings.compatibility.map(debug);
+            let normalize = settings.normalize;
+            let mode = mode.map(debug);
             info!(subject = truncated(subject), compatibility, normalize, mode, "schema registry settings changed");
         }
         _ => {}

@@ -37,12 +37,14 @@ impl Origin {
     pub(in crate::runtime) fn log_deletions(self, records: &[Record]) {
         for records in records.chunk_by(|previous, next| previous.group() == next.group()) {
             let Some(last) = records.last() else { continue };
-            let (group_id, reason) = (truncated(last.group()), self.reason);
+            let group_id = truncated(last.group());
+            let reason = self.reason;
             let offsets = records.iter().filter(|record| matches!(record, Record::OffsetCommit { value: None, .. }));
-            match (last, offsets.count()) {
-                (Record::GroupDeleted { .. }, _) => info!(group_id, reason, "group deleted"),
-                (_, 0) => {}
-                (_, partitions) => info!(group_id, partitions, reason, "committed offsets deleted"),
+            let partitions = offsets.count();
+            if matches!(last, Record::GroupDeleted { .. }) {
+                info!(group_id, reason, "group deleted");
+            } else if partitions > 0 {
+                info!(group_id, partitions, reason, "committed offsets deleted");
             }
         }
     }
@@ -62,7 +64,8 @@ pub(in crate::runtime) fn log_type_change(group_id: &str, before: Option<GroupTy
 
 /// Logs a change of membership or a rebalance.
 pub(in crate::runtime) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
-    let (group_id, epoch) = (truncated(group_id), entry.epoch);
+    let group_id = truncated(group_id);
+    let epoch = entry.epoch;
     for cause in &entry.causes {
         let (member_id, message) = match cause {
             Cause::Joined(member) => (Some(member), "member joined"),

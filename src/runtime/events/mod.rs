@@ -26,7 +26,8 @@ fn truncated(text: &str) -> &str {
 /// For an admin request, enters a span that adds the client id and host to the resulting log lines.
 pub(super) fn enter_request_span(input: &Input) -> Option<EnteredSpan> {
     fn span<R>(context: &RequestContext<R>) -> EnteredSpan {
-        let (client_id, host) = (truncated(&context.client_id), context.client_host.trim_start_matches('/'));
+        let client_id = truncated(&context.client_id);
+        let host = context.client_host.trim_start_matches('/');
         info_span!("request", client_id, host).entered()
     }
     Some(match input {
@@ -55,7 +56,8 @@ pub(super) fn log_deleted_records(
     for record in records {
         let partitions::Record::LogStartOffset { partition, value: Some(value) } = record else { continue };
         let topic = image.topic_name(partition.topic_id).map_or("", |name| name.as_str());
-        let (from_offset, to_offset) = (states.partition_state(*partition).log_start_offset.0, value.log_start.0);
+        let from_offset = states.partition_state(*partition).log_start_offset.0;
+        let to_offset = value.log_start.0;
         let partition = partition.partition;
         // Log at DEBUG level for repartition topics, because Kafka Streams purges them twice a minute.
         if topic.ends_with("-repartition") {

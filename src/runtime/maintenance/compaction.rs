@@ -66,6 +66,7 @@ impl Cleaner {
                 self.on_progress(progress)
             });
             drop(guard);
+
             if let Ok(summary) = &result {
                 self.metrics.compaction.record_compaction(summary.segments, summary.bytes_before);
             }
@@ -78,7 +79,8 @@ impl Cleaner {
     fn on_progress(&self, progress: Progress) -> bool {
         match progress {
             Progress::Read(bytes) => {
-                let delay = SLEEP_PER_MIB.saturating_mul(u32::try_from(bytes / 1024).unwrap_or(u32::MAX)) / 1024;
+                let kib = u32::try_from(bytes / 1024).unwrap_or(u32::MAX);
+                let delay = SLEEP_PER_MIB.saturating_mul(kib) / 1024;
                 // Skip very short sleeps, which would overshoot by far. Do not throttle on a nearly full disk, because
                 // producers may be waiting for the space.
                 if bytes >= MIB / 8 && !self.space.is_below_floor() {
@@ -118,7 +120,8 @@ impl Outcome {
             Self::Done => false,
             // New records may have made whole segments obsolete, and removing those takes almost no space.
             Self::NoSpace { needed_bytes, log_bytes, retry_at } => {
-                free_now >= needed_bytes || now >= retry_at && log_bytes_now != log_bytes
+                let has_changed = log_bytes_now != log_bytes;
+                free_now >= needed_bytes || (now >= retry_at && has_changed)
             }
             // Retry when much more space is free, in case the disk was full. Also retry periodically, so that
             // corruption is reported more than once.
@@ -137,7 +140,9 @@ pub(crate) async fn run_compaction(
     while !handle.config().log_cleaner_enable {
         schedule.wait_until(handle, TimestampMs(i64::MAX)).await;
     }
-    let (topics, outcomes) = (CompactedTopics::of(handle), BTreeMap::new());
+
+    let topics = CompactedTopics::of(handle);
+    let outcomes = BTreeMap::new();
     let mut scheduler = Scheduler { handle, space, cleaner, topics, outcomes, next_warning: TimestampMs(i64::MIN) };
     loop {
         schedule.wait_until(handle, handle.now().plus_ms(scheduler.topics.backoff_ms)).await;
@@ -183,19 +188,23 @@ impl Scheduler<'_> {
 
     /// The logs to compact now, dirtiest first.
     fn due_logs(&self) -> Vec<Arc<PartitionLog>> {
-        let (now, wall, is_below_floor) = (self.handle.now(), self.handle.wall(), self.space.is_below_floor());
-        let ratio_max = match (is_below_floor, self.space.is_near_floor()) {
-            (true, _) => 0.0,
-            (false, true) => LOW_SPACE_DIRTY_RATIO,
-            (false, false) => 1.0,
+        let now = self.handle.now();
+        let wall = self.handle.wall();
+        let is_below_floor = self.space.is_below_floor();
+        let ratio_max = if is_below_floor {
+            0.0
+        } else if self.space.is_near_floor() {
+            LOW_SPACE_DIRTY_RATIO
+        } else {
+            1.0
         };
+
         let mut due = Vec::new();
         for (topic, settings) in &self.topics.topics {
             let min_cleanable_dirty_ratio = settings.min_cleanable_dirty_ratio.min(ratio_max);
             let settings = CompactionSettings { min_cleanable_dirty_ratio, ..*settings };
-            for partition in
-                (0..topic.partition_count).map(|partition| TopicPartition { topic_id: topic.id, partition })
-            {
+            for index in 0..topic.partition_count {
+                let partition = TopicPartition { topic_id: topic.id, partition: index };
                 let Some(log) = self.handle.logs().get(partition) else { continue };
                 let ratio = log.dirty_ratio(&settings, wall);
                 let is_due = match self.outcomes.get(&partition) {
@@ -210,6 +219,7 @@ impl Scheduler<'_> {
                 }
             }
         }
+
         due.sort_by(|(left, _), (right, _)| right.total_cmp(left));
         due.into_iter().map(|(_, log)| log).collect()
     }
@@ -227,6 +237,7 @@ impl Scheduler<'_> {
             let plan = log.plan_compaction(&adjust(settings), handle.wall());
             plans.push((log, settings, plan));
         }
+
         // With relaxed durability, the plans may rely on changes that a power loss would undo.
         if !plans.is_empty() && handle.shared.durability == Durability::Relaxed {
             handle.checkpoint().await.ok()?;
@@ -241,10 +252,12 @@ impl Scheduler<'_> {
     }
 
     async fn compact(&mut self, log: Arc<PartitionLog>, plan: CompactionPlan) -> Option<()> {
-        let (handle, partition) = (self.handle, log.partition());
+        let handle = self.handle;
+        let partition = log.partition();
         let (done, result) = oneshot::channel();
         self.cleaner.send(Job { log: Arc::clone(&log), plan, done }).await.ok()?;
         let result = result.await.ok()?;
+
         let retry_at = handle.now().plus_ms(handle.config().log_retention_check_interval_ms.max(1_000));
         let compacted = match result {
             Ok(totals) => totals,
@@ -256,19 +269,16 @@ impl Scheduler<'_> {
             }
         };
         tracing::debug!(?partition, ?compacted, "log compacted");
-        let outcome = compacted.space_needed.map_or(Outcome::Done, |needed_bytes| Outcome::NoSpace {
-            needed_bytes,
-            log_bytes: log.size_bytes(),
-            retry_at,
-        });
+        let outcome = match compacted.space_needed {
+            Some(needed_bytes) => Outcome::NoSpace { needed_bytes, log_bytes: log.size_bytes(), retry_at },
+            None => Outcome::Done,
+        };
         self.outcomes.insert(partition, outcome);
+
         for markers in compacted.empty_aborts.chunks(REMOVE_ABORTED_MAX) {
             let markers = markers.to_vec();
-            handle
-                .reserve()
-                .await
-                .ok()?
-                .submit_detached(Input::Partitions(partitions::Input::RemoveAborted { partition, markers }));
+            let slot = handle.reserve().await.ok()?;
+            slot.submit_detached(Input::Partitions(partitions::Input::RemoveAborted { partition, markers }));
         }
         Some(())
     }
@@ -281,9 +291,12 @@ impl Scheduler<'_> {
             Outcome::Done | Outcome::Failed { .. } => None,
         });
         let smallest = space_needs.min();
-        let (now, free_bytes) = (self.handle.now(), self.space.usable_bytes());
-        if let Some((needed_bytes, partition)) =
-            smallest.filter(|(needed, _)| *needed > free_bytes && now >= self.next_warning)
+
+        let now = self.handle.now();
+        let free_bytes = self.space.usable_bytes();
+        if let Some((needed_bytes, partition)) = smallest
+            && needed_bytes > free_bytes
+            && now >= self.next_warning
         {
             self.next_warning = now.plus_ms(WARNING_INTERVAL_MS);
             tracing::warn!(
@@ -300,12 +313,11 @@ impl Scheduler<'_> {
 
 fn partition_name(handle: &Handle, partition: TopicPartition) -> String {
     let image = handle.image();
-    let topic = image.topic_by_id(partition.topic_id);
-    format!(
-        "{}-{}",
-        topic.map_or_else(|| partition.topic_id.to_string(), |topic| topic.name.to_string()),
-        partition.partition
-    )
+    let TopicPartition { topic_id, partition } = partition;
+    match image.topic_by_id(topic_id) {
+        Some(topic) => format!("{}-{partition}", topic.name),
+        None => format!("{topic_id}-{partition}"),
+    }
 }
 
 /// The compacted topics and their settings, computed once per metadata image.
@@ -317,26 +329,34 @@ struct CompactedTopics {
 
 impl CompactedTopics {
     fn of(handle: &Handle) -> Self {
-        let (image, config) = (handle.image(), handle.config());
-        let topics = image.topics.values().filter_map(|topic| {
-            Some((Arc::clone(topic), settings_of(&TopicConfig::from_metadata(config, &image, topic), handle.memory())?))
-        });
+        let image = handle.image();
+        let config = handle.config();
+        let mut topics = Vec::new();
+        for topic in image.topics.values() {
+            let topic_config = TopicConfig::from_metadata(config, &image, topic);
+            if let Some(settings) = settings_of(&topic_config, handle.memory()) {
+                topics.push((Arc::clone(topic), settings));
+            }
+        }
+
         let backoff_ms = config.with_dynamic(&image.broker_configs).log_cleaner_backoff_ms.max(1);
-        Self { lsn: image.lsn, backoff_ms, topics: topics.collect() }
+        Self { lsn: image.lsn, backoff_ms, topics }
     }
 }
 
 fn current_settings(handle: &Handle, partition: TopicPartition) -> Option<CompactionSettings> {
     let image = handle.image();
-    settings_of(
-        &TopicConfig::from_metadata(handle.config(), &image, image.topic_by_id(partition.topic_id)?),
-        handle.memory(),
-    )
+    let topic = image.topic_by_id(partition.topic_id)?;
+    let config = TopicConfig::from_metadata(handle.config(), &image, topic);
+    settings_of(&config, handle.memory())
 }
 
 /// `None` if the topic is not compacted.
 fn settings_of(topic: &TopicConfig, memory: &Budget) -> Option<CompactionSettings> {
-    topic.is_compact().then(|| CompactionSettings {
+    if !topic.is_compact() {
+        return None;
+    }
+    Some(CompactionSettings {
         segment_bytes: u64::try_from(topic.segment_bytes).unwrap_or(0),
         index_interval_bytes: u32::try_from(topic.index_interval_bytes).unwrap_or(0),
         min_cleanable_dirty_ratio: topic.min_cleanable_dirty_ratio,
@@ -354,7 +374,8 @@ mod tests {
 
     #[test]
     fn blocked_compaction_is_retried_only_if_it_could_make_progress() {
-        let (early, late) = (TimestampMs(9), TimestampMs(10));
+        let early = TimestampMs(9);
+        let late = TimestampMs(10);
         let no_space = Outcome::NoSpace { needed_bytes: 100, log_bytes: 7, retry_at: late };
         assert!(no_space.should_retry(early, 100, 7) && no_space.should_retry(late, 99, 8));
         assert!(!no_space.should_retry(late, 99, 7) && !no_space.should_retry(early, 99, 8));

@@ -50,6 +50,7 @@ async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(
     if let Some(low_space) = handle.low_disk_space() {
         return Err(Unavailable::LowDiskSpace(low_space));
     }
+
     let image = handle.image();
     let config = GroupConfig::from_metadata(handle.config(), &image, &letters.group);
     let topic = match dead_letter_topic(handle, &letters.group, &config.errors_deadletterqueue_topic_name).await? {
@@ -57,28 +58,30 @@ async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(
         Err(reason) => {
             if handle.now() >= *next_warning {
                 *next_warning = handle.now().plus_ms(WARNING_INTERVAL_MS);
-                let (group, topic) = (&letters.group, &config.errors_deadletterqueue_topic_name);
+                let group = &letters.group;
+                let topic = &config.errors_deadletterqueue_topic_name;
                 tracing::warn!(?group, ?topic, "records are archived without dead letters: {reason}");
             }
             return handle.call(|to| Call::completion(Input::CompleteDeadLetters { to, letters, append: None })).await;
         }
     };
+
     let partition =
         TopicPartition { topic_id: topic.id, partition: letters.partition.partition % topic.partition_count.max(1) };
-    let max_bytes =
-        usize::try_from(TopicConfig::from_metadata(handle.config(), &image, &topic).max_message_bytes).unwrap_or(0);
+    let topic_config = TopicConfig::from_metadata(handle.config(), &image, &topic);
+    let message_bytes_max = usize::try_from(topic_config.max_message_bytes).unwrap_or(0);
+    let batch_bytes_max = message_bytes_max.min(BATCH_BYTES_MAX).min(handle.memory().operation_bytes_max() / COPIES);
+    let copies_records = config.errors_deadletterqueue_copy_record_enable;
     let builder = DeadLetterBuilder {
         source_topic: image.topic_name(letters.partition.topic_id).cloned().unwrap_or_default(),
-        log: handle.logs().get(letters.partition).filter(|_| config.errors_deadletterqueue_copy_record_enable),
-        bytes_max: max_bytes
-            .min(BATCH_BYTES_MAX)
-            .min(handle.memory().operation_bytes_max() / COPIES)
-            .saturating_sub(BatchHeader::LEN),
+        log: if copies_records { handle.logs().get(letters.partition) } else { None },
+        bytes_max: batch_bytes_max.saturating_sub(BatchHeader::LEN),
         memory: handle.memory().clone(),
         now: handle.wall(),
     };
+
     let build_result = tokio::task::spawn_blocking(move || builder.build_batch(letters)).await;
-    let (letters, meta, batch) = build_result.ok().flatten().ok_or(Unavailable::Panicked)?;
+    let Ok(Some(DeadLetterBatch { letters, meta, batch })) = build_result else { return Err(Unavailable::Panicked) };
     let build_input = |to| {
         let append =
             Some(partitions::Append { to, partition, meta, batch: batch.freeze(), has_epoch_per_transaction: false });
@@ -97,6 +100,7 @@ async fn dead_letter_topic(
     if !name.starts_with(&config.errors_deadletterqueue_topic_name_prefix) {
         return Ok(Err("the topic name must start with errors.deadletterqueue.topic.name.prefix"));
     }
+
     if config.errors_deadletterqueue_auto_create_topics_enable && handle.image().topic(name).is_none() {
         let configs =
             vec![(DLQ_ENABLE_CONFIG.to_owned(), true.to_string()), ("cleanup.policy".to_owned(), "delete".to_owned())];
@@ -109,18 +113,37 @@ async fn dead_letter_topic(
             return Err(Unavailable::LowDiskSpace(low_space));
         }
     }
+
     let image = handle.image();
-    Ok(match image.topic(name) {
-        None => Err("create the topic, or set errors.deadletterqueue.auto.create.topics.enable"),
-        Some(topic) if TopicConfig::from_metadata(&config, &image, topic).errors_deadletterqueue_group_enable => {
-            Ok(Arc::clone(topic))
-        }
-        Some(_) => Err("set errors.deadletterqueue.group.enable=true on the topic"),
-    })
+    let Some(topic) = image.topic(name) else {
+        return Ok(Err("create the topic, or set errors.deadletterqueue.auto.create.topics.enable"));
+    };
+    if !TopicConfig::from_metadata(&config, &image, topic).errors_deadletterqueue_group_enable {
+        return Ok(Err("set errors.deadletterqueue.group.enable=true on the topic"));
+    }
+    Ok(Ok(Arc::clone(topic)))
 }
 
 /// A record's key and value.
-type KeyValue = [Option<Vec<u8>>; 2];
+#[derive(Default)]
+struct KeyValue {
+    key: Option<Vec<u8>>,
+    value: Option<Vec<u8>>,
+}
+
+impl KeyValue {
+    fn bytes(&self) -> usize {
+        self.key.as_ref().map_or(0, Vec::len) + self.value.as_ref().map_or(0, Vec::len)
+    }
+}
+
+/// A record batch of dead letters.
+struct DeadLetterBatch {
+    /// The source records that the batch includes.
+    letters: DeadLetters,
+    meta: BatchMeta,
+    batch: BytesMut,
+}
 
 /// Builds one batch of dead letters, using blocking reads.
 struct DeadLetterBuilder {
@@ -134,34 +157,37 @@ struct DeadLetterBuilder {
 }
 
 impl DeadLetterBuilder {
-    /// Builds a batch of as many dead letters as fit. Returns `letters` truncated to the included records, together
-    /// with the batch. If a source record is deleted or too large, its dead letter has headers only.
-    fn build_batch(&self, mut letters: DeadLetters) -> Option<(DeadLetters, BatchMeta, BytesMut)> {
+    /// Builds a batch of as many dead letters as fit. If a source record is deleted or too large, its dead letter has
+    /// headers only.
+    fn build_batch(&self, mut letters: DeadLetters) -> Option<DeadLetterBatch> {
+        let overhead_bytes = LETTER_OVERHEAD_BYTES + self.source_topic.len() + letters.group.len();
         let mut builder = BatchBuilder::new();
-        let (mut contents, mut read_up_to) = (BTreeMap::new(), i64::MIN);
-        let bytes_of = |content: &KeyValue| {
-            LETTER_OVERHEAD_BYTES
-                + self.source_topic.len()
-                + letters.group.len()
-                + content.iter().flatten().map(Vec::len).sum::<usize>()
-        };
+        let mut contents = BTreeMap::<i64, KeyValue>::new();
+        let mut read_up_to = i64::MIN;
         for (offset, state) in &letters.records {
             if *offset >= read_up_to {
                 (contents, read_up_to) = self.read_source_batch(*offset, &letters).unwrap_or_default();
             }
-            let content =
-                contents.remove(offset).filter(|content| bytes_of(content) <= self.bytes_max).unwrap_or_default();
-            if builder.record_count() > 0 && builder.records_len() + bytes_of(&content) > self.bytes_max {
+            let content = match contents.remove(offset) {
+                Some(content) if overhead_bytes + content.bytes() <= self.bytes_max => content,
+                _ => KeyValue::default(),
+            };
+            let fits = builder.records_len() + overhead_bytes + content.bytes() <= self.bytes_max;
+            if !fits && builder.record_count() > 0 {
                 break;
             }
+
             let headers = self.headers(&letters, *offset, *state)?;
             let headers = headers.each_ref().map(|(name, value)| (name.as_bytes(), Some(value.as_bytes())));
-            let [key, value] = content.each_ref().map(Option::as_deref);
+            let key = content.key.as_deref();
+            let value = content.value.as_deref();
             builder.push(&NewRecord { timestamp: self.now, key, value, headers: &headers }).ok()?;
         }
+
         letters.records.truncate(usize::try_from(builder.record_count()).ok()?);
         let batch = builder.build().ok()?;
-        Some((letters, BatchMeta::from(&BatchHeader::parse(&batch).ok()?), batch))
+        let header = BatchHeader::parse(&batch).ok()?;
+        Some(DeadLetterBatch { letters, meta: BatchMeta::from(&header), batch })
     }
 
     /// The header names and values match those in Kafka's dead-letter topics.
@@ -186,17 +212,24 @@ impl DeadLetterBuilder {
     fn read_source_batch(&self, offset: i64, letters: &DeadLetters) -> Option<(BTreeMap<i64, KeyValue>, i64)> {
         let one_batch = ReadLimit { max_bytes: 0, at_least_one: true, allow_partial: false };
         let read = self.log.as_ref()?.read(Offset(offset), one_batch, Offset(i64::MAX)).ok()?;
-        let header = BatchHeader::parse(&read.bytes).ok().filter(|header| !header.attributes.is_control())?;
+        let header = BatchHeader::parse(&read.bytes).ok()?;
+        if header.attributes.is_control() {
+            return None;
+        }
+
         let mut contents = BTreeMap::new();
         let is_selected = |candidate: i64| {
             candidate >= offset
                 && letters.records.binary_search_by_key(&candidate, |(letter_offset, _)| *letter_offset).is_ok()
         };
-        let stopped_at = self.copy_contents(&header, &read.bytes, &is_selected, &mut contents).unwrap_or_else(|error| {
-            tracing::warn!(topic = ?self.source_topic, offset, %error, "dead letters are written without key and value");
-            None
-        });
-        Some((contents, stopped_at.unwrap_or(read.next_offset.0)))
+        let continue_at = match self.copy_contents(&header, &read.bytes, &is_selected, &mut contents) {
+            Ok(stopped_at) => stopped_at.unwrap_or(read.next_offset.0),
+            Err(error) => {
+                tracing::warn!(topic = ?self.source_topic, offset, %error, "dead letters are written without key and value");
+                read.next_offset.0
+            }
+        };
+        Some((contents, continue_at))
     }
 
     /// Copies the keys and values of the selected records into `contents`. Stops early once their total size exceeds
@@ -211,12 +244,12 @@ impl DeadLetterBuilder {
         let mut records = RecordStream::new(header, batch, &self.memory)?;
         let mut copied_bytes = 0;
         loop {
-            let (mut content, mut len) = (KeyValue::default(), 0);
+            let mut content = KeyValue::default();
+            let mut len = 0;
             let record = records.next(|chunk| {
-                let [key, value] = &mut content;
                 let field = match chunk.kind {
-                    FieldKind::Key => key,
-                    FieldKind::Value => value,
+                    FieldKind::Key => &mut content.key,
+                    FieldKind::Value => &mut content.value,
                     FieldKind::HeaderKey | FieldKind::HeaderValue => return,
                 };
                 len += chunk.bytes.len();

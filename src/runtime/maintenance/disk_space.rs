@@ -46,7 +46,8 @@ pub(crate) struct LowDiskSpace {
 
 impl fmt::Display for LowDiskSpace {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (usable, floor) = (self.usable_bytes / MIB, self.floor_bytes / MIB);
+        let usable = self.usable_bytes / MIB;
+        let floor = self.floor_bytes / MIB;
         write!(
             out,
             "the disk is nearly full: {usable} MiB are free and {floor} MiB must stay free (disk.free.min.bytes)"
@@ -84,7 +85,10 @@ impl Floor {
         let floor_bytes = self.bytes(volume);
         let enough_bytes = if was_below { floor_bytes.saturating_add(floor_bytes / 8) } else { floor_bytes };
         let Volume { usable_bytes, .. } = volume;
-        (usable_bytes < enough_bytes).then_some(LowDiskSpace { usable_bytes, floor_bytes })
+        if usable_bytes >= enough_bytes {
+            return None;
+        }
+        Some(LowDiskSpace { usable_bytes, floor_bytes })
     }
 }
 
@@ -175,8 +179,10 @@ impl DiskMonitor {
     /// If `bytes` exceeds [`DiskMonitor::spare_bytes`], returns the disk state that writing them would cause.
     pub(crate) fn low_space_after(&self, bytes: u64) -> Option<LowDiskSpace> {
         let floor_bytes = self.floor_bytes();
-        (floor_bytes > 0 && bytes > self.spare_bytes())
-            .then(|| LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes })
+        if floor_bytes == 0 || bytes <= self.spare_bytes() {
+            return None;
+        }
+        Some(LowDiskSpace { usable_bytes: self.usable_bytes().saturating_sub(bytes), floor_bytes })
     }
 
     pub(crate) fn metrics(&self) -> &Metrics {
@@ -198,7 +204,8 @@ impl DiskMonitor {
     pub(crate) fn record_write(&self, bytes: u64) {
         let floor_bytes = self.floor_bytes();
         let limit = if floor_bytes == 0 { POLL_AFTER_BYTES } else { POLL_AFTER_BYTES.min(floor_bytes / 8) };
-        if self.written_bytes.fetch_add(bytes, Ordering::Relaxed).saturating_add(bytes) >= limit {
+        let written_before = self.written_bytes.fetch_add(bytes, Ordering::Relaxed);
+        if written_before.saturating_add(bytes) >= limit {
             self.poll();
         }
     }
@@ -216,20 +223,28 @@ impl DiskMonitor {
         let volume = match self.disk.volume(&self.dir) {
             Ok(volume) => volume,
             // Keep the previous reading. If the disk has failed, the next write will report it.
-            Err(error) => return tracing::debug!(%error, "cannot read the free disk space"),
+            Err(error) => {
+                tracing::debug!(%error, "cannot read the free disk space");
+                return;
+            }
         };
+
         let before = *self.low_disk_space.borrow();
         let after = floor.check(volume, before.is_some());
         self.metrics.disk.update(volume.usable_bytes, floor.bytes(volume), after.is_some());
         self.usable_bytes.store(volume.usable_bytes, Ordering::Release);
         self.floor_bytes.store(floor.bytes(volume), Ordering::Release);
+
         let is_near = after.is_some() || floor.is_near(volume);
         let was_near = self.is_near_floor.swap(is_near, Ordering::AcqRel);
-        self.low_disk_space
-            .send_if_modified(|current| std::mem::replace(current, after) != after || was_near != is_near);
+        self.low_disk_space.send_if_modified(|current| {
+            let previous = std::mem::replace(current, after);
+            previous != after || was_near != is_near
+        });
         if is_near {
             self.near_floor_polls.send_replace(());
         }
+
         match (before, after) {
             (None, Some(low_space)) => {
                 tracing::warn!(
@@ -256,16 +271,15 @@ pub(crate) async fn poll_periodically(handle: &Handle, space: Arc<DiskMonitor>) 
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let image = handle.image();
-        let min_bytes = (!Arc::ptr_eq(&configs, &image.broker_configs)).then(|| {
-            configs = Arc::clone(&image.broker_configs);
-            handle.config().with_dynamic(&configs).disk_free_min_bytes
-        });
         let space = Arc::clone(&space);
         // A hung disk must not block the async worker threads.
-        let polled = tokio::task::spawn_blocking(move || match min_bytes {
-            Some(min_bytes) => space.set_min(min_bytes),
-            None => space.poll(),
-        });
+        let polled = if Arc::ptr_eq(&configs, &image.broker_configs) {
+            tokio::task::spawn_blocking(move || space.poll())
+        } else {
+            configs = Arc::clone(&image.broker_configs);
+            let min_bytes = handle.config().with_dynamic(&configs).disk_free_min_bytes;
+            tokio::task::spawn_blocking(move || space.set_min(min_bytes))
+        };
         let _ = polled.await;
     }
 }

@@ -48,16 +48,19 @@ pub(super) struct Schedule {
     pass_began: Instant,
 }
 
-impl Schedule {
-    /// Creates the schedules and triggers for retention and compaction, in that order.
-    pub(super) fn channel(space: &DiskMonitor) -> ([Self; 2], [Trigger; 2]) {
-        let ((retention, retention_trigger), (compaction, compaction_trigger)) = (Self::new(space), Self::new(space));
-        ([retention, compaction], [retention_trigger, compaction_trigger])
-    }
+/// The schedules of the periodic tasks.
+pub(super) struct Schedules {
+    pub(super) retention: Schedule,
+    pub(super) compaction: Schedule,
+}
 
-    fn new(space: &DiskMonitor) -> (Self, Trigger) {
+impl Schedule {
+    /// Creates a schedule and the trigger that requests a pass from it.
+    pub(super) fn channel(space: &DiskMonitor) -> (Self, Trigger) {
         let (trigger, requests) = mpsc::channel(1);
-        (Self { requests, requester: None, near_floor: space.near_floor_polls(), pass_began: Instant::now() }, trigger)
+        let schedule =
+            Self { requests, requester: None, near_floor: space.near_floor_polls(), pass_began: Instant::now() };
+        (schedule, trigger)
     }
 
     /// Whether the current pass was started by a trigger for all topics.
@@ -76,6 +79,7 @@ impl Schedule {
         if let Some(requester) = self.requester.take() {
             let _ = requester.done.send(());
         }
+
         let backoff_end = Instant::now() + self.pass_began.elapsed().clamp(BACKOFF_MIN, BACKOFF_MAX);
         let near_floor_backoff = async {
             self.near_floor.changed().await?;
@@ -95,7 +99,7 @@ impl Schedule {
 /// Runs until `stop` is cancelled or the runtime has stopped.
 pub(super) async fn run(
     handle: Handle,
-    [retention_schedule, compaction_schedule]: [Schedule; 2],
+    schedules: Schedules,
     mut retention: RetentionTask,
     cleaner: mpsc::Sender<Job>,
     offsets_topic_readers: mpsc::Receiver<offsets_topic::Reader>,
@@ -104,8 +108,8 @@ pub(super) async fn run(
 ) {
     let tasks = async {
         tokio::join!(
-            retention.run(&handle, retention_schedule),
-            run_compaction(&handle, compaction_schedule, cleaner, &space),
+            retention.run(&handle, schedules.retention),
+            run_compaction(&handle, schedules.compaction, cleaner, &space),
             poll_periodically(&handle, Arc::clone(&space)),
             dead_letters::run(&handle),
             offsets_topic::run(&handle, offsets_topic_readers),

@@ -39,7 +39,10 @@ impl Handle {
             self.shared.offsets_topic_readers.send(reader).await.ok()?;
             result.await.ok()
         };
-        tokio::time::timeout(WAIT_MAX, refresh).await.ok().flatten().unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
+        match tokio::time::timeout(WAIT_MAX, refresh).await {
+            Ok(Some(result)) => result,
+            Ok(None) | Err(_) => Err(ErrorCode::NotLeaderOrFollower),
+        }
     }
 }
 
@@ -65,16 +68,20 @@ async fn catch_up(handle: &Handle, open_gap: &mut Option<Gap>) -> Result<(), Err
     if handle.low_disk_space().is_some() {
         return Err(ErrorCode::KafkaStorageError);
     }
+
     if has_deletions {
         let topic_id = handle.image().topic(OFFSETS_TOPIC).map(|topic| topic.id);
-        for log in topic_id.map(|id| handle.logs_of(id)).unwrap_or_default() {
+        let logs = topic_id.map(|id| handle.logs_of(id)).unwrap_or_default();
+        for log in logs {
             append_tombstones(handle, log).await?;
         }
     }
+
     let mut cursor = None;
     while let Output::Appended(next @ Some(_)) = submit(handle, Input::AppendState { since, cursor }).await? {
         cursor = next;
     }
+
     *open_gap = None;
     tracing::debug!(since = since.0, has_deletions, "{OFFSETS_TOPIC} is up to date");
     Ok(())
@@ -87,8 +94,9 @@ async fn append_tombstones(handle: &Handle, log: Arc<PartitionLog>) -> Result<()
     while next < bounds.high_watermark {
         let log = Arc::clone(&log);
         let reading = tokio::task::spawn_blocking(move || read_keys(&log, next, bounds.high_watermark));
-        let keys;
-        (keys, next) = reading.await.map_err(|_| ErrorCode::UnknownServerError)??;
+        let read = reading.await.map_err(|_| ErrorCode::UnknownServerError)?;
+        let (keys, continue_at) = read?;
+        next = continue_at;
         submit(handle, Input::AppendTombstones { partition, keys }).await?;
     }
     Ok(())

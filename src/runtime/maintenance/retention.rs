@@ -96,18 +96,10 @@ impl RetentionTask {
         let mut next_deletion = handle.now().plus_ms(interval_ms.min(FIRST_CHECK_MS));
         loop {
             let backoff_ms = handle.config().with_dynamic(&handle.image().broker_configs).log_cleaner_backoff_ms;
-            schedule
-                .wait_until(handle, next_deletion.min(handle.now().plus_ms(backoff_ms.max(ROLL_CHECK_MS_MIN))))
-                .await;
-            if self.hold.take_if(|hold| hold.end <= handle.now()).is_some() {
-                tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
-            }
-            if self.hold.is_some() && self.trimmer.space.is_below_floor() && handle.now() >= self.next_warning {
-                self.next_warning = handle.now().plus_ms(WARNING_INTERVAL_MS);
-                tracing::warn!(
-                    "retention.ms frees no space during the hold after a restore, except where you change it"
-                );
-            }
+            let next_roll_check = handle.now().plus_ms(backoff_ms.max(ROLL_CHECK_MS_MIN));
+            schedule.wait_until(handle, next_deletion.min(next_roll_check)).await;
+
+            self.check_hold(handle);
             let should_delete =
                 handle.now() >= next_deletion || schedule.is_requested() || self.trimmer.space.is_near_floor();
             if self.pass(handle, should_delete, schedule.forced_topic()).await.is_err() {
@@ -116,6 +108,18 @@ impl RetentionTask {
             if should_delete {
                 next_deletion = handle.now().plus_ms(interval_ms);
             }
+        }
+    }
+
+    /// Ends the hold when its time is up, and warns while it lasts on a nearly full disk.
+    fn check_hold(&mut self, handle: &Handle) {
+        let Some(hold) = &self.hold else { return };
+        if hold.end <= handle.now() {
+            self.hold = None;
+            tracing::info!("the hold after the restore has ended; records and committed offsets expire again");
+        } else if self.trimmer.space.is_below_floor() && handle.now() >= self.next_warning {
+            self.next_warning = handle.now().plus_ms(WARNING_INTERVAL_MS);
+            tracing::warn!("retention.ms frees no space during the hold after a restore, except where you change it");
         }
     }
 
@@ -132,11 +136,15 @@ impl RetentionTask {
         should_delete: bool,
         forced_topic: Option<TopicId>,
     ) -> Result<(), Unavailable> {
-        let (mut changes, mut candidates) = (Changes::default(), Vec::new());
-        let forced_logs = forced_topic.map(|topic| handle.logs_of(topic)).unwrap_or_default();
-        changes
-            .rolls
-            .extend(forced_logs.iter().filter_map(|log| Some((log.partition(), log.nonempty_active_segment()?))));
+        let mut changes = Changes::default();
+        let mut candidates = Vec::new();
+        if let Some(topic) = forced_topic {
+            for log in handle.logs_of(topic) {
+                if let Some(base_offset) = log.nonempty_active_segment() {
+                    changes.rolls.push((log.partition(), base_offset));
+                }
+            }
+        }
         for topic in handle.image().topics.values() {
             self.check_topic(handle, topic, should_delete, &mut changes, &mut candidates);
             if changes.log_starts.len() + changes.rolls.len() >= CHANGES_MAX {
@@ -145,11 +153,20 @@ impl RetentionTask {
             tokio::task::coop::consume_budget().await;
         }
         self.submit(handle, changes).await?;
+
         if candidates.is_empty() {
             return Ok(());
         }
-        let (trimmer, wall) = (self.trimmer.clone(), handle.wall());
-        let outcome = self.trimming.insert(tokio::task::spawn_blocking(move || trimmer.run(candidates, wall))).await;
+        self.trim(handle, candidates).await
+    }
+
+    /// Takes one trimming step in each candidate, and submits the changes that those steps need.
+    async fn trim(&mut self, handle: &Handle, candidates: Vec<TrimCandidate>) -> Result<(), Unavailable> {
+        let trimmer = self.trimmer.clone();
+        let wall = handle.wall();
+        let trimming = tokio::task::spawn_blocking(move || trimmer.run(candidates, wall));
+        // The task is stored so that `finish` can wait for it if this pass is cancelled.
+        let outcome = self.trimming.insert(trimming).await;
         self.trimming = None;
         let TrimResults { changes, failures } = match outcome {
             Ok(results) => results,
@@ -157,11 +174,14 @@ impl RetentionTask {
             // Tokio is shutting down.
             Err(_) => return Err(Unavailable::Stopping),
         };
+
         if let Some((TrimCandidate { topic, partition, .. }, error)) = failures.first()
             && handle.now() >= self.next_warning
         {
             self.next_warning = handle.now().plus_ms(WARNING_INTERVAL_MS);
-            let (topic, partition, blocked_partitions) = (&**topic, partition.partition, failures.len());
+            let topic = &**topic;
+            let partition = partition.partition;
+            let blocked_partitions = failures.len();
             tracing::warn!(topic, partition, blocked_partitions, %error, "part of a segment cannot be freed yet");
         }
         self.submit(handle, changes).await
@@ -178,17 +198,30 @@ impl RetentionTask {
         let config = TopicConfig::from_metadata(handle.config(), &handle.image(), topic);
         let settings = segment_settings_of(&config);
         let retention = self.retention_of(handle, topic.id, &config);
-        let (space, now, wall) = (&self.trimmer.space, handle.now(), handle.wall());
+        let space = &self.trimmer.space;
+        let now = handle.now();
+        let wall = handle.wall();
         let compacts_early = space.is_near_floor() && config.is_compact() && handle.config().log_cleaner_enable;
-        for partition in (0..topic.partition_count).map(|partition| TopicPartition { topic_id: topic.id, partition }) {
+
+        for index in 0..topic.partition_count {
+            let partition = TopicPartition { topic_id: topic.id, partition: index };
             let Some(log) = handle.logs().get(partition) else { continue };
-            let roll = log.overdue_segment(&settings, now, wall);
-            let roll =
-                roll.or_else(|| compacts_early.then(|| log.segment_to_compact(space.is_below_floor())).flatten());
-            changes.rolls.extend(roll.map(|base_offset| (partition, base_offset)));
-            if should_delete && retention != Retention::default() {
-                changes.log_starts.extend(log.expired_below(retention, wall).map(|offset| (partition, offset)));
+
+            let mut roll = log.overdue_segment(&settings, now, wall);
+            if roll.is_none() && compacts_early {
+                roll = log.segment_to_compact(space.is_below_floor());
             }
+            if let Some(base_offset) = roll {
+                changes.rolls.push((partition, base_offset));
+            }
+
+            if should_delete
+                && retention != Retention::default()
+                && let Some(offset) = log.expired_below(retention, wall)
+            {
+                changes.log_starts.push((partition, offset));
+            }
+
             // Compacted topics are not trimmed, because compaction rewrites their segments.
             if space.is_near_floor() && !config.is_compact() {
                 candidates.push(TrimCandidate { topic: topic.name.clone(), partition, log, retention });
@@ -202,9 +235,13 @@ impl RetentionTask {
             && let Some(restored) = image.topic_by_id(topic)
         {
             let held = limits_of(&TopicConfig::from_metadata(handle.config(), image, restored));
-            retention.ms.take_if(|ms| Some(*ms) == held.ms);
+            if retention.ms == held.ms {
+                retention.ms = None;
+            }
             // A size limit protects the disk, so it is held only while writes are accepted.
-            retention.bytes.take_if(|bytes| Some(*bytes) == held.bytes && !self.trimmer.space.is_below_floor());
+            if retention.bytes == held.bytes && !self.trimmer.space.is_below_floor() {
+                retention.bytes = None;
+            }
         }
         retention
     }
@@ -221,6 +258,7 @@ impl RetentionTask {
                 outcome?;
             }
         }
+
         if rolls.is_empty() {
             return Ok(());
         }
@@ -230,23 +268,28 @@ impl RetentionTask {
         let committer = self.committer.upgrade().ok_or_else(|| handle.stop_reason())?;
         committer.send(batch).await.map_err(|_| handle.stop_reason())?;
         drop(committer);
-        rolled.await.map_err(|_| handle.stop_reason())?.map(drop)
+        let outcome = rolled.await.map_err(|_| handle.stop_reason())?;
+        outcome.map(drop)
     }
 }
 
 /// A negative limit means unlimited.
 fn limits_of(config: &TopicConfig) -> Retention {
-    Retention {
-        ms: Some(config.retention_ms).filter(|ms| *ms >= 0 && config.is_delete()),
-        bytes: u64::try_from(config.retention_bytes).ok().filter(|_| config.is_delete()),
+    if !config.is_delete() {
+        return Retention { ms: None, bytes: None };
     }
+    let ms = if config.retention_ms >= 0 { Some(config.retention_ms) } else { None };
+    Retention { ms, bytes: u64::try_from(config.retention_bytes).ok() }
 }
 
 impl Trimmer {
     fn run(&self, candidates: Vec<TrimCandidate>, wall: TimestampMs) -> TrimResults {
         let mut results = TrimResults::default();
         let Some(_lock) = self.dir.upgrade() else { return results };
-        for candidate in candidates.into_iter().take_while(|_| !self.stop.is_cancelled()) {
+        for candidate in candidates {
+            if self.stop.is_cancelled() {
+                break;
+            }
             let bounds = candidate.log.bounds();
             // Ignore the error if the log start offset has moved, because the segment may have been deleted
             // concurrently.

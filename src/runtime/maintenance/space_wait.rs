@@ -55,11 +55,13 @@ impl SpaceWait {
                     return outcome;
                 }
             };
+
             let Some((space, stop)) = self.enabled.get() else { return Err(error) };
             space.poll();
             if space.floor_bytes() == 0 || stop.is_cancelled() {
                 return Err(error);
             }
+
             failures += 1;
             if failures == 1 {
                 // Deleting the spare journal files may free enough space for this write. New appends cannot use up that

@@ -127,7 +127,8 @@ impl<W: Write> DumpWriter<W> {
     pub(crate) fn batch(&mut self, partition: TopicPartition, batch: &[u8]) -> Result<(), DumpError> {
         let header = BatchHeader::parse(batch).map_err(DumpError::other)?;
         let TopicPartition { topic_id, partition } = partition;
-        let (base_offset, last_offset) = (header.base_offset.0, header.last_offset().0);
+        let base_offset = header.base_offset.0;
+        let last_offset = header.last_offset().0;
         self.batches += 1;
         self.write_json_line(&BatchLine { topic_id, partition, base_offset, last_offset, batch: base64::encode(batch) })
     }
@@ -168,7 +169,9 @@ pub(crate) fn read_dump(
     if header.dump != VERSION {
         return Err(DumpError::Newer { path: path.to_owned(), got: header.dump });
     }
-    let (mut records, mut batches) = (0, 0);
+
+    let mut records = 0;
+    let mut batches = 0;
     loop {
         let crc = lines.crc;
         lines.next()?;
@@ -185,11 +188,10 @@ pub(crate) fn read_dump(
         } else {
             let trailer: DumpTrailer = lines.parse()?;
             let expected = DumpTrailer { records, batches, crc32c: format!("{crc:08x}") };
-            return if trailer == expected {
-                Ok((header, trailer))
-            } else {
-                Err(lines.corrupt("checksum mismatch".to_owned()))
-            };
+            if trailer != expected {
+                return Err(lines.corrupt("checksum mismatch".to_owned()));
+            }
+            return Ok((header, trailer));
         }
     }
 }
@@ -210,18 +212,23 @@ impl<R: BufRead> Lines<'_, R> {
         // Cap the line at a fraction of the memory limit, because it is held both as text, with spare capacity, and in
         // decoded form.
         let max = process_limit().map_or(format_max, |memory| format_max.min(memory as u64 / 6));
+
         let mut limited = self.input.by_ref().take(max);
         limited.read_until(b'\n', &mut self.line).map_err(DumpError::io("read", self.path))?;
         self.crc = crc32c::crc32c_append(self.crc, &self.line);
-        match self.line.last() {
-            Some(b'\n') => Ok(()),
-            _ if (self.line.len() as u64) < max => Err(self.corrupt("unexpected end of file".to_owned())),
-            _ if max == format_max => Err(self.corrupt(format!("more than {max} bytes"))),
-            _ => {
-                let message = format!("line {} is longer than {max} bytes; raise the memory limit", self.number);
-                Err(DumpError::io("read", self.path)(io::Error::new(io::ErrorKind::OutOfMemory, message)))
-            }
+
+        if self.line.ends_with(b"\n") {
+            return Ok(());
         }
+        if (self.line.len() as u64) < max {
+            return Err(self.corrupt("unexpected end of file".to_owned()));
+        }
+        if max == format_max {
+            return Err(self.corrupt(format!("more than {max} bytes")));
+        }
+        let message = format!("line {} is longer than {max} bytes; raise the memory limit", self.number);
+        let error = io::Error::new(io::ErrorKind::OutOfMemory, message);
+        Err(DumpError::io("read", self.path)(error))
     }
 
     /// The current line as text.

@@ -24,7 +24,7 @@ use crate::runtime::commit::appender::segment_settings;
 use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
 use crate::runtime::maintenance::space_wait::SpaceWait;
 use crate::runtime::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
-use crate::state::{Env, partitions};
+use crate::state::{Env, metadata, partitions};
 use crate::storage::disk::{DescriptorBudget, Disk, RetryingDisk};
 use crate::storage::journal::{
     self, Entry, Item, Journal, JournalError, MISSING_BATCH, Reference, ReferenceError, ReferencedBatches, TornTail,
@@ -96,14 +96,17 @@ impl Recovered {
 pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataDir, OpenError> {
     let mut rng = Rng::from_seed(options.seed);
     let configured_id = options.config.cluster_id.as_deref();
-    let random = || ClusterId::from(TopicId::from_bytes(rng.uuid_bytes()).to_string());
-    let cluster_id = || configured_id.map_or_else(random, ClusterId::from);
+    let cluster_id = || match configured_id {
+        Some(id) => ClusterId::from(id),
+        None => ClusterId::from(TopicId::from_bytes(rng.uuid_bytes()).to_string()),
+    };
     let dir = DataDir::open_with(&options.durability.disk(), &options.data_dir, cluster_id)?;
     if dir.is_new() {
         tracing::info!(dir = %options.data_dir.display(), "created a new data directory");
     } else if configured_id.is_some_and(|id| *id != *dir.cluster_id().as_str()) {
         tracing::warn!(cluster_id = %dir.cluster_id(), "cluster.id is ignored: the data directory already has a cluster id");
     }
+
     let store = open_store(&dir, options.durability, &*disk)?;
     let source = RecoverySource {
         disk,
@@ -120,13 +123,16 @@ fn open_store(dir: &DataDir, durability: Durability, disk: &dyn Disk) -> Result<
     if durability == Durability::Ephemeral {
         return Ok(Box::new(ScratchStore::open(dir)?));
     }
-    let store = match SledStore::open(dir) {
-        Err(StoreError::NoSpace { .. }) if journal::remove_spares(disk, &dir.journal_dir()).is_ok() => {
-            SledStore::open(dir)?
+
+    let mut opened = SledStore::open(dir);
+    if matches!(opened, Err(StoreError::NoSpace { .. })) {
+        // Deleting the spare journal files may free enough space.
+        let removal = journal::remove_spares(disk, &dir.journal_dir());
+        if removal.is_ok() {
+            opened = SledStore::open(dir);
         }
-        store => store?,
-    };
-    Ok(Box::new(store))
+    }
+    Ok(Box::new(opened?))
 }
 
 /// Restores the engine and the partition logs to the last acknowledged change.
@@ -153,12 +159,15 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
         suffix.track(&entry);
         Ok(())
     })?;
-    journal_scan.torn_tail.iter().for_each(log_torn_tail);
+    if let Some(torn_tail) = &journal_scan.torn_tail {
+        log_torn_tail(torn_tail);
+    }
 
     let mut engine = Engine::new(env);
     let records = replay(&mut engine, store.as_mut(), &mut suffix.dirty)?;
     let bounds = recovered_bounds(&engine, &suffix);
     let image = Arc::clone(engine.image());
+
     let log_options =
         LogOptions { open_files_max, ..LogOptions::with_budget(options.config.memory_budget(), disk, logs_dir) };
     let dir_status = |partition| directory_status(partition, &image, &suffix);
@@ -169,16 +178,12 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     }
     log_writer.set_write_disk(Arc::clone(&retrying));
     journal.limit_disk_bytes(policy.disk_bytes_max);
-    let mut buffer = AppendBuffer::default();
+
     if suffix.dirty.has_appends() {
-        replay_appends(&journal_options, checkpoint_lsn, &mut engine, &mut |partition, base_offset, batch| {
-            buffer.bytes += batch.len() + BATCH_OVERHEAD_BYTES;
-            buffer.batches.entry(partition).or_default().push((base_offset, batch.clone()));
-            if buffer.bytes >= 2 * policy.dirty_bytes { buffer.flush(&image, options, &mut log_writer) } else { Ok(()) }
-        })?;
+        append_journaled_batches(options, &journal_options, checkpoint_lsn, &policy, &mut engine, &mut log_writer)?;
     }
-    buffer.flush(&image, options, &mut log_writer)?;
     publish_partition_state(&engine, &logs);
+
     // Loading may take longer than a session timeout, so start all timers from the current time.
     engine.read_clock(&options.clock);
     engine.finish_load(journal_scan.last, &identity);
@@ -200,6 +205,27 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
         disk: retrying,
         loss_marker: None,
     })
+}
+
+/// Replays the journal's appends into the partition state, and appends the record batches that it contains to the logs.
+fn append_journaled_batches(
+    options: &Options,
+    journal: &journal::Options,
+    checkpoint: Lsn,
+    policy: &CheckpointPolicy,
+    engine: &mut Engine,
+    log_writer: &mut LogWriter,
+) -> Result<(), OpenError> {
+    let image = Arc::clone(engine.image());
+    let mut buffer = AppendBuffer::default();
+    replay_appends(journal, checkpoint, engine, &mut |partition, base_offset, batch| {
+        buffer.push(partition, base_offset, batch);
+        if buffer.bytes >= 2 * policy.dirty_bytes {
+            buffer.flush(&image, options, log_writer)?;
+        }
+        Ok(())
+    })?;
+    Ok(buffer.flush(&image, options, log_writer)?)
 }
 
 fn publish_partition_state(engine: &Engine, logs: &Logs) {
@@ -227,10 +253,9 @@ fn log_torn_tail(TornTail { file, offset, lsn, frames, problem }: &TornTail) {
 /// If `error` reports a corrupt log, adds the repair command for that partition.
 fn with_repair_hint(error: LogError, data_dir: &Path, image: &MetadataImage) -> OpenError {
     let LogError::Corrupt { path, .. } = &error else { return error.into() };
-    let topic = |partition: TopicPartition| Some((image.topic_by_id(partition.topic_id)?, partition.partition));
-    let Some((topic, partition)) = partition_of(path).and_then(topic) else { return error.into() };
-    let (data_dir, topic) = (data_dir.to_owned(), topic.name.clone());
-    OpenFailure::CorruptLog { cause: error, data_dir, topic, partition }.into()
+    let Some(TopicPartition { topic_id, partition }) = partition_of(path) else { return error.into() };
+    let Some(topic) = image.topic_by_id(topic_id) else { return error.into() };
+    OpenFailure::CorruptLog { cause: error, data_dir: data_dir.to_owned(), topic: topic.name.clone(), partition }.into()
 }
 
 /// The journal's changes after the checkpoint, excluding the contents of record batches.
@@ -254,29 +279,39 @@ impl JournalSuffix {
                 self.has_unsynced_references |= !reference.is_synced;
                 self.referenced_ends.insert(reference.partition, header.next_offset());
             }
-            if let Item::Delete { key } = item
-                && let Ok((_, persist::Record::Metadata(crate::state::metadata::Record::Topic { topic_id, .. }))) =
-                    persist::read(key, None)
-            {
+            if let Some(persist::Record::Metadata(metadata::Record::Topic { topic_id, .. })) = tombstone_of(item) {
                 self.deleted_topics.insert(topic_id);
             }
         }
     }
 }
 
+/// The tombstone record of an item that deletes one key.
+fn tombstone_of(item: &Item) -> Option<persist::Record> {
+    let Item::Delete { key } = item else { return None };
+    let (_, record) = persist::read(key, None).ok()?;
+    Some(record)
+}
+
 /// The offsets that each partition's log must cover. `engine` must not include the journal's record batches yet.
 pub(crate) fn recovered_bounds(engine: &Engine, suffix: &JournalSuffix) -> Vec<RecoveredOffsets> {
-    let stored = engine.partitions().iter().map(|(partition, _)| partition);
-    let is_live = |partition: &TopicPartition| engine.image().topic_by_id(partition.topic_id).is_some();
-    let all: BTreeSet<_> = stored.chain(suffix.referenced_ends.keys().copied().filter(is_live)).collect();
-    let bounds = all.into_iter().map(|partition| {
+    let mut all: BTreeSet<_> = engine.partitions().iter().map(|(partition, _)| partition).collect();
+    for partition in suffix.referenced_ends.keys() {
+        let is_live = engine.image().topic_by_id(partition.topic_id).is_some();
+        if is_live {
+            all.insert(*partition);
+        }
+    }
+
+    let mut bounds = Vec::with_capacity(all.len());
+    for partition in all {
         let state = engine.partitions().partition_state(partition);
         let referenced_end = suffix.referenced_ends.get(&partition).copied().unwrap_or_default();
         let durable_end = state.log_end_offset.max(referenced_end);
         let journal_end = suffix.dirty.log_end(partition).unwrap_or(durable_end);
-        RecoveredOffsets { partition, durable_end, log_start: state.log_start_offset, journal_end }
-    });
-    bounds.collect()
+        bounds.push(RecoveredOffsets { partition, durable_end, log_start: state.log_start_offset, journal_end });
+    }
+    bounds
 }
 
 impl ReferencedBatches for UnsyncedBatches {
@@ -312,30 +347,32 @@ pub(crate) fn replay_appends(
     let image = Arc::clone(engine.image());
     Journal::replay_read_only(journal, checkpoint, &mut |entry| {
         for item in entry.items {
-            if let Item::Delete { key } = &item
-                && let Ok((_, record @ persist::Record::Partitions(partitions::Record::Producer { .. }))) =
-                    persist::read(key, None)
+            if let Some(record) = tombstone_of(&item)
+                && matches!(record, persist::Record::Partitions(partitions::Record::Producer { .. }))
             {
                 // A producer's state may have been deleted between two of its appends, so this tombstone must be
                 // replayed in journal order.
                 engine.load(entry.lsn, &record);
             }
+
             // The partition state depends only on a batch's header.
-            let (partition, batch, is_reference) = match item {
-                Item::Append { partition, batch, .. } => (partition, batch, false),
-                Item::Reference(reference) => (reference.partition, Bytes::copy_from_slice(&reference.header), true),
+            let is_reference = matches!(item, Item::Reference(_));
+            let (partition, batch) = match item {
+                Item::Append { partition, batch, .. } => (partition, batch),
+                Item::Reference(reference) => (reference.partition, Bytes::copy_from_slice(&reference.header)),
                 Item::Put { .. } | Item::MultiPut(_) | Item::Delete { .. } | Item::DeletePrefix { .. } => continue,
             };
-            if image.topic_by_id(partition.topic_id).is_some() {
-                let header = BatchHeader::parse(&batch).map_err(|error| JournalError::Rejected(Box::new(error)))?;
-                let base_offset = header.base_offset;
-                if !is_reference {
-                    visit(partition, base_offset, &batch).map_err(|error| JournalError::Rejected(Box::new(error)))?;
-                }
-                let record =
-                    partitions::Record::Append { partition, base_offset, meta: BatchMeta::from(&header), batch };
-                engine.load(entry.lsn, &persist::Record::Partitions(record));
+            if image.topic_by_id(partition.topic_id).is_none() {
+                continue;
             }
+
+            let header = BatchHeader::parse(&batch).map_err(|error| JournalError::Rejected(Box::new(error)))?;
+            let base_offset = header.base_offset;
+            if !is_reference {
+                visit(partition, base_offset, &batch).map_err(|error| JournalError::Rejected(Box::new(error)))?;
+            }
+            let record = partitions::Record::Append { partition, base_offset, meta: BatchMeta::from(&header), batch };
+            engine.load(entry.lsn, &persist::Record::Partitions(record));
         }
         Ok(())
     })?;
@@ -354,6 +391,11 @@ struct AppendBuffer {
 }
 
 impl AppendBuffer {
+    fn push(&mut self, partition: TopicPartition, base_offset: Offset, batch: &Bytes) {
+        self.bytes += batch.len() + BATCH_OVERHEAD_BYTES;
+        self.batches.entry(partition).or_default().push((base_offset, batch.clone()));
+    }
+
     fn flush(&mut self, image: &MetadataImage, options: &Options, log_writer: &mut LogWriter) -> Result<(), LogError> {
         let now = options.clock.now();
         let mut cached = None;

@@ -52,14 +52,16 @@ pub(crate) enum Record {
 
 /// The journal items for coordinator records. Consecutive committed offsets of one group and topic share an item.
 pub(crate) fn coordinator_items(lsn: Lsn, records: &[coordinator::Record]) -> impl Iterator<Item = Item> {
-    let is_same_commit = |first: &coordinator::Record, next: &coordinator::Record| {
-        let (Some(first), Some(next)) = (CommittedOffset::of(first), CommittedOffset::of(next)) else { return false };
-        first.group == next.group && first.topic == next.topic
-    };
     records.chunk_by(is_same_commit).map(move |run| match run {
         [record] if CommittedOffset::of(record).is_none() => coordinator_item(lsn, record),
         offsets => Item::MultiPut(Box::new(offsets_item(offsets))),
     })
+}
+
+fn is_same_commit(first: &coordinator::Record, next: &coordinator::Record) -> bool {
+    let Some(first) = CommittedOffset::of(first) else { return false };
+    let Some(next) = CommittedOffset::of(next) else { return false };
+    first.group == next.group && first.topic == next.topic
 }
 
 /// The fields of a record that commits an offset.
@@ -84,6 +86,7 @@ fn offsets_item(records: &[coordinator::Record]) -> MultiPut {
     let mut key_bytes = BytesMut::with_capacity(TYPICAL_ITEM_BYTES);
     key.encode_to(&mut key_bytes);
     let prefix = key_bytes.strip_suffix(&Key::offset_suffix(first.partition)).expect("the key ends with its partition");
+
     let version = coordinator::OffsetCommitValue::VERSION;
     let mut put = MultiPut::with_capacity(prefix, key.record_type(), version, records.len(), TYPICAL_OFFSET_BYTES);
     let mut payload = Vec::with_capacity(TYPICAL_OFFSET_BYTES);
@@ -210,9 +213,9 @@ pub(crate) fn read(key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Recor
 
 /// Like [`read`], for a key that has been decoded already.
 fn read_value(key: Key, key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Record), PersistError> {
-    let envelope = value.map(|value| envelope::decode_as(Some(key.record_type()), key_bytes, value)).transpose()?;
-    let lsn = envelope.as_ref().map_or(Lsn(0), |envelope| envelope.lsn);
-    Ok((lsn, record(key, envelope.as_ref())?))
+    let Some(value) = value else { return Ok((Lsn(0), record(key, None)?)) };
+    let envelope = envelope::decode_as(Some(key.record_type()), key_bytes, value)?;
+    Ok((envelope.lsn, record(key, Some(&envelope))?))
 }
 
 fn record(key: Key, envelope: Option<&Envelope<'_>>) -> Result<Record, PersistError> {

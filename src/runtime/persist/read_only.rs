@@ -50,7 +50,8 @@ pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::O
 }
 
 fn empty_engine(config: Arc<Config>) -> Engine {
-    let (now, rng) = (Clock::system().now(), Rng::from_seed(0));
+    let now = Clock::system().now();
+    let rng = Rng::from_seed(0);
     Engine::new(Env { now, wall_ahead_ms: 0, retention_hold_end: None, rng, image: Arc::default(), config })
 }
 
@@ -99,6 +100,7 @@ impl ReadOnlyDataDir {
             suffix.track(&entry);
             Ok(())
         })?;
+
         let mut engine = empty_engine(Arc::default());
         replay(&mut engine, &mut store, &mut suffix.dirty)?;
         let bounds = recovered_bounds(&engine, &suffix);
@@ -136,15 +138,18 @@ impl ReadOnlyDataDir {
     /// Writes a dump of the state as of the last change, including the record batches if `has_batches` is set.
     pub(crate) fn dump<W: Write>(mut self, out: W, has_batches: bool) -> Result<(W, DumpTrailer), DumpError> {
         let mut spill_file = SpilledBatches::new()?;
-        self.replay_batches(&mut |partition, batch| {
-            if has_batches { spill_file.push(partition, batch) } else { Ok(()) }
-        })
-        .map_err(DumpError::other)?;
-        let mut dump = DumpWriter::begin(out, self.dir.cluster_id(), self.last_lsn, has_batches)?;
-        let result = self.suffix.dirty.overlay(&mut self.store, &mut |key, value| {
-            dump.record(key, value).map_err(|error| StoreError::Visitor(Box::new(error)))
+        let replayed = self.replay_batches(&mut |partition, batch| {
+            if has_batches {
+                spill_file.push(partition, batch)?;
+            }
+            Ok(())
         });
-        result?;
+        replayed.map_err(DumpError::other)?;
+
+        let mut dump = DumpWriter::begin(out, self.dir.cluster_id(), self.last_lsn, has_batches)?;
+        self.suffix.dirty.overlay(&mut self.store, &mut |key, value| {
+            dump.record(key, value).map_err(|error| StoreError::Visitor(Box::new(error)))
+        })?;
         if has_batches {
             self.dump_batches(&mut dump, spill_file)?;
         }
@@ -163,18 +168,23 @@ impl ReadOnlyDataDir {
         for partition in spill_file.ranges.keys().copied() {
             bounds.entry(partition).or_insert_with(|| RecoveredOffsets::empty(partition));
         }
-        let mut next_expected = (TopicPartition::default(), Offset(0));
+
+        let mut last_partition = TopicPartition::default();
+        let mut dumped_up_to = Offset(0);
         let mut write = |partition, batch: &[u8]| {
             let header = BatchHeader::parse(batch).map_err(DumpError::other)?;
             let next_offset = header.next_offset();
             // The journal may repeat batches that were read from the segments.
-            let is_duplicate = next_expected.0 == partition && header.base_offset < next_expected.1;
-            if is_duplicate || next_offset <= self.engine.partitions().partition_state(partition).log_start_offset {
+            let is_duplicate = partition == last_partition && header.base_offset < dumped_up_to;
+            let is_deleted = next_offset <= self.engine.partitions().partition_state(partition).log_start_offset;
+            if is_duplicate || is_deleted {
                 return Ok(());
             }
-            next_expected = (partition, next_offset);
+            last_partition = partition;
+            dumped_up_to = next_offset;
             dump.batch(partition, batch)
         };
+
         let dir = self.dir.logs_dir();
         read_logs(&*self.disk, &dir, self.checkpoint, bounds.into_values(), &dir_status, &mut |partition, batch| {
             match batch {
@@ -189,12 +199,8 @@ impl ReadOnlyDataDir {
         let image = self.engine.image();
         let dir_status = |partition| directory_status(partition, image, &self.suffix);
         let bounds = self.bounds.iter().map(|offsets| (offsets.partition, *offsets)).collect();
-        Ok(check_logs(
-            &self.disk,
-            &self.dir.logs_dir(),
-            Some(ExpectedLogs { recovered: bounds, dir_status: &dir_status }),
-            report,
-        )?)
+        let expected = ExpectedLogs { recovered: bounds, dir_status: &dir_status };
+        Ok(check_logs(&self.disk, &self.dir.logs_dir(), Some(expected), report)?)
     }
 
     /// Repairs a partition's log by discarding its unreadable records. This is the only method that modifies the
@@ -208,6 +214,7 @@ impl ReadOnlyDataDir {
             // find them at their referenced positions and would discard the later entries.
             Journal::open(&journal_options(&self.dir, &self.disk), self.checkpoint, &mut |_| Ok(()))?;
         }
+
         let aborted = self.engine.partitions().aborted().filter(|(aborted_in, ..)| *aborted_in == partition);
         let markers = aborted.filter_map(|(_, offset, value)| abort_marker(value.producer_id, offset));
         Ok(salvage(&self.disk, &self.dir.logs_dir(), *offsets, &markers.collect())?)
@@ -218,7 +225,8 @@ impl ReadOnlyDataDir {
 pub(in crate::runtime) fn abort_marker(producer_id: ProducerId, offset: Offset) -> Option<(Offset, Bytes)> {
     // Readers use only a marker's producer id and its type (abort), so the other fields are placeholders.
     let marker = TxnMarker { producer_id, producer_epoch: ProducerEpoch(0), is_commit: false, coordinator_epoch: 0 };
-    Some((offset, marker.batch(TimestampMs(-1), offset).ok()?.1))
+    let (_, batch) = marker.batch(TimestampMs(-1), offset).ok()?;
+    Some((offset, batch))
 }
 
 /// Checks the partition logs on their own, for when the KV store or the journal is unreadable. The expected end offsets
@@ -233,12 +241,8 @@ pub(crate) fn check_store(dir: &DataDir, report: &mut dyn FnMut(Finding)) -> Res
     let mut store = SledStore::open_read_only(dir)?;
     let lsn = store.load(&mut |key, value| {
         if let Err(error) = persist::read(key, Some(value)) {
-            report(Finding::corruption(
-                &dir.store_dir(),
-                None,
-                error.to_string(),
-                "or run `streamkeeper repair`, if there are dumps",
-            ));
+            let remedy = "or run `streamkeeper repair`, if there are dumps";
+            report(Finding::corruption(&dir.store_dir(), None, error.to_string(), remedy));
         }
         Ok(())
     })?;
@@ -258,7 +262,8 @@ pub(crate) fn has_journal_after(dir: &DataDir, lsn: Lsn) -> Result<bool, OpenErr
     match Journal::replay_read_only(&journal_options(dir, &disk), lsn, &mut |_| Ok(())) {
         Err(JournalError::StaleStore { .. }) => Ok(false),
         Err(JournalError::Corrupt { lsn: missing, .. }) if missing == lsn.next() => Ok(false),
-        result => Ok(result.map(|_| true)?),
+        Err(error) => Err(error.into()),
+        Ok(_) => Ok(true),
     }
 }
 

@@ -30,13 +30,19 @@ struct Chunk {
 impl Chunk {
     fn decode(&mut self) -> Result<(), PersistError> {
         self.records.reserve_exact(self.lengths.len());
-        let (mut rest, mut previous) = (self.bytes.as_slice(), None::<(&[u8], Key)>);
+        let mut rest = self.bytes.as_slice();
+        // The last key that was decoded in full, with its encoding.
+        let mut previous: Option<(&[u8], Key)> = None;
         for (key_len, value_len) in self.lengths.drain(..) {
             let key_bytes = rest.split_off(..key_len).expect("the chunk holds each key");
             let value = rest.split_off(..value_len).expect("the chunk holds each value");
-            let key = match previous.as_ref().and_then(|(bytes, key)| key.sibling(bytes, key_bytes)) {
-                Some(key) => key,
-                None => previous.insert((key_bytes, Key::decode(key_bytes)?)).1.clone(),
+            let sibling = previous.as_ref().and_then(|(bytes, key)| key.sibling(bytes, key_bytes));
+            let key = if let Some(key) = sibling {
+                key
+            } else {
+                let key = Key::decode(key_bytes)?;
+                previous = Some((key_bytes, key.clone()));
+                key
             };
             self.records.push(read_value(key, key_bytes, Some(value))?);
         }
@@ -45,7 +51,9 @@ impl Chunk {
 
     fn replay(mut self, engine: &mut Engine) -> Result<(), PersistError> {
         self.decode()?;
-        self.records.iter().for_each(|(lsn, record)| engine.load(*lsn, record));
+        for (lsn, record) in &self.records {
+            engine.load(*lsn, record);
+        }
         Ok(())
     }
 }
@@ -59,6 +67,7 @@ pub(super) fn replay(
     if store.disk_bytes() < PARALLEL_STORE_BYTES_MIN {
         return scan(store, journal, &mut |chunk| chunk.replay(engine));
     }
+
     let (queue, chunks) = sync_channel::<Chunk>(CHUNKS_QUEUED_MAX);
     thread::scope(|scope| {
         let replayer = scope.spawn(|| chunks.into_iter().try_for_each(|chunk| chunk.replay(engine)));
@@ -81,7 +90,8 @@ fn scan(
     journal: &mut DirtyState,
     visit: &mut dyn FnMut(Chunk) -> Result<(), PersistError>,
 ) -> Result<usize, StoreError> {
-    let (mut chunk, mut keys) = (Chunk::default(), 0);
+    let mut chunk = Chunk::default();
+    let mut keys = 0;
     journal.overlay(store, &mut |key, value| {
         if chunk.bytes.len() + key.len() + value.len() > CHUNK_BYTES {
             let next = Chunk { bytes: Vec::with_capacity(CHUNK_BYTES), ..Chunk::default() };

@@ -26,7 +26,7 @@ use crate::runtime::maintenance::disk_space::{DiskMonitor, LowDiskSpace};
 use crate::runtime::{Clock, Input, assignments};
 use crate::state::ReplyTo;
 use crate::state::coordinator::AssignmentTask;
-use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs, TopicPartition};
+use crate::types::{IS_CHECKED_BUILD, Lsn, TimestampMs};
 
 /// Maximum number of expired timers processed at a time.
 const BATCH_TIMERS_MAX: usize = 1_000;
@@ -153,17 +153,22 @@ impl Batcher {
 
     /// Sets whether the disk is nearly full.
     pub(crate) fn set_low_disk_space(&mut self, low_space: Option<LowDiskSpace>) {
-        self.became_nearly_full |= low_space.is_some() && self.engine.low_disk_space.is_none();
+        if low_space.is_some() && self.engine.low_disk_space.is_none() {
+            self.became_nearly_full = true;
+        }
         self.engine.set_low_disk_space(low_space);
     }
 
     /// When the next timer or checkpoint is due.
     pub(crate) fn next_deadline(&self) -> Option<TimestampMs> {
-        let checkpoint = match (self.running_checkpoint, self.dirty_since) {
-            (None, Some(since)) => Some(since.plus_ms(self.checkpoint_interval_ms())),
-            _ => None,
-        };
-        self.engine.next_deadline().into_iter().chain(checkpoint).min()
+        let timer = self.engine.next_deadline();
+        if self.running_checkpoint.is_some() {
+            return timer;
+        }
+        let Some(since) = self.dirty_since else { return timer };
+
+        let checkpoint = since.plus_ms(self.checkpoint_interval_ms());
+        Some(timer.map_or(checkpoint, |timer| timer.min(checkpoint)))
     }
 
     /// Whether there is pending work that needs another batch immediately.
@@ -184,14 +189,17 @@ impl Batcher {
         submissions: impl Iterator<Item = Submission>,
         checkpoint_lsn: Lsn,
     ) -> CommitBatch {
-        let shift = self.clock_shift.map(|_| clock.shift());
-        self.is_catching_up |= std::mem::replace(&mut self.clock_shift, shift) != shift;
+        self.track_clock_shift(clock);
         self.engine.read_clock(clock);
         let now = self.engine.now();
+
         let was_checkpointing = self.running_checkpoint.is_some();
-        let is_after_checkpoint = !self.is_checkpointing(checkpoint_lsn) && was_checkpointing;
-        let may_recycle = std::mem::take(&mut self.became_nearly_full) || is_after_checkpoint;
+        let is_checkpointing = self.is_checkpointing(checkpoint_lsn);
+        let is_after_checkpoint = was_checkpointing && !is_checkpointing;
+        let became_nearly_full = std::mem::take(&mut self.became_nearly_full);
+        let may_recycle = became_nearly_full || is_after_checkpoint;
         let mut batch = CommitBatch { may_recycle, ..CommitBatch::default() };
+
         self.backlog.extend(submissions);
         if !self.is_journal_full() {
             self.decide(&mut batch);
@@ -200,16 +208,28 @@ impl Batcher {
         batch
     }
 
+    /// Starts to catch up if the clock has been adjusted manually since the last batch.
+    fn track_clock_shift(&mut self, clock: &Clock) {
+        let Some(previous) = self.clock_shift else { return };
+        let shift = clock.shift();
+        if shift != previous {
+            self.clock_shift = Some(shift);
+            self.is_catching_up = true;
+        }
+    }
+
     fn decide(&mut self, batch: &mut CommitBatch) {
         if self.is_catching_up {
             self.fire_timers(batch);
             self.is_catching_up = self.engine.has_due_timer();
         }
+
         while self.batch_bytes < self.policy.batch_bytes
             && let Some(submission) = self.backlog.pop_front()
         {
             self.submit(submission, batch);
         }
+
         // Process all requests before timers. After a process stall, members whose heartbeats are queued must not time
         // out.
         if self.has_backlog() {
@@ -239,14 +259,15 @@ impl Batcher {
 
     /// Whether the journal is at its size limit and a checkpoint would free some of it.
     fn is_journal_full(&self) -> bool {
-        (self.running_checkpoint.is_some() || !self.dirty.is_empty())
-            && self.journal_usage.held_bytes() >= self.policy.journal_bytes_max
+        let can_be_freed = self.running_checkpoint.is_some() || !self.dirty.is_empty();
+        can_be_freed && self.journal_usage.held_bytes() >= self.policy.journal_bytes_max
     }
 
     /// Marks the running checkpoint as complete if `checkpoint_lsn` has reached its LSN, then returns whether a
     /// checkpoint is still in progress. `checkpoint_lsn` is the LSN of the last completed checkpoint.
     pub(crate) fn is_checkpointing(&mut self, checkpoint_lsn: Lsn) -> bool {
-        if self.running_checkpoint.take_if(|lsn| *lsn <= checkpoint_lsn).is_some() {
+        if self.running_checkpoint.is_some_and(|lsn| lsn <= checkpoint_lsn) {
+            self.running_checkpoint = None;
             self.journal_usage.complete_checkpoint();
         }
         self.running_checkpoint.is_some()
@@ -259,10 +280,12 @@ impl Batcher {
             return None;
         }
         assert!(self.running_checkpoint.is_none(), "only one checkpoint runs at a time");
+
         let mut dirty = std::mem::take(&mut self.dirty);
         self.dirty_since = None;
         self.deleted_topics = 0;
         self.postponable_ms = self.policy.postponable_ms;
+
         let lsn = dirty.last_lsn();
         assert_eq!(lsn, self.engine.last_lsn(), "a checkpoint stores the state as of its own LSN");
         self.running_checkpoint = Some(lsn);
@@ -288,30 +311,41 @@ impl Batcher {
 
     /// Checks whether an append, together with those accepted but not written yet, would use up the spare disk space.
     fn low_space_caused_by(&self, input: &Input) -> Option<LowDiskSpace> {
-        let bytes = u64::try_from(appended_bytes(input)? + self.batch_bytes).unwrap_or(u64::MAX);
+        let append_bytes = appended_bytes(input)?;
+        let space = self.space.as_ref()?;
+        let batch_bytes = u64::try_from(append_bytes + self.batch_bytes).unwrap_or(u64::MAX);
+        let unwritten_bytes = batch_bytes.saturating_add(self.journal_usage.queued_bytes());
         // A record batch may be written twice: to the journal and to its segment.
-        self.space.as_ref()?.low_space_after(bytes.saturating_add(self.journal_usage.queued_bytes()).saturating_mul(2))
+        space.low_space_after(unwritten_bytes.saturating_mul(2))
     }
 
     fn submit(&mut self, submission: Submission, batch: &mut CommitBatch) {
         if let Input::Backup(request) = submission.input {
-            return self.backups.push(request);
+            self.backups.push(request);
+            return;
         }
         if let Input::Checkpoint(caller) = submission.input {
             // Backdate the first change, so that the checkpoint interval has passed.
-            self.dirty_since = self.dirty_since.map(|_| self.engine.now().plus_ms(-self.policy.interval_ms));
+            if let Some(since) = &mut self.dirty_since {
+                *since = self.engine.now().plus_ms(-self.policy.interval_ms);
+            }
             self.postponable_ms = 0;
             let _ = caller.send(self.engine.last_lsn());
             return;
         }
-        let caller = submission.caller.map(|(to, sender)| {
+
+        let mut caller = None;
+        if let Some((to, sender)) = submission.caller {
             let replaced = self.callers.insert(to, sender);
             assert!(replaced.is_none(), "each caller has its own id");
-            to
-        });
+            caller = Some(to);
+        }
+
         let _busy = submission.busy.start();
         let low_space = self.engine.low_disk_space;
-        self.engine.set_low_disk_space(low_space.or_else(|| self.low_space_caused_by(&submission.input)));
+        // An append that would use up the spare space is treated as if the disk were nearly full already.
+        let low_space_for_input = low_space.or_else(|| self.low_space_caused_by(&submission.input));
+        self.engine.set_low_disk_space(low_space_for_input);
         self.step(submission.input, caller, batch);
         self.engine.set_low_disk_space(low_space);
         batch.memory.extend(submission.memory);
@@ -333,6 +367,7 @@ impl Batcher {
         if let Some(stabilized) = step.stabilized {
             self.metrics.record_time_to_stable(stabilized.group_type.name(), stabilized.after_ms);
         }
+
         if let Some(entry) = step.entry {
             if self.has_store {
                 self.dirty.track(&entry);
@@ -341,9 +376,11 @@ impl Batcher {
             self.batch_bytes += entry.payload_bytes();
             batch.entries.push(entry);
         }
-        self.deleted_topics +=
-            step.log_updates.iter().filter(|update| matches!(update, LogUpdate::TopicDeleted(_))).count();
+
+        let deletions = step.log_updates.iter().filter(|update| matches!(update, LogUpdate::TopicDeleted(_)));
+        self.deleted_topics += deletions.count();
         batch.log_updates.extend(step.log_updates);
+
         let durable = Lsn(self.progress.durable_lsn.load(Ordering::Acquire));
         for reply in step.replies {
             let Some(sender) = self.callers.remove(&reply.to) else { continue };
@@ -353,9 +390,12 @@ impl Batcher {
                 batch.replies.push((sender, reply.outcome));
             }
         }
+
         self.later.extend(step.later);
         self.assignments.extend(step.assignments);
-        batch.pause = batch.pause.take().or(step.pause);
+        if batch.pause.is_none() {
+            batch.pause = step.pause;
+        }
         step.next
     }
 
@@ -375,11 +415,13 @@ impl Batcher {
             self.image_lsn = image.lsn;
             batch.image = Some(Arc::clone(image));
         }
+
         self.publish_counts();
         let batch_bytes = std::mem::take(&mut self.batch_bytes);
         if let Some(last) = batch.entries.last() {
             self.journal_usage.queue(last.lsn, batch_bytes);
         }
+
         self.postpone_quiet_checkpoint(now);
         if self.is_checkpoint_due(now) {
             batch.checkpoint = self.start_checkpoint();
@@ -390,10 +432,12 @@ impl Batcher {
     }
 
     fn publish_counts(&mut self) {
-        if !std::mem::take(&mut self.may_have_new_counts) {
+        if !self.may_have_new_counts {
             assert!(!IS_CHECKED_BUILD || group_counts(&self.engine) == self.counts, "an inert input changes no count");
             return;
         }
+
+        self.may_have_new_counts = false;
         let counts = group_counts(&self.engine);
         if counts != self.counts {
             self.metrics.set_group_counts(&counts);
@@ -406,9 +450,12 @@ impl Batcher {
     fn postpone_quiet_checkpoint(&mut self, now: TimestampMs) {
         let Some(since) = self.dirty_since else { return };
         let elapsed_ms = now.0.saturating_sub(since.0);
-        if !(self.policy.interval_ms..=self.postponable_ms).contains(&elapsed_ms) {
+        let is_interval_over = elapsed_ms >= self.policy.interval_ms;
+        let may_postpone = elapsed_ms <= self.postponable_ms;
+        if !is_interval_over || !may_postpone {
             return;
         }
+
         if self.is_quiet() {
             self.dirty_since = Some(now);
             self.postponable_ms -= elapsed_ms;
@@ -419,34 +466,43 @@ impl Batcher {
 
     /// Whether little has changed since the last checkpoint, and no deletion or compaction waits for the next one.
     fn is_quiet(&self) -> bool {
-        let is_compacted = |partition: TopicPartition| {
-            let image = self.engine.image();
-            let topic = image.topic_by_id(partition.topic_id);
-            topic.is_some_and(|topic| TopicConfig::from_metadata(&self.engine.env.config, image, topic).is_compact())
-        };
-        let mut topics: Vec<_> = self.dirty.appended_partitions().collect();
-        topics.dedup_by_key(|partition| partition.topic_id);
-        self.journal_usage.bytes_since_checkpoint_start() < QUIET_BYTES_MAX
-            && self.dirty.appended_bytes() < QUIET_BYTES_MAX
+        let is_small = self.journal_usage.bytes_since_checkpoint_start() < QUIET_BYTES_MAX
+            && self.dirty.appended_bytes() < QUIET_BYTES_MAX;
+        is_small
             && self.dirty.has_only_appends_and_offsets()
-            && !self.space.as_ref().is_some_and(|space| space.is_near_floor())
-            && !topics.into_iter().any(is_compacted)
+            && !self.is_near_floor()
+            && !self.has_appends_to_compacted_topic()
+    }
+
+    fn has_appends_to_compacted_topic(&self) -> bool {
+        let mut topic_ids: Vec<_> = self.dirty.appended_partitions().map(|partition| partition.topic_id).collect();
+        topic_ids.dedup();
+
+        let image = self.engine.image();
+        let mut topics = topic_ids.into_iter().filter_map(|id| image.topic_by_id(id));
+        topics.any(|topic| TopicConfig::from_metadata(&self.engine.env.config, image, topic).is_compact())
+    }
+
+    fn is_near_floor(&self) -> bool {
+        self.space.as_ref().is_some_and(|space| space.is_near_floor())
     }
 
     fn is_checkpoint_due(&self, now: TimestampMs) -> bool {
         let Some(since) = self.dirty_since else { return false };
-        self.running_checkpoint.is_none()
-            && (self.dirty.bytes() >= self.policy.dirty_bytes
-                || self.journal_usage.bytes_since_checkpoint_start() >= self.policy.journal_bytes
-                || self.dirty.appended_bytes() >= self.policy.journal_bytes
-                || self.is_journal_full()
-                || !self.backups.is_empty()
-                || now >= since.plus_ms(self.checkpoint_interval_ms()))
+        if self.running_checkpoint.is_some() {
+            return false;
+        }
+
+        let is_large = self.dirty.bytes() >= self.policy.dirty_bytes
+            || self.journal_usage.bytes_since_checkpoint_start() >= self.policy.journal_bytes
+            || self.dirty.appended_bytes() >= self.policy.journal_bytes;
+        let is_awaited = self.is_journal_full() || !self.backups.is_empty();
+        let is_interval_over = now >= since.plus_ms(self.checkpoint_interval_ms());
+        is_large || is_awaited || is_interval_over
     }
 
     fn checkpoint_interval_ms(&self) -> i64 {
-        let is_near_floor = self.space.as_ref().is_some_and(|space| space.is_near_floor());
-        if is_near_floor || self.deleted_topics > 0 {
+        if self.is_near_floor() || self.deleted_topics > 0 {
             self.policy.interval_ms.min(RECLAIM_INTERVAL_MS)
         } else {
             self.policy.interval_ms

@@ -5,8 +5,6 @@
 
 pub(super) mod batching;
 
-use std::iter::from_fn;
-
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::{mpsc, watch};
@@ -52,27 +50,46 @@ impl Sequencer {
         let mut wakes_at = None;
         loop {
             let deadline = self.batcher.next_deadline();
-            let is_earlier = deadline.is_some_and(|deadline| wakes_at.is_none_or(|wakes_at| deadline < wakes_at));
+            let is_earlier = match (deadline, wakes_at) {
+                (Some(deadline), Some(wakes_at)) => deadline < wakes_at,
+                (Some(_), None) => true,
+                (None, _) => false,
+            };
             if signal.is_empty() || is_earlier {
                 signal.clear();
                 signal.push(self.next_signal(deadline));
                 wakes_at = deadline;
             }
-            let (has_more, has_backlog) = (self.batcher.has_more(), self.batcher.has_backlog());
+
+            let has_more = self.batcher.has_more();
+            let has_backlog = self.batcher.has_backlog();
             tokio::select! {
                 biased;
                 Some(signal) = signal.next() => match signal {
                     Signal::Stop => break,
                     Signal::Pass if has_backlog => {}
                     // After a stall, the queued requests must come before the timers that have expired.
-                    Signal::Pass => requests.extend(from_fn(|| self.inbox.try_recv().ok()).take(BATCH_REQUESTS_MAX)),
+                    Signal::Pass => self.take_queued(&mut requests),
                 },
-                count = self.inbox.recv_many(&mut requests, BATCH_REQUESTS_MAX), if !has_backlog => if count == 0 { break },
+                count = self.inbox.recv_many(&mut requests, BATCH_REQUESTS_MAX), if !has_backlog => {
+                    let is_closed = count == 0;
+                    if is_closed {
+                        break;
+                    }
+                }
                 () = std::future::ready(()), if has_more => {}
             }
             self.process_batch(&mut requests).await;
         }
         self.shut_down().await;
+    }
+
+    /// Takes the requests for one pass from the inbox, without waiting.
+    fn take_queued(&mut self, requests: &mut Vec<Vec<Submission>>) {
+        for _ in 0..BATCH_REQUESTS_MAX {
+            let Ok(submissions) = self.inbox.try_recv() else { break };
+            requests.push(submissions);
+        }
     }
 
     /// Waits for anything but a request that needs the sequencer, or until `deadline`.
@@ -98,11 +115,13 @@ impl Sequencer {
         let checkpoint_lsn = *self.checkpoint_done.borrow_and_update();
         self.batcher.set_low_disk_space(*self.low_disk_space.borrow_and_update());
         let batch = self.batcher.next_batch(&self.clock, requests.drain(..).flatten(), checkpoint_lsn);
+
         for task in self.batcher.take_assignments() {
             if let Err(error) = self.assignments.try_send(task) {
                 self.batcher.reject_assignment(error.into_inner());
             }
         }
+
         if !batch.is_empty() {
             // A closed channel means that the committer has failed. The status change then ends the main loop.
             let _ = self.committer.send(batch).await;
@@ -114,7 +133,8 @@ impl Sequencer {
     async fn apply_backpressure(&mut self) {
         if self.batcher.needs_backpressure() {
             // Use clones of the receivers, so that the main loop still sees these changes.
-            let (mut checkpoint_done, mut status) = (self.checkpoint_done.clone(), self.status.clone());
+            let mut checkpoint_done = self.checkpoint_done.clone();
+            let mut status = self.status.clone();
             tokio::select! {
                 _ = checkpoint_done.changed() => {}
                 _ = status.changed() => {}
@@ -131,8 +151,10 @@ impl Sequencer {
         while let Some(submissions) = self.inbox.recv().await {
             remaining.push(submissions);
         }
+
         loop {
-            if matches!(*self.status.borrow(), Status::Failed(_)) || self.committer.is_closed() {
+            let has_failed = matches!(*self.status.borrow(), Status::Failed(_));
+            if has_failed || self.committer.is_closed() {
                 return;
             }
             self.process_batch(&mut remaining).await;
@@ -140,6 +162,7 @@ impl Sequencer {
                 break;
             }
         }
+
         // Only one checkpoint may run at a time, so wait for the current one to complete.
         loop {
             let checkpoint_lsn = *self.checkpoint_done.borrow_and_update();
@@ -151,6 +174,7 @@ impl Sequencer {
                 _ = self.status.changed() => return,
             }
         }
+
         let checkpoint = self.batcher.start_checkpoint();
         let _ = self.committer.send(CommitBatch { checkpoint, ..CommitBatch::default() }).await;
     }

@@ -38,7 +38,8 @@ async fn published_dump_is_complete_after_any_power_loss() {
 async fn failed_dump_is_reported_and_does_not_stop_the_broker() {
     for error in [DEVICE_FAILED, DISK_FULL, READ_ONLY, TOO_MANY_FILES] {
         let harness = Harness::new(1, Durability::Synced).with(Clock::system(), &[("dump.interval.ms", "1")]);
-        let (disk, dir) = (harness.disk(), harness.options().data_dir.join("dumps"));
+        let disk = harness.disk();
+        let dir = harness.options().data_dir.join("dumps");
         disk.fail_dir(&dir, error);
         let runtime = harness.start(&disk).unwrap();
         let handle = runtime.handle();

@@ -145,7 +145,8 @@ async fn journal_files_stay_within_journal_max_bytes() {
             ("dump.interval.ms", dump_interval_ms),
         ];
         let harness = Harness::new(1, Durability::Relaxed).with(Clock::system(), &settings);
-        let (disk, dir) = (harness.disk(), harness.options().data_dir.join("journal"));
+        let disk = harness.disk();
+        let dir = harness.options().data_dir.join("journal");
         let runtime = harness.start_without_images(&disk).unwrap();
         let handle = runtime.handle();
         create_topic(handle).await;
@@ -191,7 +192,8 @@ async fn stall_an_append(harness: &Harness) -> (Runtime, Pending<Reply>) {
     let handle = runtime.handle();
     create_topic(handle).await;
     append_one(handle).await.unwrap();
-    let (partition, paused) = (partition_of(handle, 0), handle.pause().await.unwrap());
+    let partition = partition_of(handle, 0);
+    let paused = handle.pause().await.unwrap();
     let mut pending = handle.reserve().await.unwrap().submit_any(|to| append(to, 81, partition, 10));
     committed_offsets(handle).await.unwrap();
     disk.set_free_bytes(5_000);

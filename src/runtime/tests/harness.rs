@@ -2,9 +2,10 @@
 //! which are copied before and after each checkpoint.
 
 use std::fs;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 
+use parking_lot::Mutex;
 use tempfile::TempDir;
 
 use super::super::{Clock, Durability, LoadedRuntime, OpenError, Options, Runtime};
@@ -95,7 +96,7 @@ impl Harness {
 
     /// The live disk, without any simulated loss.
     pub(super) fn disk(&self) -> SimDisk {
-        self.shared.disk.lock().unwrap().clone()
+        self.shared.disk.lock().clone()
     }
 
     pub(super) fn start(&self, disk: &SimDisk) -> Result<Runtime, OpenError> {
@@ -117,7 +118,7 @@ impl Harness {
 
     /// Removes all crash images captured so far and returns a random sample of at most `count`.
     pub(super) fn sample_images(&mut self, count: usize) -> Vec<CrashImage> {
-        let mut images = std::mem::take(&mut *self.shared.images.lock().unwrap());
+        let mut images = std::mem::take(&mut *self.shared.images.lock());
         while images.len() > count {
             let index = self.rng.below(images.len() as u64);
             images.swap_remove(usize::try_from(index).unwrap());
@@ -130,21 +131,21 @@ impl Harness {
         if let Ok(_no_checkpoint) = self.shared.checkpoint.try_lock() {
             let store = power_loss::read(&self.shared.store_dir);
             let image = self.shared.capture((store.clone(), store));
-            self.shared.images.lock().unwrap().push(image);
+            self.shared.images.lock().push(image);
         }
     }
 
     /// Returns a crash image taken between checkpoints, without storing it.
     pub(super) fn current_image(&self) -> CrashImage {
-        let _no_checkpoint = self.shared.checkpoint.lock().unwrap();
+        let _no_checkpoint = self.shared.checkpoint.lock();
         let store = power_loss::read(&self.shared.store_dir);
         self.shared.capture((store.clone(), store))
     }
 
     /// Switches to `disk` and discards the crash images of the previous one.
     pub(super) fn switch_disk(&self, disk: &SimDisk) {
-        *self.shared.disk.lock().unwrap() = disk.clone();
-        self.shared.images.lock().unwrap().clear();
+        *self.shared.disk.lock() = disk.clone();
+        self.shared.images.lock().clear();
     }
 
     /// Simulates a power loss at `image`: writes the surviving KV store files and returns the surviving disk.
@@ -183,7 +184,7 @@ impl Shared {
     fn capture(&self, store: (Files, Files)) -> CrashImage {
         // Read this before copying the disk: everything acknowledged by now must be on it.
         let acknowledged = self.acknowledged.load(Ordering::SeqCst);
-        CrashImage { disk: self.disk.lock().unwrap().process_kill(), store, acknowledged }
+        CrashImage { disk: self.disk.lock().process_kill(), store, acknowledged }
     }
 }
 
@@ -203,7 +204,7 @@ impl KvStore for CapturingStore {
     }
 
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError> {
-        let _busy = self.shared.checkpoint.lock().unwrap();
+        let _busy = self.shared.checkpoint.lock();
         let synced = power_loss::read(&self.shared.store_dir);
         let before = self.shared.capture((synced.clone(), synced.clone()));
         self.store.checkpoint(lsn, changes)?;
@@ -215,7 +216,7 @@ impl KvStore for CapturingStore {
             [(synced.clone(), later.clone()), (later.clone(), later.clone())].map(|store| self.shared.capture(store));
         let with_earlier_disk =
             CrashImage { disk: before.disk.process_kill(), store: (synced, later), acknowledged: before.acknowledged };
-        self.shared.images.lock().unwrap().extend([before, with_earlier_disk].into_iter().chain(with_later_disk));
+        self.shared.images.lock().extend([before, with_earlier_disk].into_iter().chain(with_later_disk));
         Ok(())
     }
 

@@ -25,7 +25,8 @@ use workload::Workload;
 async fn check_recovery(harness: &mut Harness, workload: &Workload, images: Vec<CrashImage>) {
     assert!(!images.is_empty());
     for image in images {
-        let (acknowledged, label) = (image.acknowledged, harness.label());
+        let acknowledged = image.acknowledged;
+        let label = harness.label();
         let disk = harness.lose_power(&image);
         let disk = harness.lose_power_again_while_loading(&disk);
         let runtime = harness.start(&disk).unwrap_or_else(|error| panic!("{label}: {error}"));

@@ -33,7 +33,8 @@ type Request<'a> = &'a dyn Fn(&str) -> Input;
 fn assert_cost_is_flat(requests: &[Request<'_>]) {
     let mut config = Config::default();
     config.set("authorizer.class.name", "StandardAuthorizer").unwrap().unwrap();
-    let (rng, config) = (Rng::from_seed(1), Arc::new(config));
+    let rng = Rng::from_seed(1);
+    let config = Arc::new(config);
     let mut engine = Engine::new(Env {
         now: TimestampMs(0),
         wall_ahead_ms: 0,

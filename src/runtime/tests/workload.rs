@@ -82,7 +82,8 @@ impl Workload {
                 harness.capture_image();
             }
             if number.is_multiple_of(7) {
-                let (handle, reader_acks) = (handle.clone(), acks.clone());
+                let handle = handle.clone();
+                let reader_acks = acks.clone();
                 responses.spawn(async move {
                     // Reading an offset counts as an acknowledgement of the operation that committed it.
                     if let Ok(offsets) = committed_offsets(&handle).await {

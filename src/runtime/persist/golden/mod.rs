@@ -46,7 +46,7 @@ fn line<T: Serialize + DeserializeOwned + PartialEq + Debug>(key: &Key, version:
     assert_eq!((envelope.record_type, envelope.version, envelope.lsn), (key.record_type(), version, Lsn(0x0102)));
     assert_eq!(&envelope.decode::<T>().unwrap(), value);
     check_mutations::<T>(&encoded_key, &bytes);
-    let hex = bytes.iter().fold(String::new(), |hex, byte| hex + &format!("{byte:02x}"));
+    let hex = hex::encode(&bytes);
     format!("{} v{version} {hex}\n", key.kind().name)
 }
 

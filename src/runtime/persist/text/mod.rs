@@ -159,9 +159,11 @@ fn write<T: Versioned>(key: &Key, envelope: &Envelope<'_>) -> Result<String, Per
 /// A message that describes the problem, for a user who has edited the dump.
 pub(crate) fn from_line(line: &str) -> Result<(Bytes, Bytes), String> {
     let mut line: Line<Value> = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    let key = std::mem::take(&mut line.place)
-        .key(&line.record)
-        .ok_or_else(|| format!("unknown record type or missing key fields: {}", line.record))?;
+    let key_fields = std::mem::take(&mut line.place);
+    let Some(key) = key_fields.key(&line.record) else {
+        return Err(format!("unknown record type or missing key fields: {}", line.record));
+    };
+
     let key_bytes = key.encode();
     let codec = Codec::for_key(&key).ok_or_else(|| "this record type cannot be restored".to_owned())?;
     let value = (codec.read)(&key, &key_bytes, line)?;
@@ -178,7 +180,8 @@ impl Encoded for (&Key, Line<Value>) {
     type Error = String;
 
     fn version(&self) -> u16 {
-        self.1.version
+        let (_, line) = self;
+        line.version
     }
 
     fn decode<T: DeserializeOwned>(self) -> Result<T, String> {
@@ -187,7 +190,8 @@ impl Encoded for (&Key, Line<Value>) {
     }
 
     fn unknown_version(self) -> String {
-        format!("{} has unknown version {}", self.1.record, self.1.version)
+        let (_, line) = self;
+        format!("{} has unknown version {}", line.record, line.version)
     }
 }
 

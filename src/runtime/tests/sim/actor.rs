@@ -88,7 +88,10 @@ impl SimContext {
 
     /// Returns the time to retry at if the topic `events` does not exist yet, and otherwise `None`.
     pub(super) fn retry_at_if_topic_missing(&self) -> Option<i64> {
-        self.image.topic("events").is_none().then_some(self.now + RETRY_MS)
+        if self.image.topic("events").is_some() {
+            return None;
+        }
+        Some(self.now + RETRY_MS)
     }
 
     /// Picks a random partition of `topic`, if it exists.

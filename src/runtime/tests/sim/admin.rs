@@ -145,8 +145,8 @@ impl Admin {
 /// Grows a source topic or deletes it temporarily.
 fn change_source(ctx: &mut SimContext) -> Step {
     let source = SOURCES[usize::from(ctx.is_one_in(2))];
-    let (current_count, target) =
-        (ctx.image.topic(source).map(|topic| topic.partition_count), random_partition_count(ctx));
+    let current_count = ctx.image.topic(source).map(|topic| topic.partition_count);
+    let target = random_partition_count(ctx);
     if current_count.is_some_and(|current_count| current_count < target) {
         Step::CreatePartitions(source, target)
     } else {

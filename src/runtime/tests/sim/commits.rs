@@ -111,7 +111,8 @@ impl Commits {
             }
             (Some(Step::OffsetFetch(oracles_at_send)), Response::OffsetFetch(response)) => {
                 let mut is_accepted = !is_rejected(response.groups[0].error_code);
-                for topic in response.groups[0].topics.iter().filter(|_| is_accepted).collect::<Vec<_>>() {
+                let topics = if is_accepted { &response.groups[0].topics[..] } else { &[] };
+                for topic in topics {
                     for fetched in &topic.partitions {
                         if is_rejected(fetched.error_code) {
                             is_accepted = false;

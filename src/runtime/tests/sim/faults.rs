@@ -45,7 +45,9 @@ impl World {
         self.may_fail = false;
         // Most clients notice the disconnect before their request times out.
         for actor in 0..self.connections.len() {
-            if let Some(number) = self.connections[actor].in_flight.filter(|_| self.chance_percent(80)) {
+            if let Some(number) = self.connections[actor].in_flight
+                && self.chance_percent(80)
+            {
                 let ms = self.random_between(0, 200);
                 self.schedule(ms, Event::TimedOut((actor, number)));
             }

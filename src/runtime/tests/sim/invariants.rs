@@ -98,7 +98,9 @@ impl InvariantChecker {
             }
         };
         let expiration = expired_now.or_else(|| self.expired_at.get(&member).copied());
-        if let (Some(renewed), Some(expired)) = (self.renewed_at.get(&member), expiration) {
+        if let Some(renewed) = self.renewed_at.get(&member)
+            && let Some(expired) = expiration
+        {
             // A renewal in the same batch as the removal is valid: the member was then removed by another timeout, such
             // as the rebalance timeout.
             let is_valid = *renewed >= expired || renewed + self.session_timeout_ms <= expired;
@@ -113,7 +115,8 @@ impl InvariantChecker {
         if current == std::mem::replace(&mut self.last_checked, current) {
             return;
         }
-        let (groups, soft) = (engine.coordinator(), &engine.coordinator.soft);
+        let groups = engine.coordinator();
+        let soft = &engine.coordinator.soft;
         let mut owners: BTreeMap<(&str, &WorkUnit), &Rc<str>> = BTreeMap::new();
         for protocol in members.iter().map(|member| &member.protocol).filter(|client| !client.owned().is_empty()) {
             let group = protocol.group();

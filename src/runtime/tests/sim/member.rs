@@ -150,7 +150,10 @@ impl Member {
                 // Heartbeats continue during the revocation.
                 self.next_at = ctx.now + 1_000;
             }
-            NextAction::Exit { leaves } => self.exit(leaves.then_some(Leave::Permanent), ctx),
+            NextAction::Exit { leaves } => {
+                let leave = if leaves { Some(Leave::Permanent) } else { None };
+                self.exit(leave, ctx);
+            }
         }
     }
 
@@ -207,7 +210,7 @@ impl Actor for Member {
         }
         if self.offsets_at.take_if(|at| *at <= ctx.now).is_some() {
             let request = self.commits.next_request(&self.protocol.commit_context(&ctx.image), ctx);
-            self.in_flight = request.is_some().then_some(InFlight::Offsets);
+            self.in_flight = if request.is_some() { Some(InFlight::Offsets) } else { None };
             return request;
         }
         let request = self.protocol.next_request(ctx);
@@ -224,8 +227,8 @@ impl Actor for Member {
             (Some(InFlight::Protocol), Some(response)) => {
                 let next = self.protocol.on_response(response, ctx);
                 self.schedule(next, ctx);
-                let is_due = ctx.is_one_in(4) || ctx.faults_stopped && !self.commits.is_finished();
-                self.offsets_at = (self.is_up && is_due).then(|| ctx.now + ctx.random_between(0, 200));
+                let is_due = ctx.is_one_in(4) || (ctx.faults_stopped && !self.commits.is_finished());
+                self.offsets_at = if self.is_up && is_due { Some(ctx.now + ctx.random_between(0, 200)) } else { None };
             }
             (Some(InFlight::Protocol), None) => {
                 self.protocol.on_timeout();

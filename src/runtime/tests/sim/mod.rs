@@ -98,7 +98,8 @@ fn run(seed: u64, verbose: bool) -> Outcome {
 
 fn world(seed: u64, verbose: bool) -> World {
     let mut rng = Rng::from_seed(seed);
-    let (mut config, profile) = (random_config(&mut rng), FaultProfile::random(&mut rng));
+    let mut config = random_config(&mut rng);
+    let profile = FaultProfile::random(&mut rng);
     // Below the allowed minimum, and shorter than some share consumers' processing time, so that locks expire.
     (config.group_share_min_record_lock_duration_ms, config.group_share_record_lock_duration_ms) = (250, 250);
     let slow_revocation_percent = rng.below(2) * rng.below(80);
@@ -131,7 +132,8 @@ fn sim_invariants_hold_under_faults() {
         }
         outcome.converged_after_ms
     });
-    let (counts, run_count) = (counts.map(AtomicU64::into_inner), run_count.into_inner());
+    let counts = counts.map(AtomicU64::into_inner);
+    let run_count = run_count.into_inner();
     for (count, point) in counts.iter().zip(COVERAGE_POINTS) {
         println!("{count:>7} of {run_count} runs: {point}");
     }

@@ -199,7 +199,8 @@ pub(crate) fn load(
 /// checkpoints.
 pub(crate) fn start_in_tasks(mut config: Config, clock: Clock, seed: u64) -> Handle {
     config.checkpoint_interval_ms = i64::MAX;
-    let (config, Storage { disk, store }) = (Arc::new(config), Storage::empty(seed));
+    let config = Arc::new(config);
+    let Storage { disk, store } = Storage::empty(seed);
     let node = load(&disk, Box::new(store), &config, clock, seed).unwrap().start(0);
     let Node { mut batcher, mut committer, image, logs, clock, .. } = node;
     let (inbox, mut queued) = mpsc::channel(500);
@@ -412,7 +413,8 @@ impl Node {
     pub(super) fn next_at(&self) -> i64 {
         let batch_at = if self.to_committer.capacity() == 0 || self.batcher.needs_backpressure() {
             // Backpressure ends when the checkpoint finishes.
-            self.woken_at.filter(|_| self.checkpoint.is_none() && self.to_committer.capacity() > 0)
+            let has_ended = self.checkpoint.is_none() && self.to_committer.capacity() > 0;
+            if has_ended { self.woken_at } else { None }
         } else {
             let clock_offset_ms = self.now - self.clock.now().0;
             let has_more = self.batcher.has_more() || self.low_disk_space.has_changed().unwrap();
@@ -530,12 +532,15 @@ impl Node {
     /// Returns the replies sent since the last call.
     pub(super) fn take_replies(&mut self) -> Vec<(RequestId, Outcome)> {
         let mut replies = Vec::new();
-        let (now, events) = (self.now, &mut self.session_events);
+        let now = self.now;
+        let events = &mut self.session_events;
         self.in_flight.retain_mut(
             |InFlightRequest { id: caller, member_id, taken_at, deadline, outcome }| match outcome.try_recv() {
                 Ok(outcome) => {
                     assert!(!matches!(outcome, Err(Unavailable::Panicked)), "a decision panicked");
-                    if let Some(sender_id) = member_id.take().filter(|_| outcome.as_ref().is_ok_and(is_accepted)) {
+                    if let Some(sender_id) = member_id.take()
+                        && outcome.as_ref().is_ok_and(is_accepted)
+                    {
                         events.push(SessionEvent::Renewed(
                             sender_id,
                             taken_at.expect("the request was taken into a batch"),

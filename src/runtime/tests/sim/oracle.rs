@@ -135,7 +135,9 @@ impl Oracle {
 
     fn verify_log(&mut self, model: &mut PartitionModel, log: &PartitionLog, partition: TopicPartition) {
         let bounds = log.bounds();
-        let (start, stable, end) = (bounds.log_start.0, bounds.last_stable_offset.0, bounds.high_watermark.0);
+        let start = bounds.log_start.0;
+        let stable = bounds.last_stable_offset.0;
+        let end = bounds.high_watermark.0;
         assert!(start <= stable && stable <= end, "{partition:?}: {bounds:?}");
         assert!(
             (model.acked_log_start..=model.requested_log_start.max(model.acked_log_start)).contains(&start),

@@ -60,7 +60,9 @@ impl Actor for Producer {
             }));
         }
         // Retries of a non-idempotent producer are not deduplicated, so each attempt uses new tags.
-        if let Some((_, tags)) = self.in_flight.as_ref().filter(|_| !self.is_idempotent) {
+        if !self.is_idempotent
+            && let Some((_, tags)) = &self.in_flight
+        {
             let new_tags = self.next_tags(tags.len() as u64);
             self.in_flight = self.in_flight.take().map(|(partition, _)| (partition, new_tags));
         }

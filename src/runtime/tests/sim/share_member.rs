@@ -145,7 +145,8 @@ impl ShareMember {
             records.resize(end.max(records.len()), RecordModel::default());
             (*partition, 0..i64::try_from(records.len()).unwrap())
         });
-        let (session, logs): (_, Vec<_>) = (self.id.clone(), logs.collect());
+        let session = self.id.clone();
+        let logs: Vec<_> = logs.collect();
         share_request(move |to| share_partitions::Input::FindAvailable {
             to,
             session: session.clone(),

@@ -130,7 +130,8 @@ impl Model {
     /// Queues a few commit batches, and lets the committer take all of them. Their syncs may stay pending.
     fn submit(&mut self, node: &mut Node) -> Result<(), Failure> {
         for _ in 0..=self.rng.below(3) {
-            let (input, lsn) = (self.next_input(node.engine()), node.engine().last_lsn().next());
+            let input = self.next_input(node.engine());
+            let lsn = node.engine().last_lsn().next();
             let submission = Submission { input, caller: None, busy: BusyTime::default(), memory: Vec::new() };
             let mut batch = node.batcher.next_batch(&node.clock, [submission].into_iter(), *node.checkpointed.borrow());
             assert!(!node.batcher.has_backlog(), "the journal has space");

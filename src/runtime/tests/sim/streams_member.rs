@@ -251,7 +251,8 @@ impl MemberProtocol for StreamsMember {
             let to_units = |tasks: &Option<Vec<response::TaskIds>>| {
                 work_units(tasks.as_ref().expect("all three task lists are present or none is"))
             };
-            let (standby, warmup) = (to_units(&heartbeat.standby_tasks), to_units(&heartbeat.warmup_tasks));
+            let standby = to_units(&heartbeat.standby_tasks);
+            let warmup = to_units(&heartbeat.warmup_tasks);
             if !standby.is_empty() {
                 ctx.coverage.hit("a task has a standby");
             }

@@ -158,7 +158,7 @@ impl TxnProducer {
         let status = if is_commit { TxnStatus::Committed } else { TxnStatus::Aborted };
         ctx.coverage.hit(if is_commit { "a transaction is committed" } else { "a transaction is aborted" });
         ctx.oracle.set_txn_status(self.name, transaction.unsigned_abs(), status);
-        if let Some(partition) = self.txn_offset_partition.filter(|_| is_commit) {
+        if is_commit && let Some(partition) = self.txn_offset_partition {
             self.offset_oracles[partition].on_commit_ack(transaction);
         }
         self.successes_after_faults += u32::from(ctx.faults_stopped);
@@ -168,7 +168,8 @@ impl TxnProducer {
 /// Request builders.
 impl TxnProducer {
     fn init_producer_id(&self) -> SimRequest {
-        let (id, timeout_ms) = (self.transactional_id(), self.timeout_ms);
+        let id = self.transactional_id();
+        let timeout_ms = self.timeout_ms;
         SimRequest::new(move |to| {
             let request = message!(InitProducerIdRequest {
                 transactional_id: Some(id.as_str().into()),
@@ -179,7 +180,8 @@ impl TxnProducer {
     }
 
     fn append(&self, partition: TopicPartition, tags: &[RecordTag], now: i64) -> SimRequest {
-        let (producer_id, producer_epoch) = (ProducerId(self.producer_id), ProducerEpoch(self.epoch));
+        let producer_id = ProducerId(self.producer_id);
+        let producer_epoch = ProducerEpoch(self.epoch);
         let sequence = self.sequences.get(&partition).copied().unwrap_or(0);
         let builder = BatchBuilder::new().producer(producer_id, producer_epoch, sequence).transactional();
         let (meta, batch) = batch(now, builder, tags);
@@ -195,7 +197,9 @@ impl TxnProducer {
 
     fn txn_offset_commit(&self, partition: usize) -> SimRequest {
         let (number, _) = self.open_txn.expect("a transaction is open");
-        let (id, producer_id, epoch) = (self.transactional_id(), self.producer_id, self.epoch);
+        let id = self.transactional_id();
+        let producer_id = self.producer_id;
+        let epoch = self.epoch;
         let index = i32::try_from(partition).unwrap();
         SimRequest::new(move |to| {
             let partition =
@@ -213,7 +217,9 @@ impl TxnProducer {
     }
 
     fn end_txn(&self, is_commit: bool) -> SimRequest {
-        let (id, producer_id, epoch) = (self.transactional_id(), self.producer_id, self.epoch);
+        let id = self.transactional_id();
+        let producer_id = self.producer_id;
+        let epoch = self.epoch;
         SimRequest::new(move |to| {
             let request = message!(EndTxnRequest {
                 transactional_id: id.as_str().into(),
@@ -256,7 +262,7 @@ impl Actor for TxnProducer {
             Step::Produce(partition, tags) => self.append(partition, &tags, ctx.now),
             Step::TxnOffsetCommit(partition) => self.txn_offset_commit(partition),
             Step::EndTxn { is_commit } => {
-                if let (true, Some((number, _))) = (is_commit, self.open_txn) {
+                if is_commit && let Some((number, _)) = self.open_txn {
                     ctx.oracle.set_txn_status(self.name, number.unsigned_abs(), TxnStatus::Unknown);
                     if let Some(partition) = self.txn_offset_partition {
                         self.offset_oracles[partition].on_commit_sent(number);

@@ -94,8 +94,10 @@ impl GroupKind {
 
 /// Picks a stateless topology, a stateful one, or two subtopologies connected by a repartition topic.
 fn random_topology(group: &str, ctx: &mut SimContext) -> Topology {
-    let (sink, repartition) = (format!("sink={group}-rep"), format!("repartition={group}-rep"));
-    let (changelog0, changelog1) = (format!("changelog={group}-c0"), format!("changelog={group}-c1"));
+    let sink = format!("sink={group}-rep");
+    let repartition = format!("repartition={group}-rep");
+    let changelog0 = format!("changelog={group}-c0");
+    let changelog1 = format!("changelog={group}-c1");
     match ctx.rng.below(3) {
         0 => parse_topology(&["0:", "source=in"]),
         1 => parse_topology(&["0:", "source=in", &changelog0]),

@@ -313,7 +313,8 @@ impl World {
     pub(super) fn check_recovery(&mut self) {
         let Some(node) = self.node.as_ref().filter(|node| node.is_idle()) else { return };
         let is_synced = *self.config.durability == *"synced";
-        let power_loss = (is_synced && self.rng.below(2) == 0).then(|| self.rng.next_u64());
+        let loses_power = is_synced && self.rng.below(2) == 0;
+        let power_loss = if loses_power { Some(self.rng.next_u64()) } else { None };
         if power_loss.is_some() {
             self.ctx.coverage.hit("a copy is loaded after a power loss");
         }

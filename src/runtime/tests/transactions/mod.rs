@@ -59,7 +59,8 @@ pub(super) struct Model {
 
 impl Model {
     pub(super) fn new(seed: u64) -> Self {
-        let (rng, producers) = (Rng::from_seed(seed), vec![None; PRODUCERS]);
+        let rng = Rng::from_seed(seed);
+        let producers = vec![None; PRODUCERS];
         Self { rng, producers, logs: Default::default(), last_number: 0 }
     }
 
@@ -96,8 +97,10 @@ impl Model {
         let mut written = Vec::new();
         for _ in 0..count {
             self.last_number += 1;
-            let (key, number) = (self.rng.below(KEYS), self.last_number);
-            let (key_bytes, value) = (key.to_be_bytes(), number.to_be_bytes());
+            let key = self.rng.below(KEYS);
+            let number = self.last_number;
+            let key_bytes = key.to_be_bytes();
+            let value = number.to_be_bytes();
             let record =
                 NewRecord { timestamp: now, key: Some(&key_bytes), value: Some(&value), ..NewRecord::default() };
             batch.push(&record).unwrap();
@@ -148,7 +151,10 @@ impl Model {
     }
 
     async fn end_txn(&mut self, handle: &Handle, producer: usize) {
-        let Some((id, epoch, _)) = self.producers[producer].filter(|_| self.has_open_txn(producer)) else { return };
+        let Some((id, epoch, _)) = self.producers[producer] else { return };
+        if !self.has_open_txn(producer) {
+            return;
+        }
         let committed = self.random_below(3) > 0;
         let request = message!(EndTxnRequest {
             transactional_id: (&*transactional_id_of(producer)).into(),

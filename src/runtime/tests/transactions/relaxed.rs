@@ -81,7 +81,8 @@ impl Run {
     /// Rolls segments and compacts. If that changes a file, everything that it may have relied on must be durable.
     async fn compact(&mut self, handle: &Handle) {
         let table = handle.logs().get_or_empty(partition_of(handle, 1));
-        let (before, lsn) = (table.segment_infos(), last_lsn(handle).await);
+        let before = table.segment_infos();
+        let lsn = last_lsn(handle).await;
         handle.catch_up().await.unwrap();
         if table.segment_infos() != before {
             self.durable = lsn;
@@ -94,7 +95,8 @@ impl Run {
     }
 
     async fn lose_power(&mut self, runtime: Runtime) -> Runtime {
-        let (image, label) = (self.harness.current_image(), self.harness.label());
+        let image = self.harness.current_image();
+        let label = self.harness.label();
         runtime.crash().await;
         let disk = self.harness.lose_power(&image);
         let loaded = loader::load(self.harness.options(), Arc::new(disk.process_kill()));
