@@ -4,8 +4,7 @@
 //! never see the others.
 
 use super::engine::inputs::{Expiry, Input, Reply};
-use super::engine::offsets_topic;
-use super::remote;
+use super::engine::{offsets_topic, remote};
 use crate::protocol::Response;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::state::coordinator::GroupExplanation;

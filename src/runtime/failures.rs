@@ -1,12 +1,13 @@
-//! The runtime's status, and the errors that prevent it from starting or force it to stop.
+//! The runtime's status, and the errors that fail a request, prevent the runtime from starting or force it to stop.
 
 use std::fmt;
 use std::path::PathBuf;
 
+use super::disk_space::LowDiskSpace;
 use crate::storage::journal::JournalError;
 use crate::storage::log::LogError;
 use crate::storage::store::StoreError;
-use crate::types::TopicName;
+use crate::types::{ErrorCode, TopicName};
 
 /// The runtime's lifecycle state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,6 +53,39 @@ impl From<LogError> for Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         out.write_str(&self.0)
+    }
+}
+
+/// The reason an input got no reply from its state machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum Unavailable {
+    /// The broker is stopping, or the soft state of the caller's group was rebuilt. The client should rediscover the
+    /// coordinator.
+    #[error("the server is stopping")]
+    Stopping,
+    /// A write failed or one of the runtime's tasks panicked, and the broker is about to exit.
+    #[error("a write to the data directory failed")]
+    Failed,
+    /// The input would grow the data while the disk is nearly full. The client should retry later.
+    #[error("{0}")]
+    LowDiskSpace(LowDiskSpace),
+    /// A bug in the broker: a state machine panicked, or its reply does not belong to the input.
+    #[error("internal error; see the broker log")]
+    Panicked,
+}
+
+impl Unavailable {
+    /// The error code for the client. Requests for partition data use different codes than coordinator requests.
+    pub(crate) fn error_code(self, is_data_request: bool) -> ErrorCode {
+        match self {
+            Self::Stopping if is_data_request => ErrorCode::NotLeaderOrFollower,
+            Self::Stopping => ErrorCode::NotCoordinator,
+            Self::Failed | Self::LowDiskSpace(_) if is_data_request => ErrorCode::KafkaStorageError,
+            Self::Failed => ErrorCode::CoordinatorNotAvailable,
+            // On this code, clients back off and retry without rediscovering the coordinator.
+            Self::LowDiskSpace(_) => ErrorCode::CoordinatorLoadInProgress,
+            Self::Panicked => ErrorCode::UnknownServerError,
+        }
     }
 }
 

@@ -12,9 +12,9 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backup::Backups;
-use super::maintenance::disk_space::LowDiskSpace;
-use super::maintenance::{PassRequest, Trigger, offsets_topic};
-use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Status};
+use super::disk_space::LowDiskSpace;
+use super::engine::inputs::Outcome;
+use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Status, Unavailable};
 use crate::config::Config;
 use crate::memory::{Budget, Reservation};
 use crate::protocol::Response;
@@ -22,42 +22,6 @@ use crate::state::ReplyTo;
 use crate::state::registry::RegistryImage;
 use crate::storage::log::{Logs, PartitionLog};
 use crate::types::{AccessImage, ErrorCode, Lsn, MetadataImage, TimestampMs, TopicId, TopicPartition};
-
-/// The reason an input got no reply from its state machine.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Unavailable {
-    /// The broker is stopping, or the soft state of the caller's group was rebuilt. The client should rediscover the
-    /// coordinator.
-    #[error("the server is stopping")]
-    Stopping,
-    /// A write failed or one of the runtime's tasks panicked, and the broker is about to exit.
-    #[error("a write to the data directory failed")]
-    Failed,
-    /// The input would grow the data while the disk is nearly full. The client should retry later.
-    #[error("{0}")]
-    LowDiskSpace(LowDiskSpace),
-    /// A bug in the broker: a state machine panicked, or its reply does not belong to the input.
-    #[error("internal error; see the broker log")]
-    Panicked,
-}
-
-impl Unavailable {
-    /// The error code for the client. Requests for partition data use different codes than coordinator requests.
-    pub(crate) fn error_code(self, is_data_request: bool) -> ErrorCode {
-        match self {
-            Self::Stopping if is_data_request => ErrorCode::NotLeaderOrFollower,
-            Self::Stopping => ErrorCode::NotCoordinator,
-            Self::Failed | Self::LowDiskSpace(_) if is_data_request => ErrorCode::KafkaStorageError,
-            Self::Failed => ErrorCode::CoordinatorNotAvailable,
-            // On this code, clients back off and retry without rediscovering the coordinator.
-            Self::LowDiskSpace(_) => ErrorCode::CoordinatorLoadInProgress,
-            Self::Panicked => ErrorCode::UnknownServerError,
-        }
-    }
-}
-
-/// The result that the runtime sends to a caller.
-pub(crate) type Outcome = Result<Reply, Unavailable>;
 
 /// An input and the channel for its reply.
 pub(super) struct Submission {
@@ -68,6 +32,20 @@ pub(super) struct Submission {
     /// The request's memory reservations, released when the input has been decided and its changes are written.
     pub(super) memory: Vec<Arc<Reservation>>,
 }
+
+/// Requests an immediate retention or compaction pass.
+pub(super) type Trigger = mpsc::Sender<PassRequest>;
+
+/// A request for an immediate pass.
+pub(super) struct PassRequest {
+    /// A topic whose segments the pass rolls or compacts even if they are not due.
+    pub(super) forced_topic: Option<TopicId>,
+    /// Notified when the pass completes.
+    pub(super) done: oneshot::Sender<()>,
+}
+
+/// A reader that waits until `__consumer_offsets` is up to date.
+pub(super) type OffsetsTopicReader = oneshot::Sender<Result<(), ErrorCode>>;
 
 /// A handle to the runtime. Cheap to clone.
 #[derive(Clone)]
@@ -89,7 +67,7 @@ pub(super) struct Shared {
     pub(super) clock: Clock,
     pub(super) retention_trigger: Trigger,
     pub(super) compaction_trigger: Trigger,
-    pub(super) offsets_topic_readers: mpsc::Sender<offsets_topic::Reader>,
+    pub(super) offsets_topic_readers: mpsc::Sender<OffsetsTopicReader>,
     /// The LSN of the last change that is durable and visible to all readers.
     pub(super) changes: watch::Receiver<Lsn>,
     /// The LSN of the last completed checkpoint.

@@ -5,7 +5,7 @@
 
 use tracing::subscriber::{NoSubscriber, with_default};
 
-use super::persist::loader::Recovered;
+use super::recovery::loader::Recovered;
 use super::{Durability, Input, OpenError, Options};
 use crate::state::registry;
 use crate::state::transactions::{self, TimerKey};

@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{mpsc, oneshot, watch};
 
+use super::engine::inputs::Outcome;
 use super::handle::{Shared, Submission};
 use super::{Clock, Handle, Input, Reply, Status, Unavailable};
 use crate::config::Config;
@@ -77,7 +78,7 @@ impl PendingInput {
 }
 
 /// Sends a reply to the caller that submitted an input.
-pub(crate) struct ReplySender(Option<tokio::sync::oneshot::Sender<super::handle::Outcome>>);
+pub(crate) struct ReplySender(Option<oneshot::Sender<Outcome>>);
 
 impl ReplySender {
     /// Sends the reply. Does nothing if the caller is no longer waiting.

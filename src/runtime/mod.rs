@@ -13,10 +13,11 @@
 //!   syncs it once and then sends the replies. It also appends the record batches to the partition logs.
 //! - `checkpoint`: the thread that syncs the segments and writes changed keys to the KV store, so that the journal can
 //!   be truncated.
-//! - `maintenance`: background tasks for retention, log compaction, dead-letter topics, `__consumer_offsets` and disk
-//!   space monitoring.
+//! - `maintenance`: background tasks for retention, log compaction, dead-letter topics and `__consumer_offsets`.
+//! - `disk_space` and `space_wait`: monitoring of free disk space, and writes that wait while the disk is full.
 //! - `backup`: consistent views of the data for online backups, and the last step of a restore.
-//! - `persist`: the mapping between records and stored keys and values, recovery at startup, and the dump format.
+//! - `persist`: the mapping between records and stored keys and values, and the dump format.
+//! - `recovery`: loading a data directory, at startup and for the offline commands.
 //! - `lost_writes` and `successor`: precautions for clients that remember changes which the data lacks.
 //!
 //! In addition, `assignments` runs slow task assignors on separate threads, and `remote` is the gateway's diskless
@@ -29,6 +30,7 @@ mod calls;
 mod checkpoint;
 mod clock;
 mod commit;
+mod disk_space;
 mod engine;
 mod events;
 mod failures;
@@ -41,8 +43,12 @@ pub(crate) mod mock;
 mod options;
 mod panics;
 mod persist;
+mod progress;
+mod recovery;
 pub(crate) mod remote;
+mod segment_settings;
 mod sequencer;
+mod space_wait;
 mod successor;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -63,23 +69,23 @@ pub(crate) use backup::{
 pub(crate) use busy::BusyTime;
 pub(crate) use calls::{AppendReply, Call};
 pub(crate) use checkpoint::dumps::dumps_in;
-pub(crate) use checkpoint::rewrite::rewrite;
 pub use clock::Clock;
 pub(crate) use clock::ClockShift;
 pub(crate) use engine::inputs::{Expiry, Input, Reply};
 pub use failures::OpenError;
 use failures::OpenFailure;
-pub(crate) use failures::{Failure, Status};
-pub(crate) use handle::{Handle, Pending, Slot, Unavailable};
+pub(crate) use failures::{Failure, Status, Unavailable};
+pub(crate) use handle::{Handle, Pending, Slot};
 pub use options::Loaded;
-pub(crate) use options::{Durability, Options};
+pub(crate) use options::{Durability, Options, PredecessorState};
 pub(crate) use persist::dump;
-pub(crate) use persist::read_only::{
+pub(crate) use persist::text::to_line as record_line;
+use recovery::loader::OpenedDataDir;
+pub(crate) use recovery::read_only::{
     ReadOnlyDataDir, SegmentSettingsResolver, check_journal, check_logs_alone, check_store, has_journal_after,
     journal_options,
 };
-pub(crate) use persist::text::to_line as record_line;
-pub(crate) use successor::PredecessorState;
+pub(crate) use recovery::rewrite::rewrite;
 
 use crate::config::Config;
 use crate::storage::disk::{Disk, Volume};
@@ -119,7 +125,7 @@ const BATCHES_QUEUED_MAX: usize = 16;
 
 /// A runtime that has been loaded but not started.
 pub(crate) struct LoadedRuntime {
-    opened: persist::loader::OpenedDataDir,
+    opened: OpenedDataDir,
     options: Options,
     disk: Arc<dyn Disk>,
 }
@@ -143,7 +149,7 @@ impl LoadedRuntime {
             Arc::make_mut(&mut options.config).fit_to_volume(volume.total_bytes);
         }
 
-        let mut opened = persist::loader::load(&options, Arc::clone(&disk))?;
+        let mut opened = recovery::loader::load(&options, Arc::clone(&disk))?;
         opened.recovered.prepare_to_serve(&mut options)?;
         opened.recovered.engine.env.retention_hold_end = backup::resume_retention_hold(&options);
         Ok(Self { opened, options, disk })
@@ -159,34 +165,34 @@ impl LoadedRuntime {
     #[allow(clippy::too_many_lines, reason = "the wiring is easier to follow in one function")]
     pub(crate) fn start(self) -> Runtime {
         let Self { opened, options, disk } = self;
-        let persist::loader::OpenedDataDir { dir, recovered: mut recovery } = opened;
+        let OpenedDataDir { dir, mut recovered } = opened;
 
         // The state that the threads share.
-        let settings = options.config.with_dynamic(&recovery.engine.image().broker_configs);
-        let space = maintenance::disk_space::DiskMonitor::new(
+        let settings = options.config.with_dynamic(&recovered.engine.image().broker_configs);
+        let space = disk_space::DiskMonitor::new(
             Arc::clone(&disk),
             options.data_dir.clone(),
             settings.disk_free_min_bytes,
             Arc::clone(&options.metrics),
         );
         let space = Arc::new(space);
-        let memory = recovery.memory;
+        let memory = recovered.memory;
         options.metrics.memory.observe(&memory);
-        let progress = Arc::new(commit::Progress::new(recovery.engine.last_lsn()));
+        let progress = Arc::new(progress::Progress::new(recovered.engine.last_lsn()));
         let dumps = checkpoint::dumps::PeriodicDumps::if_enabled(disk, &dir, &options, &progress, &space);
-        progress.journal_bytes.store(recovery.journal.consumed_bytes(), Ordering::Release);
-        progress.stored_lsn.store(recovery.checkpoint_lsn.0, Ordering::Release);
+        progress.journal_bytes.store(recovered.journal.consumed_bytes(), Ordering::Release);
+        progress.stored_lsn.store(recovered.checkpoint_lsn.0, Ordering::Release);
 
         // The channels between them.
         let (status, status_rx) = watch::channel(Status::Serving);
-        let (image, image_rx) = watch::channel(Arc::clone(recovery.engine.image()));
-        let (access, access_rx) = watch::channel(Arc::clone(recovery.engine.access()));
-        let (registry, registry_rx) = watch::channel(Arc::clone(recovery.engine.registry()));
-        let (published_lsn, published_lsn_rx) = watch::channel(recovery.engine.last_lsn());
+        let (image, image_rx) = watch::channel(Arc::clone(recovered.engine.image()));
+        let (access, access_rx) = watch::channel(Arc::clone(recovered.engine.access()));
+        let (registry, registry_rx) = watch::channel(Arc::clone(recovered.engine.registry()));
+        let (published_lsn, published_lsn_rx) = watch::channel(recovered.engine.last_lsn());
         let (commit_queue, batches_rx) = mpsc::channel(BATCHES_QUEUED_MAX);
         let (checkpoints, checkpoints_rx) = mpsc::channel(checkpoint::WORK_QUEUED_MAX);
         let (assignments, assignments_rx) = mpsc::channel(assignments::QUEUED_MAX);
-        let (checkpoint_done, checkpoint_rx) = watch::channel(recovery.checkpoint_lsn);
+        let (checkpoint_done, checkpoint_rx) = watch::channel(recovered.checkpoint_lsn);
         let (inbox, inbox_rx) = mpsc::channel(inbox_capacity(&options.config));
 
         let stop = CancellationToken::new();
@@ -194,8 +200,8 @@ impl LoadedRuntime {
         let backups = backup::Backups::new(&checkpoints, &space, &options, maintenance_stop.clone());
         let compaction_lock = Arc::clone(&backups.compaction_lock);
         let trim_lock = Arc::clone(&backups.trim_lock);
-        let hold = recovery.engine.env.retention_hold_end.map(|end| {
-            let image = Arc::clone(recovery.engine.image());
+        let hold = recovered.engine.env.retention_hold_end.map(|end| {
+            let image = Arc::clone(recovered.engine.image());
             maintenance::retention::Hold { end, image }
         });
         let crashed = Arc::new(AtomicBool::new(false));
@@ -203,22 +209,22 @@ impl LoadedRuntime {
         // The path of a request: sequencer, committer, checkpointer.
         let policy = checkpoint::policy::CheckpointPolicy::of(&options.config);
         let batcher = sequencer::batching::Batcher::after_load(
-            recovery.engine,
-            recovery.dirty,
+            recovered.engine,
+            recovered.dirty,
             Arc::clone(&progress),
             policy,
             Arc::clone(&options.metrics),
         );
-        options.metrics.set_journal_live_bytes(recovery.journal.live_bytes());
+        options.metrics.set_journal_live_bytes(recovered.journal.live_bytes());
 
-        let writes = recovery.log_writer.background_writes();
+        let writes = recovered.log_writer.background_writes();
         let committer = commit::Committer {
-            journal: recovery.journal,
+            journal: recovered.journal,
             batches: batches_rx,
-            appender: commit::appender::Appender::new(recovery.log_writer, &options),
+            appender: commit::appender::Appender::new(recovered.log_writer, &options),
             staged: commit::staged::StagedBatches::default(),
             checkpoints,
-            logs: Arc::clone(&recovery.logs),
+            logs: Arc::clone(&recovered.logs),
             progress: Arc::clone(&progress),
             image,
             access,
@@ -227,18 +233,18 @@ impl LoadedRuntime {
             last_checkpoint: Lsn(0),
             status: status.clone(),
             durability: options.durability,
-            loss_marker: recovery.loss_marker,
+            loss_marker: recovered.loss_marker,
             crashed: Arc::clone(&crashed),
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
         };
         let checkpointer = checkpoint::Checkpointer {
-            store: recovery.store,
+            store: recovered.store,
             jobs: checkpoints_rx,
             progress: Arc::clone(&progress),
             status: status.clone(),
             done: checkpoint_done,
-            space_wait: Arc::clone(&recovery.space_wait),
+            space_wait: Arc::clone(&recovered.space_wait),
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
             dumps,
@@ -269,7 +275,7 @@ impl LoadedRuntime {
             status: status_rx,
             low_disk_space: space.low_disk_space(),
             config: Arc::clone(&options.config),
-            logs: recovery.logs,
+            logs: recovered.logs,
             memory: memory.clone(),
             clock: options.clock.clone(),
             retention_trigger,
@@ -288,7 +294,7 @@ impl LoadedRuntime {
         // Do not retry writes on NFS. There, an error may belong to an earlier write and is reported only once, so a
         // successful retry could hide lost data.
         if !crate::platform::system::is_nfs(&options.data_dir) {
-            recovery.space_wait.enable(Arc::clone(&space), maintenance_stop.clone());
+            recovered.space_wait.enable(Arc::clone(&space), maintenance_stop.clone());
         }
 
         // Maintenance.
@@ -333,7 +339,7 @@ impl LoadedRuntime {
         ];
         Runtime {
             handle,
-            loaded: recovery.loaded,
+            loaded: recovered.loaded,
             stop,
             sequencer,
             maintenance,

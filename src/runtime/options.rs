@@ -3,12 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::{Clock, PredecessorState, random_seed};
+use super::{Clock, random_seed};
 use crate::config::Config;
 use crate::metrics::Metrics;
 use crate::state::coordinator::Assignors;
+use crate::state::registry::RegistryImage;
 use crate::storage::disk::RealDisk;
 use crate::storage::store::StoreError;
+use crate::types::ProducerId;
 
 /// When a change counts as durable and can be acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,6 +75,17 @@ impl Options {
             predecessor: None,
         })
     }
+}
+
+/// The state that clients may remember from the predecessor.
+#[derive(Clone, Debug)]
+pub(crate) struct PredecessorState {
+    /// The last leader epoch.
+    pub(crate) leader_epoch: i32,
+    /// All producer ids that the predecessor assigned are below this one.
+    pub(crate) producer_ids_below: ProducerId,
+    /// The schemas, whose ids serializers have cached.
+    pub(crate) registry: Arc<RegistryImage>,
 }
 
 /// A summary of the state loaded at startup.

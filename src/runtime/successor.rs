@@ -2,53 +2,13 @@
 //! restores a snapshot.
 //!
 //! Clients of the predecessor may keep running. The successor reuses no producer id, schema id or leader epoch that
-//! they may have seen, and returns errors that make them rejoin instead of fail.
+//! they may have seen, and returns errors that make them rejoin instead of fail. `engine/successor.rs` has the
+//! part that applies while it serves requests.
 
-use std::sync::Arc;
-
-use super::engine::Engine;
-use super::persist::loader::Recovered;
-use super::{Input, OpenError, Options, Reply};
-use crate::protocol::apis::Membership;
-use crate::state::registry::{self, RegistryImage};
-use crate::state::{CheckedResponse, metadata, partitions};
-use crate::types::{ErrorCode, Lsn, ProducerId};
-
-/// The state that clients may remember from the predecessor.
-#[derive(Clone, Debug)]
-pub(crate) struct PredecessorState {
-    /// The last leader epoch.
-    pub(crate) leader_epoch: i32,
-    /// All producer ids that the predecessor assigned are below this one.
-    pub(crate) producer_ids_below: ProducerId,
-    /// The schemas, whose ids serializers have cached.
-    pub(crate) registry: Arc<RegistryImage>,
-}
-
-impl Engine {
-    /// Marks the engine as a successor and skips the producer ids that the predecessor may have assigned.
-    pub(super) fn become_successor(&mut self, predecessor: &PredecessorState) {
-        self.is_successor = true;
-        self.transactions.soft.skip_producer_ids(predecessor.producer_ids_below);
-    }
-}
-
-/// Wraps a coordinator response in a successor. In heartbeat responses it replaces `GROUP_ID_NOT_FOUND`, which clients
-/// treat as fatal, with `UNKNOWN_MEMBER_ID`, which makes them rejoin.
-pub(super) fn successor_reply(response: CheckedResponse) -> Reply {
-    let mut response = response.into_inner();
-    let is_heartbeat = match response.api().membership() {
-        Membership::EpochHeartbeat => true,
-        Membership::Join | Membership::Other => false,
-    };
-    if is_heartbeat
-        && let Some(error) = response.top_level_error_mut()
-        && *error == ErrorCode::GroupIdNotFound.code()
-    {
-        *error = ErrorCode::UnknownMemberId.code();
-    }
-    Reply::Response(response)
-}
+use super::recovery::loader::Recovered;
+use super::{Input, OpenError, Options};
+use crate::state::{metadata, partitions, registry};
+use crate::types::Lsn;
 
 impl Recovered {
     /// Starts a new leader epoch and guards against lost writes. In a successor, also clears the producer state and takes

@@ -5,8 +5,8 @@ use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::runtime::persist::read_only::abort_marker;
 use crate::runtime::persist::{self, Record};
+use crate::runtime::recovery::read_only::abort_marker;
 use crate::state::{coordinator, metadata, partitions, share_partitions};
 use crate::storage::disk::Disk;
 use crate::storage::log::{LogError, RecoveredOffsets, SalvageSummary, salvage};

@@ -28,7 +28,8 @@ pub(super) use restore::resume_retention_hold;
 
 use self::status::{Attempt, BackupStatus};
 use super::checkpoint::Work;
-use super::maintenance::disk_space::DiskMonitor;
+use super::checkpoint::view::{Segments, ViewRequest};
+use super::disk_space::DiskMonitor;
 use super::{Handle, Input, Options, Unavailable, random_seed};
 use crate::storage::disk::hint;
 use crate::storage::log::{Logs, SegmentFile};
@@ -126,26 +127,6 @@ impl Backups {
             }
         });
         guard
-    }
-}
-
-/// A request for a view, on its way from the sequencer to the committer.
-#[derive(Debug)]
-pub(crate) struct ViewRequest {
-    temp_dir: PathBuf,
-    reply: oneshot::Sender<(Result<ExportedStore, StoreError>, Segments)>,
-}
-
-/// Segment files, each with the number of bytes that belong to a view.
-type Segments = Vec<(SegmentFile, u64)>;
-
-impl ViewRequest {
-    /// The checkpointer's part of the request. The KV store must then be at the same LSN as `segments`.
-    pub(super) fn into_work(self, segments: Segments) -> Work {
-        Work::Task(Box::new(move |store| {
-            let state = ExportedStore::create(store, &self.temp_dir);
-            let _ = self.reply.send((state, segments));
-        }))
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::runtime::engine::Identity;
 use crate::runtime::lost_writes::DataOrigin;
-use crate::runtime::persist::loader::{RecoverySource, recover};
+use crate::runtime::recovery::loader::{RecoverySource, recover};
 use crate::runtime::{OpenError, Options, journal_options};
 use crate::storage::disk::{DescriptorBudget, Disk, RealDisk};
 use crate::storage::journal::Journal;

@@ -13,9 +13,9 @@ use std::sync::atomic::Ordering;
 
 use super::CheckpointBatch;
 use crate::metrics::Metrics;
-use crate::runtime::commit::{NO_DUMP, Progress};
-use crate::runtime::maintenance::disk_space::DiskMonitor;
+use crate::runtime::disk_space::DiskMonitor;
 use crate::runtime::persist::dump::{DumpError, DumpWriter, read_dump};
+use crate::runtime::progress::{NO_DUMP, Progress};
 use crate::runtime::{Clock, Options};
 use crate::storage::disk::{Disk, OpenMode, Stream};
 use crate::storage::store::{DataDir, KvStore, StoreError};

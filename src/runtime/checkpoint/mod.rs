@@ -9,16 +9,16 @@ pub(super) mod dirty;
 pub(super) mod dumps;
 pub(super) mod policy;
 mod prefixes;
-pub(super) mod rewrite;
+pub(super) mod view;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use tokio::sync::{mpsc, watch};
 
-use super::commit::Progress;
-use super::maintenance::disk_space::DiskMonitor;
-use super::maintenance::space_wait::SpaceWait;
+use super::disk_space::DiskMonitor;
+use super::progress::Progress;
+use super::space_wait::SpaceWait;
 use super::{Failure, Status};
 use crate::metrics::Metrics;
 use crate::storage::disk::is_out_of_space;

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use crate::config::Config;
 use crate::memory::Purpose;
 use crate::runtime::Durability;
-use crate::runtime::commit::Progress;
+use crate::runtime::progress::Progress;
 use crate::storage::journal;
 use crate::types::Lsn;
 

@@ -7,11 +7,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::config::{Config, TopicConfig};
+use crate::config::Config;
+use crate::runtime::segment_settings::SegmentSettingsCache;
 use crate::runtime::{Clock, Durability, Options};
 use crate::storage::journal::{Entry, Item, Reference};
-use crate::storage::log::{BatchLocation, LogError, LogSync, LogWriter, SegmentSettings};
-use crate::types::{MetadataImage, Offset, TopicId, TopicPartition};
+use crate::storage::log::{BatchLocation, LogError, LogSync, LogWriter};
+use crate::types::{MetadataImage, Offset, TopicPartition};
 
 /// The committer's access to the partition logs.
 pub(crate) struct Appender {
@@ -38,14 +39,10 @@ impl Appender {
         let to_sync = self.partitions_to_sync(entries);
         let is_relaxed = self.durability != Durability::Synced;
         let now = self.clock.now();
-        let mut cached: Option<(TopicId, SegmentSettings)> = None;
+        let mut settings_cache = SegmentSettingsCache::new(image, &self.config);
         for item in entries.iter_mut().flat_map(|entry| &mut entry.items) {
             let Item::Append { partition, base_offset, ref batch } = *item else { continue };
-            let settings = match cached {
-                Some((topic, settings)) if topic == partition.topic_id => settings,
-                _ => segment_settings(image, &self.config, partition.topic_id),
-            };
-            cached = Some((partition.topic_id, settings));
+            let settings = settings_cache.get(partition.topic_id);
 
             let is_synced = to_sync.contains(&partition);
             if !is_synced && !is_relaxed {
@@ -88,29 +85,5 @@ impl Appender {
             }
         }
         to_sync
-    }
-}
-
-/// The settings that control when a topic's segments roll and how they are indexed.
-pub(crate) fn segment_settings(image: &MetadataImage, config: &Config, topic: TopicId) -> SegmentSettings {
-    let topic = match image.topic_by_id(topic) {
-        Some(topic) => TopicConfig::from_metadata(config, image, topic),
-        None => TopicConfig::effective(config, &image.broker_configs, []),
-    };
-    segment_settings_of(&topic)
-}
-
-/// The segment settings for a topic with this config.
-pub(crate) fn segment_settings_of(topic: &TopicConfig) -> SegmentSettings {
-    SegmentSettings {
-        segment_bytes: u32::try_from(topic.segment_bytes).unwrap_or(0),
-        segment_ms: if topic.is_compact() {
-            // Only closed segments are compacted, so a segment must roll within the maximum compaction lag (Kafka's
-            // `LogConfig.maxSegmentMs`).
-            topic.segment_ms.min(topic.max_compaction_lag_ms)
-        } else {
-            topic.segment_ms
-        },
-        index_interval_bytes: u32::try_from(topic.index_interval_bytes).unwrap_or(0),
     }
 }

@@ -13,22 +13,23 @@
 //! broker exits, and the next startup recovers everything that was synced.
 
 pub(super) mod appender;
-pub(super) mod pause;
+mod pause;
 pub(super) mod staged;
 mod sync_pool;
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::thread::{self, Thread};
 
 use tokio::sync::{mpsc, oneshot, watch};
 
-use super::backup::ViewRequest;
+use super::checkpoint::view::ViewRequest;
 use super::checkpoint::{self, CheckpointBatch, Work};
+use super::disk_space::DiskMonitor;
 use super::engine::LogUpdate;
-use super::handle::Outcome;
-use super::maintenance::disk_space::DiskMonitor;
+use super::engine::inputs::{Outcome, Pause};
+use super::progress::{NO_DUMP, Progress};
 use super::{Durability, Failure, Status, Unavailable};
 use crate::memory::Reservation;
 use crate::metrics::Metrics;
@@ -38,7 +39,6 @@ use crate::storage::log::{LogSync, Logs};
 use crate::storage::store::LossMarker;
 use crate::types::{AccessImage, Lsn, MetadataImage, Offset, TopicPartition};
 use appender::Appender;
-use pause::Pause;
 use staged::{StagedBatches, SyncJob};
 use sync_pool::SyncPool;
 
@@ -118,38 +118,6 @@ impl CommitBatch {
             && !self.may_recycle
             && self.rolls.is_empty()
             && !self.ends_group_commit()
-    }
-}
-
-/// The value of [`Progress::dumped_lsn`] when no dump needs the journal. It is above every LSN.
-pub(super) const NO_DUMP: u64 = u64::MAX;
-
-/// The journal positions that the sequencer, the committer and the checkpointer share.
-#[derive(Debug)]
-pub(super) struct Progress {
-    /// Everything up to this LSN is durable.
-    pub(super) durable_lsn: AtomicU64,
-    /// Everything up to this LSN is in the KV store.
-    pub(super) stored_lsn: AtomicU64,
-    /// The LSN of the newest dump, or [`NO_DUMP`]. The journal is retained from this LSN unless the disk
-    /// is nearly full.
-    pub(super) dumped_lsn: AtomicU64,
-    /// The journal files up to this LSN have been recycled.
-    pub(super) recycled_lsn: AtomicU64,
-    /// The latest value of [`Journal::consumed_bytes`].
-    pub(super) journal_bytes: AtomicU64,
-}
-
-impl Progress {
-    /// The initial positions after a load that ended at `last_lsn`.
-    pub(super) fn new(last_lsn: Lsn) -> Self {
-        Self {
-            durable_lsn: AtomicU64::new(last_lsn.0),
-            stored_lsn: AtomicU64::new(0),
-            dumped_lsn: AtomicU64::new(NO_DUMP),
-            recycled_lsn: AtomicU64::new(0),
-            journal_bytes: AtomicU64::new(0),
-        }
     }
 }
 

@@ -9,18 +9,10 @@ use std::sync::Arc;
 use tokio::sync::{OwnedRwLockReadGuard, oneshot};
 
 use crate::runtime::checkpoint::Work;
+use crate::runtime::engine::inputs::Pause;
 use crate::runtime::{Handle, Input, Unavailable};
 use crate::storage::store::KvStore;
 use crate::types::Lsn;
-
-/// The committer's side of a pause.
-#[derive(Debug)]
-pub(crate) struct Pause {
-    /// Reports that the pause has begun, with the LSN of the last checkpoint that the committer has started.
-    begun: oneshot::Sender<Lsn>,
-    /// Closed when the caller drops its guard.
-    ended: oneshot::Receiver<()>,
-}
 
 /// Writes stay paused until this guard is dropped.
 #[derive(Debug)]

@@ -117,7 +117,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::runtime::maintenance::disk_space::LowDiskSpace;
+    use crate::runtime::disk_space::LowDiskSpace;
     use crate::state::Env;
     use crate::types::{Rng, TimestampMs};
 

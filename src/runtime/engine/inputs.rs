@@ -2,14 +2,13 @@
 
 use tokio::sync::oneshot;
 
-use super::offsets_topic;
+use super::{offsets_topic, remote};
 use crate::protocol::Response;
 use crate::protocol::messages::{
     DescribeShareGroupOffsetsRequest, StreamsGroupHeartbeatResponse, TxnOffsetCommitRequest,
 };
-use crate::runtime::backup::ViewRequest;
-use crate::runtime::commit::pause;
-use crate::runtime::remote;
+use crate::runtime::Unavailable;
+use crate::runtime::checkpoint::view::ViewRequest;
 use crate::state::{
     CheckedResponse, ReplyTo, RequestContext, access, coordinator, metadata, partitions, registry, share_partitions,
     transactions,
@@ -59,7 +58,7 @@ pub(crate) enum Input {
     /// Requests a view of the data for a backup. The sequencer handles this input.
     Backup(ViewRequest),
     /// Pauses writes to the data directory.
-    Pause(pause::Pause),
+    Pause(Pause),
     /// An input that only the gateway uses.
     Remote(remote::Input),
 }
@@ -93,6 +92,18 @@ impl Reply {
     pub(crate) fn response(response: CheckedResponse) -> Self {
         Self::Response(response.into_inner())
     }
+}
+
+/// The result that the runtime sends to a caller.
+pub(crate) type Outcome = Result<Reply, Unavailable>;
+
+/// A request to pause writes, which the committer carries out (`commit/pause.rs`).
+#[derive(Debug)]
+pub(crate) struct Pause {
+    /// Reports that the pause has begun, with the LSN of the last checkpoint that the committer has started.
+    pub(crate) begun: oneshot::Sender<Lsn>,
+    /// Closed when the caller drops its guard.
+    pub(crate) ended: oneshot::Receiver<()>,
 }
 
 /// A timer that a test expires early.

@@ -10,15 +10,15 @@ pub(super) mod inputs;
 mod machines;
 pub(super) mod offsets_topic;
 mod registry;
+pub(super) mod remote;
 pub(super) mod shares;
+mod successor;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
-use super::commit::pause::Pause;
-use super::maintenance::disk_space::LowDiskSpace;
-use super::successor::successor_reply;
+use super::disk_space::LowDiskSpace;
 use super::{Clock, Expiry, Input, Reply, Unavailable, events, persist};
 use crate::config::Config;
 use crate::state::access::AccessControl;
@@ -36,6 +36,8 @@ use crate::storage::store::Key;
 use crate::types::{
     AccessImage, GroupId, IS_CHECKED_BUILD, Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicPartition,
 };
+use inputs::Pause;
+use successor::successor_reply;
 
 /// The hard and soft state of one state machine.
 #[derive(Debug, Default)]

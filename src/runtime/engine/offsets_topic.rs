@@ -130,7 +130,6 @@ impl Engine {
             }
             self.coordinator.hard.replay(lsn, record);
         }
-
         self.coordinator.hard.replay_all(lsn, rest);
 
         if let Some(page) = page {

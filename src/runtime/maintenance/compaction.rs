@@ -13,10 +13,10 @@ use tokio::sync::{RwLock, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
-use super::disk_space::DiskMonitor;
 use crate::config::TopicConfig;
 use crate::memory::{Budget, Purpose};
 use crate::metrics::Metrics;
+use crate::runtime::disk_space::DiskMonitor;
 use crate::runtime::{Durability, Handle, Input};
 use crate::state::partitions;
 use crate::storage::log::{

@@ -3,41 +3,31 @@
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
-pub(super) mod disk_space;
 pub(super) mod offsets_topic;
 pub(super) mod retention;
-pub(super) mod space_wait;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Handle;
+use super::disk_space::DiskMonitor;
+use super::handle::{OffsetsTopicReader, PassRequest, Trigger};
 use crate::types::{TimestampMs, TopicId};
 use compaction::{Job, run_compaction};
-use disk_space::{DiskMonitor, poll_periodically};
 use retention::RetentionTask;
 
 /// Minimum and maximum pause between passes while free disk space is near the floor (the free-space minimum). Within
 /// these limits, a task pauses for as long as its last pass took.
 const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
+/// Free space is polled at this interval as well as after writes, because other processes write to the disk too.
+const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A read buffer is freed after one to two such periods without use.
 const READ_BUFFER_PERIOD: Duration = Duration::from_secs(10);
-
-/// Requests an immediate retention or compaction pass.
-pub(super) type Trigger = mpsc::Sender<PassRequest>;
-
-/// A request for an immediate pass.
-pub(super) struct PassRequest {
-    /// A topic whose segments the pass rolls or compacts even if they are not due.
-    pub(super) forced_topic: Option<TopicId>,
-    /// Notified when the pass completes.
-    pub(super) done: oneshot::Sender<()>,
-}
 
 /// Decides when a periodic task starts its next pass.
 pub(super) struct Schedule {
@@ -102,7 +92,7 @@ pub(super) async fn run(
     schedules: Schedules,
     mut retention: RetentionTask,
     cleaner: mpsc::Sender<Job>,
-    offsets_topic_readers: mpsc::Receiver<offsets_topic::Reader>,
+    offsets_topic_readers: mpsc::Receiver<OffsetsTopicReader>,
     space: Arc<DiskMonitor>,
     stop: CancellationToken,
 ) {
@@ -110,7 +100,7 @@ pub(super) async fn run(
         tokio::join!(
             retention.run(&handle, schedules.retention),
             run_compaction(&handle, schedules.compaction, cleaner, &space),
-            poll_periodically(&handle, Arc::clone(&space)),
+            poll_disk_space(&handle, Arc::clone(&space)),
             dead_letters::run(&handle),
             offsets_topic::run(&handle, offsets_topic_readers),
             free_unused_read_buffers(&handle)
@@ -118,6 +108,26 @@ pub(super) async fn run(
     };
     stop.run_until_cancelled(tasks).await;
     retention.finish().await;
+}
+
+/// Polls the disk periodically while the broker runs. The interval is in real time, even if the runtime has a manual
+/// clock.
+async fn poll_disk_space(handle: &Handle, space: Arc<DiskMonitor>) {
+    let mut configs = Arc::clone(&handle.image().broker_configs);
+    loop {
+        tokio::time::sleep(DISK_POLL_INTERVAL).await;
+        let image = handle.image();
+        let space = Arc::clone(&space);
+        // A hung disk must not block the async worker threads.
+        let polled = if Arc::ptr_eq(&configs, &image.broker_configs) {
+            tokio::task::spawn_blocking(move || space.poll())
+        } else {
+            configs = Arc::clone(&image.broker_configs);
+            let min_bytes = handle.config().with_dynamic(&configs).disk_free_min_bytes;
+            tokio::task::spawn_blocking(move || space.set_min(min_bytes))
+        };
+        let _ = polled.await;
+    }
 }
 
 async fn free_unused_read_buffers(handle: &Handle) {

@@ -11,6 +11,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::protocol::batch::{self, RecordIter};
 use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
+use crate::runtime::handle::OffsetsTopicReader;
 use crate::runtime::{Call, Handle};
 use crate::state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
 use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
@@ -23,9 +24,6 @@ pub(crate) const READERS_QUEUED_MAX: usize = 256;
 const WAIT_MAX: Duration = Duration::from_secs(10);
 /// How much of a log is read at a time.
 const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: PAGE_BYTES, at_least_one: true, allow_partial: false };
-
-/// A reader that waits until the topic is up to date.
-pub(crate) type Reader = oneshot::Sender<Result<(), ErrorCode>>;
 
 impl Handle {
     /// Waits until `__consumer_offsets` reflects all acknowledged changes, and keeps it so for the next minutes.
@@ -47,7 +45,7 @@ impl Handle {
 }
 
 /// Runs until it is cancelled.
-pub(crate) async fn run(handle: &Handle, mut queue: mpsc::Receiver<Reader>) {
+pub(crate) async fn run(handle: &Handle, mut queue: mpsc::Receiver<OffsetsTopicReader>) {
     let mut readers = Vec::new();
     let mut gap = None;
     // A reader that arrives during a pass waits for the next one, because this one may miss the latest changes.

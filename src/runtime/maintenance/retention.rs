@@ -12,10 +12,10 @@ use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
 use super::Schedule;
-use super::disk_space::DiskMonitor;
 use crate::config::TopicConfig;
 use crate::runtime::commit::CommitBatch;
-use crate::runtime::commit::appender::segment_settings_of;
+use crate::runtime::disk_space::DiskMonitor;
+use crate::runtime::segment_settings::segment_settings_of;
 use crate::runtime::{Call, Handle, Input, Pending, Reply, Unavailable};
 use crate::state::ReplyTo;
 use crate::storage::log::{PartitionLog, Retention, TrimError, TrimStep};

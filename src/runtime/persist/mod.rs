@@ -1,15 +1,12 @@
 //! Converts the records of all state machines to stored keys and values, and back. No other module knows both forms.
 //!
 //! Each record type has a unique number: Kafka's if Kafka has the same record, otherwise 64 or higher. Numbers are
-//! never reused. A value's version identifies the struct it was encoded from. The submodules cover recovery (`loader`),
-//! offline access (`read_only`) and the dump format (`dump`, `text`).
+//! never reused. A value's version identifies the struct it was encoded from. The submodules `dump` and `text` define
+//! the dump format.
 
 pub(crate) mod dump;
 #[cfg(test)]
 mod golden;
-pub(super) mod loader;
-pub(super) mod read_only;
-mod replay;
 pub(crate) mod text;
 mod versions;
 
@@ -212,7 +209,7 @@ pub(crate) fn read(key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Recor
 }
 
 /// Like [`read`], for a key that has been decoded already.
-fn read_value(key: Key, key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Record), PersistError> {
+pub(super) fn read_value(key: Key, key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Record), PersistError> {
     let Some(value) = value else { return Ok((Lsn(0), record(key, None)?)) };
     let envelope = envelope::decode_as(Some(key.record_type()), key_bytes, value)?;
     Ok((envelope.lsn, record(key, Some(&envelope))?))

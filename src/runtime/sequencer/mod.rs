@@ -11,8 +11,8 @@ use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::commit::CommitBatch;
+use super::disk_space::LowDiskSpace;
 use super::handle::Submission;
-use super::maintenance::disk_space::LowDiskSpace;
 use super::{Clock, Status};
 use crate::state::coordinator::AssignmentTask;
 use crate::types::{Lsn, TimestampMs};

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 use super::super::{Clock, Durability, LoadedRuntime, OpenError, Options, Runtime};
 use crate::config::Config;
 use crate::metrics::Metrics;
-use crate::runtime::persist::loader;
+use crate::runtime::recovery::loader;
 use crate::state::coordinator::Assignors;
 use crate::storage::disk::Disk;
 use crate::storage::disk::sim::SimDisk;
@@ -128,7 +128,7 @@ impl Harness {
 
     /// Captures a crash image. Does nothing during a checkpoint, because a checkpoint captures its own images.
     pub(super) fn capture_image(&self) {
-        if let Ok(_no_checkpoint) = self.shared.checkpoint.try_lock() {
+        if let Some(_no_checkpoint) = self.shared.checkpoint.try_lock() {
             let store = power_loss::read(&self.shared.store_dir);
             let image = self.shared.capture((store.clone(), store));
             self.shared.images.lock().push(image);

@@ -17,7 +17,7 @@ use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartit
 use crate::protocol::messages::streams_group_heartbeat_request::{Subtopology, TopicInfo, Topology};
 use crate::protocol::messages::{OffsetCommitRequest, StreamsGroupHeartbeatRequest};
 use crate::protocol::{Response, message};
-use crate::runtime::persist::loader::{self, Recovered};
+use crate::runtime::recovery::loader::{self, Recovered};
 use crate::state::coordinator::{self, Assignors};
 use crate::storage::disk::RealDisk;
 use crate::storage::log::{PartitionLog, ReadError, ReadLimit};

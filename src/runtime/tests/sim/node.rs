@@ -21,11 +21,13 @@ use crate::runtime::checkpoint::policy::CheckpointPolicy;
 use crate::runtime::checkpoint::{self, Checkpointer};
 use crate::runtime::commit::appender::Appender;
 use crate::runtime::commit::staged::{StagedBatches, SyncJob};
-use crate::runtime::commit::{CommitBatch, Committer, Progress};
+use crate::runtime::commit::{CommitBatch, Committer};
+use crate::runtime::disk_space::{DiskMonitor, LowDiskSpace};
+use crate::runtime::engine::inputs::Outcome;
 use crate::runtime::engine::{Engine, Identity};
-use crate::runtime::handle::{Handle, Outcome, Shared, Submission};
-use crate::runtime::maintenance::disk_space::{DiskMonitor, LowDiskSpace};
-use crate::runtime::persist::loader::{self, Recovered, RecoverySource};
+use crate::runtime::handle::{Handle, Shared, Submission};
+use crate::runtime::progress::Progress;
+use crate::runtime::recovery::loader::{self, Recovered, RecoverySource};
 use crate::runtime::sequencer::batching::Batcher;
 use crate::runtime::{
     BATCHES_QUEUED_MAX, Clock, Durability, Failure, OpenError, Options, Reply, Status, Unavailable, persist,

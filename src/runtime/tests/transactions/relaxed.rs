@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::*;
-use crate::runtime::persist::loader;
+use crate::runtime::recovery::loader;
 use crate::schema::SchemaType;
 use crate::state::registry::{self, Change, Registration, SchemaValue};
 use crate::storage::disk::sim::SimDisk;

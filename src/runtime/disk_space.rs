@@ -2,7 +2,7 @@
 //! store.
 //!
 //! Below the floor the disk counts as nearly full, and the engine rejects inputs that grow the data
-//! ([`crate::runtime::engine::admission`]). This leaves space for the writes that must still succeed: journal entries
+//! (`engine/admission.rs`). This leaves space for the writes that must still succeed: journal entries
 //! of the remaining operations, their checkpoint, and the copy of the KV store made at the next startup.
 //!
 //! Near the floor, retention, compaction and checkpoints run without waiting for their intervals, so the floor is
@@ -14,13 +14,11 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::metrics::Metrics;
-use crate::runtime::Handle;
 use crate::storage::disk::{Disk, Volume};
 
 /// The default floor, enough for two journal files and a checkpoint. On a small volume the default is a tenth of the
@@ -32,8 +30,6 @@ const MIB: u64 = 1024 * 1024;
 const NEAR_FLOOR_BYTES: u64 = 1024 * MIB;
 /// Free space is polled again after this many bytes are written, or after an eighth of the floor if that is smaller.
 const POLL_AFTER_BYTES: u64 = MIB;
-/// Free space is also polled at this interval, because other processes write to the disk too.
-const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Describes a nearly full disk, whose free space has dropped below the floor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -261,26 +257,6 @@ impl DiskMonitor {
             }
             _ => {}
         }
-    }
-}
-
-/// Polls the disk periodically while the broker runs. The interval is in real time, even if the runtime has a manual
-/// clock.
-pub(crate) async fn poll_periodically(handle: &Handle, space: Arc<DiskMonitor>) {
-    let mut configs = Arc::clone(&handle.image().broker_configs);
-    loop {
-        tokio::time::sleep(POLL_INTERVAL).await;
-        let image = handle.image();
-        let space = Arc::clone(&space);
-        // A hung disk must not block the async worker threads.
-        let polled = if Arc::ptr_eq(&configs, &image.broker_configs) {
-            tokio::task::spawn_blocking(move || space.poll())
-        } else {
-            configs = Arc::clone(&image.broker_configs);
-            let min_bytes = handle.config().with_dynamic(&configs).disk_free_min_bytes;
-            tokio::task::spawn_blocking(move || space.set_min(min_bytes))
-        };
-        let _ = polled.await;
     }
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::runtime::persist::loader::{self, OpenedDataDir, Recovered};
+use crate::runtime::recovery::loader::{self, OpenedDataDir, Recovered};
 use crate::runtime::{OpenError, Options, dumps_in};
 use crate::storage::disk::{Disk, RealDisk};
 use crate::storage::store::StoreBuilder;

@@ -20,9 +20,9 @@ use crate::memory::Budget;
 use crate::protocol::batch::{BatchHeader, BatchMeta};
 use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::checkpoint::policy::CheckpointPolicy;
-use crate::runtime::commit::appender::segment_settings;
 use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
-use crate::runtime::maintenance::space_wait::SpaceWait;
+use crate::runtime::segment_settings::{SegmentSettingsCache, segment_settings};
+use crate::runtime::space_wait::SpaceWait;
 use crate::runtime::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
 use crate::state::{Env, metadata, partitions};
 use crate::storage::disk::{DescriptorBudget, Disk, RetryingDisk};
@@ -398,13 +398,9 @@ impl AppendBuffer {
 
     fn flush(&mut self, image: &MetadataImage, options: &Options, log_writer: &mut LogWriter) -> Result<(), LogError> {
         let now = options.clock.now();
-        let mut cached = None;
+        let mut settings_cache = SegmentSettingsCache::new(image, &options.config);
         for (partition, batches) in std::mem::take(&mut self.batches) {
-            let settings = match cached {
-                Some((topic, settings)) if topic == partition.topic_id => settings,
-                _ => segment_settings(image, &options.config, partition.topic_id),
-            };
-            cached = Some((partition.topic_id, settings));
+            let settings = settings_cache.get(partition.topic_id);
             // The log already holds the batches before a referenced one. If the KV store was restored to an older
             // checkpoint, it may also hold these offsets in compacted segments.
             let log_end = log_writer.next_offset(partition);

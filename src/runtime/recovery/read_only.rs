@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::dump::{DumpError, DumpTrailer, DumpWriter};
 use super::loader::{JournalSuffix, directory_status, recovered_bounds, replay_appends};
 use super::replay::replay;
 use crate::config::Config;
 use crate::protocol::batch::BatchHeader;
-use crate::runtime::commit::appender::segment_settings;
 use crate::runtime::engine::Engine;
+use crate::runtime::persist::dump::{DumpError, DumpTrailer, DumpWriter};
+use crate::runtime::segment_settings::segment_settings;
 use crate::runtime::{Clock, OpenError, persist};
 use crate::state::Env;
 use crate::state::partitions::TxnMarker;

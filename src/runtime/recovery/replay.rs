@@ -6,9 +6,9 @@
 use std::sync::mpsc::{TrySendError, sync_channel};
 use std::thread;
 
-use super::{PersistError, Record, read_value};
 use crate::runtime::checkpoint::dirty::DirtyState;
 use crate::runtime::engine::Engine;
+use crate::runtime::persist::{PersistError, Record, read_value};
 use crate::storage::store::{Key, KvStore, StoreError};
 use crate::types::Lsn;
 

@@ -1,0 +1,29 @@
+//! The checkpointer's part of a backup: exporting the KV store between two checkpoints.
+
+use std::path::PathBuf;
+
+use tokio::sync::oneshot;
+
+use super::Work;
+use crate::storage::log::SegmentFile;
+use crate::storage::store::{ExportedStore, StoreError};
+
+/// A request for a view of the data, on its way from the sequencer to the committer.
+#[derive(Debug)]
+pub(crate) struct ViewRequest {
+    pub(crate) temp_dir: PathBuf,
+    pub(crate) reply: oneshot::Sender<(Result<ExportedStore, StoreError>, Segments)>,
+}
+
+/// Segment files, each with the number of bytes that belong to a view.
+pub(crate) type Segments = Vec<(SegmentFile, u64)>;
+
+impl ViewRequest {
+    /// The checkpointer's part of the request. The KV store must then be at the same LSN as `segments`.
+    pub(in crate::runtime) fn into_work(self, segments: Segments) -> Work {
+        Work::Task(Box::new(move |store| {
+            let state = ExportedStore::create(store, &self.temp_dir);
+            let _ = self.reply.send((state, segments));
+        }))
+    }
+}

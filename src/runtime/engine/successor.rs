@@ -1,0 +1,32 @@
+//! The engine of a successor, whose clients may remember producer ids and groups from before a test reset.
+
+use super::Engine;
+use crate::protocol::apis::Membership;
+use crate::runtime::{PredecessorState, Reply};
+use crate::state::CheckedResponse;
+use crate::types::ErrorCode;
+
+impl Engine {
+    /// Marks the engine as a successor and skips the producer ids that the predecessor may have assigned.
+    pub(crate) fn become_successor(&mut self, predecessor: &PredecessorState) {
+        self.is_successor = true;
+        self.transactions.soft.skip_producer_ids(predecessor.producer_ids_below);
+    }
+}
+
+/// Wraps a coordinator response in a successor. In heartbeat responses it replaces `GROUP_ID_NOT_FOUND`, which clients
+/// treat as fatal, with `UNKNOWN_MEMBER_ID`, which makes them rejoin.
+pub(super) fn successor_reply(response: CheckedResponse) -> Reply {
+    let mut response = response.into_inner();
+    let is_heartbeat = match response.api().membership() {
+        Membership::EpochHeartbeat => true,
+        Membership::Join | Membership::Other => false,
+    };
+    if is_heartbeat
+        && let Some(error) = response.top_level_error_mut()
+        && *error == ErrorCode::GroupIdNotFound.code()
+    {
+        *error = ErrorCode::UnknownMemberId.code();
+    }
+    Reply::Response(response)
+}

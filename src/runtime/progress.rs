@@ -1,0 +1,37 @@
+//! How far the journal has been written, checkpointed, dumped and recycled.
+
+use std::sync::atomic::AtomicU64;
+
+use crate::types::Lsn;
+
+/// The value of [`Progress::dumped_lsn`] when no dump needs the journal. It is above every LSN.
+pub(super) const NO_DUMP: u64 = u64::MAX;
+
+/// The journal positions that the sequencer, the committer and the checkpointer share.
+#[derive(Debug)]
+pub(super) struct Progress {
+    /// Everything up to this LSN is durable.
+    pub(super) durable_lsn: AtomicU64,
+    /// Everything up to this LSN is in the KV store.
+    pub(super) stored_lsn: AtomicU64,
+    /// The LSN of the newest dump, or [`NO_DUMP`]. The journal is retained from this LSN unless the disk
+    /// is nearly full.
+    pub(super) dumped_lsn: AtomicU64,
+    /// The journal files up to this LSN have been recycled.
+    pub(super) recycled_lsn: AtomicU64,
+    /// The latest value of `Journal::consumed_bytes`.
+    pub(super) journal_bytes: AtomicU64,
+}
+
+impl Progress {
+    /// The initial positions after a load that ended at `last_lsn`.
+    pub(super) fn new(last_lsn: Lsn) -> Self {
+        Self {
+            durable_lsn: AtomicU64::new(last_lsn.0),
+            stored_lsn: AtomicU64::new(0),
+            dumped_lsn: AtomicU64::new(NO_DUMP),
+            recycled_lsn: AtomicU64::new(0),
+            journal_bytes: AtomicU64::new(0),
+        }
+    }
+}
