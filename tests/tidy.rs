@@ -267,7 +267,7 @@ fn differences_between_systems_stay_in_the_platform_module() {
 fn durable_files_are_accessed_through_the_disk_trait() {
     let is_checked = |source: &&Source| {
         // The read-only open sorts in a temporary file, which need not be durable.
-        let is_exempt = source.is_test() || source.module == "runtime::persist::read_only";
+        let is_exempt = source.is_test() || source.module == "runtime::recovery::read_only";
         !is_exempt
             && ["storage::journal", "storage::log", "runtime"].iter().any(|module| is_within(&source.module, module))
     };

@@ -43,6 +43,7 @@ mod tests {
     #[test]
     fn event_is_one_line_without_control_characters() {
         let file = tempfile::NamedTempFile::new().unwrap();
+        #[expect(clippy::disallowed_types, reason = "`MakeWriter` is implemented for this lock")]
         let log = std::sync::Mutex::new(EscapedLines(file.reopen().unwrap()));
         let subscriber = tracing_subscriber::fmt().with_writer(log).without_time().with_target(false).finish();
         let group = "g\x1b[2J\nFORGED";

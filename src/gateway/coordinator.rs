@@ -2,7 +2,7 @@
 
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
 use crate::protocol::{Response, StrBytes};
-use crate::runtime::{Call, Handle, Input, remote};
+use crate::runtime::{Call, Handle, Input, Unavailable, remote};
 use crate::state::coordinator::remote::{GatewayQuery, GatewayReply, GroupInventory, GroupStatus};
 use crate::state::metadata::TopicSpec;
 use crate::state::{ReplyTo, RequestContext};
@@ -17,8 +17,8 @@ pub(super) struct Coordinator(pub(super) Handle);
 impl Coordinator {
     /// Submits a Kafka request and returns its response.
     pub(super) async fn request(&self, make_input: impl FnOnce(ReplyTo) -> Input) -> Result<Response, ErrorCode> {
-        let slot = self.0.reserve().await.map_err(|error| error.error_code(false))?;
-        slot.submit(make_input).await.map_err(|error| error.error_code(false))
+        let slot = self.0.reserve().await.map_err(Unavailable::coordinator_error_code)?;
+        slot.submit(make_input).await.map_err(Unavailable::coordinator_error_code)
     }
 
     /// See [`remote::Input::Heartbeat`].
@@ -69,6 +69,6 @@ impl Coordinator {
     }
 
     async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, ErrorCode> {
-        self.0.call(build).await.map_err(|error| error.error_code(false))
+        self.0.call(build).await.map_err(Unavailable::coordinator_error_code)
     }
 }

@@ -75,12 +75,19 @@ pub(crate) enum Unavailable {
 }
 
 impl Unavailable {
-    /// The error code for the client. Requests for partition data use different codes than coordinator requests.
-    pub(crate) fn error_code(self, is_data_request: bool) -> ErrorCode {
+    /// The error code for a request that reads or writes partition data.
+    pub(crate) fn partition_error_code(self) -> ErrorCode {
         match self {
-            Self::Stopping if is_data_request => ErrorCode::NotLeaderOrFollower,
+            Self::Stopping => ErrorCode::NotLeaderOrFollower,
+            Self::Failed | Self::LowDiskSpace(_) => ErrorCode::KafkaStorageError,
+            Self::Panicked => ErrorCode::UnknownServerError,
+        }
+    }
+
+    /// The error code for a request to a coordinator.
+    pub(crate) fn coordinator_error_code(self) -> ErrorCode {
+        match self {
             Self::Stopping => ErrorCode::NotCoordinator,
-            Self::Failed | Self::LowDiskSpace(_) if is_data_request => ErrorCode::KafkaStorageError,
             Self::Failed => ErrorCode::CoordinatorNotAvailable,
             // On this code, clients back off and retry without rediscovering the coordinator.
             Self::LowDiskSpace(_) => ErrorCode::CoordinatorLoadInProgress,

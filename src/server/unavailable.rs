@@ -22,8 +22,8 @@ pub(super) fn outcome(api: ApiKey, version: i16, body: &Bytes, cause: Unavailabl
 /// The error response to a request that the runtime could not handle.
 pub(super) fn unavailable_response(request: &Request, version: i16, cause: Unavailable) -> Response {
     let code = match request.api().outage() {
-        Outage::Partition => cause.error_code(true),
-        Outage::Coordinator => cause.error_code(false),
+        Outage::Partition => cause.partition_error_code(),
+        Outage::Coordinator => cause.coordinator_error_code(),
         Outage::ShareSession => ErrorCode::ShareSessionNotFound,
     };
     let mut response = error_response(request, version, code);

@@ -12,7 +12,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::protocol::batch::{self, RecordIter};
 use crate::runtime::engine::offsets_topic::{Gap, Input, Output};
 use crate::runtime::handle::OffsetsTopicReader;
-use crate::runtime::{Call, Handle};
+use crate::runtime::{Call, Handle, Unavailable};
 use crate::state::coordinator::offsets_topic::{PAGE_BYTES, SeenKeys};
 use crate::storage::log::{PartitionLog, ReadError, ReadLimit};
 use crate::types::topic_names::OFFSETS_TOPIC;
@@ -125,5 +125,5 @@ fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenK
 }
 
 async fn submit(handle: &Handle, input: Input) -> Result<Output, ErrorCode> {
-    handle.call(|to| Call::offsets_topic(to, input)).await.map_err(|unavailable| unavailable.error_code(true))
+    handle.call(|to| Call::offsets_topic(to, input)).await.map_err(Unavailable::partition_error_code)
 }

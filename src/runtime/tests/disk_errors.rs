@@ -50,7 +50,7 @@ async fn disk_error_stops_the_broker_with_a_message_and_loses_nothing() {
             disk.fail_dir(&failing_dir, error);
             let (last_acked, rejection) = write_until_failure(&handle).await;
             assert_eq!(rejection, Unavailable::Failed, "{dir}, {error}");
-            let codes = (rejection.error_code(true), rejection.error_code(false));
+            let codes = (rejection.partition_error_code(), rejection.coordinator_error_code());
             assert_eq!(codes, (ErrorCode::KafkaStorageError, ErrorCode::CoordinatorNotAvailable));
             let failure = runtime.stop().await.unwrap_err().to_string();
             assert!(

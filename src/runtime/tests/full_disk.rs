@@ -65,8 +65,8 @@ async fn low_disk_space_rejects_only_requests_that_add_data() {
     disk.set_free_bytes(3_000_000);
     let rejection = append_until_rejected(handle).await;
     assert!(matches!(rejection, Unavailable::LowDiskSpace(_)), "{rejection}");
-    assert_eq!(rejection.error_code(true), ErrorCode::KafkaStorageError);
-    assert_eq!(rejection.error_code(false), ErrorCode::CoordinatorLoadInProgress);
+    assert_eq!(rejection.partition_error_code(), ErrorCode::KafkaStorageError);
+    assert_eq!(rejection.coordinator_error_code(), ErrorCode::CoordinatorLoadInProgress);
     assert!(
         disk.volume(&harness.options().data_dir).unwrap().usable_bytes > 500_000,
         "the reserved space is still free"

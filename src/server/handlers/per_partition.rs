@@ -67,6 +67,6 @@ impl<R: Send + 'static, F: FnOnce(ReplyTo) -> Call<Result<R, ErrorCode>>> Partit
 fn partition_result<R>(outcome: Option<Result<Result<R, ErrorCode>, Unavailable>>) -> Result<R, ErrorCode> {
     match outcome.expect("every submitted partition has an outcome") {
         Ok(reply) => reply,
-        Err(unavailable) => Err(unavailable.error_code(true)),
+        Err(unavailable) => Err(unavailable.partition_error_code()),
     }
 }

@@ -389,7 +389,7 @@ fn appended_response(index: i32, outcome: Option<&Result<AppendReply, Unavailabl
         Ok(AppendReply::Rejected { error, log_start_offset }) => {
             error_response(index, BatchError { log_start: log_start_offset.0, ..(*error).into() })
         }
-        Err(unavailable) => error_response(index, unavailable.error_code(true).into()),
+        Err(unavailable) => error_response(index, unavailable.partition_error_code().into()),
     }
 }
 
