@@ -64,7 +64,7 @@ struct AssignorRunner {
 /// A call of an assignor, which may have outlived its timeout.
 struct Computation {
     assignor: String,
-    /// Alive until the call returns.
+    /// The thread holds the only strong reference, and drops it when the call returns.
     token: Weak<()>,
 }
 

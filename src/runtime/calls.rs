@@ -1,7 +1,7 @@
 //! The type of the reply to each input that a caller can wait for.
 //!
-//! The engine sends all replies as one enum. A [`Call`] pairs an input with the variant that it gets, so that callers
-//! never see the others.
+//! The engine sends all replies as one enum. A [`Call`] pairs an input with the variant of its reply, so that callers
+//! never see the other variants.
 
 use super::engine::inputs::{Expiry, Input, Reply};
 use super::engine::{offsets_topic, remote};
@@ -54,7 +54,7 @@ impl Call<Response> {
 }
 
 impl Call<()> {
-    /// An input of which the caller only needs to know that it has been processed.
+    /// Waits until an input has been processed, and discards the contents of its reply.
     pub(crate) fn completion(input: Input) -> Self {
         Self { input, extract: |_| Some(()) }
     }
@@ -135,7 +135,7 @@ impl Call<share_partitions::Reply> {
 }
 
 impl Call<Option<DeadLetters>> {
-    /// Takes pending dead letters. If there are none, the reply is `None` and is sent once there are some.
+    /// Takes pending dead letters. If there are none, waits for some and then replies `None`. The next call takes them.
     pub(super) fn next_dead_letters(to: ReplyTo) -> Self {
         call!(
             Input::SharePartitions(share_partitions::Input::NextDeadLetters { to }),

@@ -159,7 +159,8 @@ impl Clock {
 }
 
 fn add(sum: &AtomicI64, delta: i64) {
-    let _ = sum.fetch_update(Ordering::AcqRel, Ordering::Acquire, |sum| Some(sum.saturating_add(delta)));
+    // The update cannot fail, because the closure always returns `Some`.
+    let _ = sum.fetch_update(Ordering::AcqRel, Ordering::Acquire, |old| Some(old.saturating_add(delta)));
 }
 
 #[allow(clippy::disallowed_methods, reason = "this is the only module that reads the system clock")]

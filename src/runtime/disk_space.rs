@@ -190,8 +190,9 @@ impl DiskMonitor {
         self.update_and_poll(|floor| floor.min_bytes = min_bytes.map(|bytes| u64::try_from(bytes).unwrap_or(0)));
     }
 
-    /// Adds the size of the KV store to the floor, because the next startup copies the store. Not called before the
-    /// first checkpoint: until then, the copy made by this startup occupies that space.
+    /// Adds the size of the KV store to the floor, because the next startup copies the store.
+    ///
+    /// The first call follows the first checkpoint. Until then, the copy made by this startup occupies that space.
     pub(crate) fn set_store_size(&self, store_bytes: u64) {
         self.update_and_poll(|floor| floor.store_bytes = store_bytes);
     }
@@ -199,9 +200,9 @@ impl DiskMonitor {
     /// Records a write of `bytes`, and polls the disk if enough has been written since the last poll.
     pub(crate) fn record_write(&self, bytes: u64) {
         let floor_bytes = self.floor_bytes();
-        let limit = if floor_bytes == 0 { POLL_AFTER_BYTES } else { POLL_AFTER_BYTES.min(floor_bytes / 8) };
+        let poll_after = if floor_bytes == 0 { POLL_AFTER_BYTES } else { POLL_AFTER_BYTES.min(floor_bytes / 8) };
         let written_before = self.written_bytes.fetch_add(bytes, Ordering::Relaxed);
-        if written_before.saturating_add(bytes) >= limit {
+        if written_before.saturating_add(bytes) >= poll_after {
             self.poll();
         }
     }

@@ -7,7 +7,8 @@ use super::engine::Engine;
 use crate::metrics::{CLASSIC_STATES, CONSUMER_STATES, GroupCounts, PROTOCOLS, STREAMS_STATES, ShareCounts};
 use crate::state::coordinator::{ClassicGroupState, ConsumerGroupState, GroupType, ShareGroupState, StreamsGroupState};
 
-/// The state or type that each label value counts. `None` stands for a state that no group is ever in.
+/// Maps each label value to the group state or type that it counts. A label value maps to `None` if no group is ever
+/// in that state.
 struct Labels {
     classic: [Option<ClassicGroupState>; CLASSIC_STATES.len()],
     consumers: [Option<ConsumerGroupState>; CONSUMER_STATES.len()],

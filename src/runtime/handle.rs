@@ -92,7 +92,8 @@ impl Handle {
     /// # Errors
     /// [`Unavailable`] if the input got no reply.
     pub(crate) async fn call<T>(&self, build: impl FnOnce(ReplyTo) -> Call<T>) -> Result<T, Unavailable> {
-        self.reserve().await?.call(build).await
+        let slot = self.reserve().await?;
+        slot.call(build).await
     }
 
     /// Waits until the inputs submitted so far and all expired timers have been processed.
@@ -191,17 +192,18 @@ impl Handle {
 
     /// Starts a checkpoint if necessary, and waits until every change so far is in the KV store.
     pub(super) async fn checkpoint(&self) -> Result<(), Unavailable> {
-        let (sender, last_lsn) = oneshot::channel();
-        self.reserve().await?.submit_detached(Input::Checkpoint(sender));
-        let last_lsn = last_lsn.await.map_err(|_| self.stop_reason())?;
+        let (sender, receiver) = oneshot::channel();
+        let slot = self.reserve().await?;
+        slot.submit_detached(Input::Checkpoint(sender));
+        let last_lsn = receiver.await.map_err(|_| self.stop_reason())?;
         self.checkpointed(last_lsn).await
     }
 
     /// Waits until the checkpoint at `lsn`, or a later one, has completed.
     pub(super) async fn checkpointed(&self, lsn: Lsn) -> Result<(), Unavailable> {
         let mut checkpointed = self.shared.checkpointed.clone();
-        let reached = checkpointed.wait_for(|checkpointed| *checkpointed >= lsn).await;
-        reached.map(drop).map_err(|_| self.stop_reason())
+        checkpointed.wait_for(|completed| *completed >= lsn).await.map_err(|_| self.stop_reason())?;
+        Ok(())
     }
 
     async fn run_pass(&self, trigger: &Trigger, forced_topic: Option<TopicId>) -> Result<(), Unavailable> {
@@ -278,6 +280,7 @@ impl Slot {
     ) -> Vec<Pending<T>> {
         let (mut submissions, pending): (Vec<_>, _) =
             builders.into_iter().map(|build| self.shared.submission(&self.busy, build)).unzip();
+        // The memory stays reserved until the last input has been written.
         if let Some(last) = submissions.last_mut() {
             last.memory = self.memory;
         }

@@ -27,7 +27,8 @@ pub(super) enum DataOrigin {
 impl Recovered {
     /// Takes the precautions if the previous run may have lost writes, and sets up the [`LossMarker`] for this run.
     pub(super) fn check_for_lost_writes(&mut self, options: &Options) -> Result<(), OpenError> {
-        // A journal always keeps its newest entry, so this KV store comes from a dump or has outlived its journal.
+        // A journal always keeps its newest entry. If the journal is blank although the KV store has a checkpoint, the
+        // store comes from a dump or has outlived its journal.
         let is_journal_new = self.journal.is_blank() && self.checkpoint_lsn > Lsn(0);
         let last_run = LossMarker::last_run(&*self.disk, &options.data_dir, self.engine.last_lsn())?;
         match last_run {
@@ -36,8 +37,8 @@ impl Recovered {
                     return Ok(());
                 }
             }
-            // There is no sign of a loss, but an old dump or a disk that drops writes without a reboot would leave none.
-            // Skipping ids disturbs no client.
+            // There is no sign of a loss. Two kinds of loss leave no sign, though: restoring an old dump, and a disk
+            // that drops writes without a reboot. Skip the ids anyway, because that disturbs no client.
             LastRun::Synced | LastRun::Killed => {
                 self.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
                 if is_journal_new {
@@ -72,9 +73,9 @@ impl Recovered {
     ///   that has lost writes or even its beginning, so a commit would make a part of a transaction visible.
     /// - The producer ids that may have been allocated are skipped. If two producers had the same id, the broker could
     ///   discard the records of one as duplicates.
-    /// - So are the schema ids, because serializers have cached them.
+    /// - The schema ids that may have been allocated are skipped too, because serializers have cached them.
     pub(super) fn guard_against_lost_writes(&mut self, origin: DataOrigin) -> Result<usize, OpenError> {
-        // This comes first, because an abort allocates a producer id if the epoch is exhausted.
+        // Skip the producer ids before aborting, because an abort allocates a producer id if the epoch is exhausted.
         self.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
         let skip = match origin {
             DataOrigin::PreviousRun => registry::Input::SkipIds,
@@ -85,7 +86,7 @@ impl Recovered {
         let open = self.engine.transactions.hard.open_transactions();
         for id in &open {
             let abort = transactions::Input::Expired(TimerKey::TransactionTimeout(id.clone()));
-            // The log would report each abort as a timeout.
+            // Disable logging, which would report the abort as a timeout.
             with_default(NoSubscriber::new(), || self.step(Input::Transactions(abort)))?;
         }
 

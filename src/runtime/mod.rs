@@ -142,7 +142,7 @@ impl Runtime {
 }
 
 impl LoadedRuntime {
-    /// Like [`Runtime::load`], but accesses the journal and the partition logs through `disk`.
+    /// Loads the data directory. The journal and the partition logs are accessed through `disk`.
     fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
         let mut options = options.clone();
         if let Some(volume) = volume_of(&*disk, &options.data_dir) {
@@ -286,7 +286,7 @@ impl LoadedRuntime {
             durability: options.durability,
             backups: Some(Arc::new(backups)),
         };
-        let sequencer = panics::spawn_task("sequencer", &status, sequencer.run());
+        let sequencer_task = panics::spawn_task("sequencer", &status, sequencer.run());
         // Every thread that writes shares the directory lock, so the lock is held even after the `Runtime` is dropped.
         let dir = Arc::new(dir);
         let handle = Handle { shared: Arc::new(shared) };
@@ -313,7 +313,7 @@ impl LoadedRuntime {
             space: Arc::clone(&space),
             metrics: Arc::clone(&options.metrics),
         };
-        let maintenance = maintenance::run(
+        let maintenance_work = maintenance::run(
             handle.clone(),
             maintenance::Schedules { retention: retention_schedule, compaction: compaction_schedule },
             retention,
@@ -322,10 +322,11 @@ impl LoadedRuntime {
             space,
             maintenance_stop.clone(),
         );
-        let assignments = assignments::run(handle.clone(), options.assignors, assignments_rx, maintenance_stop.clone());
-        let crash_guard = CrashGuard { sequencer: sequencer.abort_handle(), crashed };
-        let maintenance = panics::spawn_task("maintenance task", &status, async {
-            tokio::join!(maintenance, assignments);
+        let assignor_work =
+            assignments::run(handle.clone(), options.assignors, assignments_rx, maintenance_stop.clone());
+        let crash_guard = CrashGuard { sequencer: sequencer_task.abort_handle(), crashed };
+        let maintenance_task = panics::spawn_task("maintenance task", &status, async {
+            tokio::join!(maintenance_work, assignor_work);
         });
         let maintenance_guard = maintenance_stop.drop_guard();
 
@@ -341,8 +342,8 @@ impl LoadedRuntime {
             handle,
             loaded: recovered.loaded,
             stop,
-            sequencer,
-            maintenance,
+            sequencer: sequencer_task,
+            maintenance: maintenance_task,
             maintenance_guard,
             threads,
             status,
@@ -368,7 +369,7 @@ impl Runtime {
     /// The [`Failure`], if a write has failed or a task has panicked.
     pub(crate) async fn stop(self) -> Result<(), Failure> {
         self.stop.cancel();
-        // A task that has panicked has set the status.
+        // The results can be ignored, because a task reports its panic in the status.
         let _ = self.maintenance.await;
         let _ = self.sequencer.await;
         join_threads(self.threads).await;

@@ -20,7 +20,8 @@ pub(super) fn spawn_task(
 ) -> tokio::task::JoinHandle<()> {
     let status = status.clone();
     tokio::spawn(async move {
-        if AssertUnwindSafe(work).catch_unwind().await.is_err() {
+        let has_panicked = AssertUnwindSafe(work).catch_unwind().await.is_err();
+        if has_panicked {
             status.send_replace(Status::Failed(Failure::panicked(name)));
         }
     })
@@ -36,7 +37,8 @@ pub(super) fn spawn_thread(
     let status = status.clone();
     let dir_lock = Arc::clone(dir_lock);
     let run = move || {
-        if catch_unwind(AssertUnwindSafe(work)).is_err() {
+        let has_panicked = catch_unwind(AssertUnwindSafe(work)).is_err();
+        if has_panicked {
             status.send_replace(Status::Failed(Failure::panicked(name)));
         }
         drop(dir_lock);

@@ -143,7 +143,8 @@ impl RemoteRuntime {
             Ok(())
         };
 
-        let run = async { tokio::try_join!(sequencer_task, committer_task).map(drop) };
+        // A failed commit ends the future at once, which cancels the sequencer.
+        let run = async { tokio::try_join!(sequencer_task, committer_task).map(|((), ())| ()) };
         (handle, run)
     }
 }

@@ -33,7 +33,7 @@ impl SpaceWait {
     }
 
     /// Enables retries until `stop` is cancelled. Calls are retried only while the free-space minimum (the floor) is
-    /// enabled. Without it, the broker may have filled the disk itself, and nothing would free the space.
+    /// enabled. Without a floor, the broker may have filled the disk itself, and nothing would free the space.
     pub(crate) fn enable(&self, space: Arc<DiskMonitor>, stop: CancellationToken) {
         let _ = self.enabled.set((space, stop));
     }
@@ -47,14 +47,18 @@ impl SpaceWait {
         let mut failures = 0_u64;
         loop {
             let error = match call() {
-                Err(error) if is_full(&error) => error,
-                outcome => {
-                    if failures > 1 && outcome.is_ok() {
+                Ok(value) => {
+                    let has_waited = failures > 1;
+                    if has_waited {
                         tracing::info!("disk space is available again; the waiting write has completed");
                     }
-                    return outcome;
+                    return Ok(value);
                 }
+                Err(error) => error,
             };
+            if !is_full(&error) {
+                return Err(error);
+            }
 
             let Some((space, stop)) = self.enabled.get() else { return Err(error) };
             space.poll();

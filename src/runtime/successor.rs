@@ -21,7 +21,12 @@ impl Recovered {
         if let Some(predecessor) = predecessor {
             // Producers that are still running have higher sequence numbers than the restored state. If that state were
             // kept, their batches would be rejected forever.
-            while self.step(Input::Partitions(partitions::Input::RemoveProducers))? {}
+            loop {
+                let has_removed = self.step(Input::Partitions(partitions::Input::RemoveProducers))?;
+                if !has_removed {
+                    break;
+                }
+            }
             self.step(Input::Registry(registry::Input::Inherit(predecessor.registry)))?;
         }
 

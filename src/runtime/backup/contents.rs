@@ -41,7 +41,7 @@ pub(crate) struct StoredTopic {
 pub(crate) struct StoredPartition {
     /// The log start offset and the log end offset.
     pub(crate) offsets: Range<Offset>,
-    /// The first offset of each aborted or open transaction, by producer and marker offset.
+    /// The aborted and open transactions. Maps the producer and the marker offset to the transaction's first offset.
     uncommitted: BTreeMap<(ProducerId, Offset), Offset>,
 }
 
@@ -159,6 +159,7 @@ impl BackupContents {
 impl StoredPartition {
     /// Whether this producer's transactional batch at `offset` is committed.
     pub(crate) fn is_committed(&self, producer_id: ProducerId, offset: Offset) -> bool {
+        // Only the producer's next aborted or open transaction can contain the batch.
         let next_uncommitted = self.uncommitted.range((producer_id, offset)..=(producer_id, NO_MARKER)).next();
         next_uncommitted.is_none_or(|(_, first_offset)| offset < *first_offset)
     }

@@ -8,8 +8,8 @@
 //! 3. The committer lists the segment files and their lengths.
 //! 4. After the checkpoint, the checkpointer exports the KV store to a temporary file.
 //!
-//! Consistency does not depend on step 1, which only keeps the listed files from disappearing. Compaction and deletions
-//! therefore resume just before the disk is nearly full, and the backup fails if it has yet to read one of the files.
+//! Step 1 only keeps the listed files from disappearing. The view is consistent without it. Compaction and deletions
+//! therefore resume just before the disk is nearly full. The backup then fails if it needs a file that is gone.
 
 mod contents;
 mod restore;
@@ -57,7 +57,8 @@ pub(crate) enum ViewError {
 pub(super) struct Backups {
     /// Backups lock this for reading. The log cleaner locks it for writing, and unlocks it between two steps.
     pub(super) compaction_lock: Arc<RwLock<()>>,
-    /// All backups share one guard. A second reader would queue behind the cleaner, and so wait for the first backup.
+    /// The read guard of `compaction_lock`, shared by all backups. If a second backup took its own guard, it would
+    /// queue behind the waiting cleaner, and so wait until the first backup ends.
     compaction_guard: tokio::sync::Mutex<Weak<OwnedRwLockReadGuard<()>>>,
     /// Backups lock this for reading. Trimming locks it for writing, and never waits for it.
     pub(super) trim_lock: Arc<RwLock<()>>,
@@ -146,7 +147,7 @@ pub(crate) struct BackupView {
 impl Handle {
     /// Returns a view that contains every acknowledged change.
     pub(crate) async fn begin_backup(&self) -> Result<BackupView, ViewError> {
-        let backups = Arc::clone(self.shared.backups.as_ref().ok_or(ViewError::NoData)?);
+        let Some(backups) = self.shared.backups.clone() else { return Err(ViewError::NoData) };
         let status = Arc::clone(&backups.status);
         let attempt = tokio::task::spawn_blocking(|| Attempt::begin(status)).await.map_err(|_| ViewError::Dropped)?;
         let time = self.wall();
@@ -156,7 +157,8 @@ impl Handle {
         // On a nearly full disk, the remaining space is reserved for the journal.
         let temp_dir = if backups.space.is_below_floor() { std::env::temp_dir() } else { backups.data_dir.clone() };
         let (reply, contents) = oneshot::channel();
-        self.reserve().await?.submit_detached(Input::Backup(ViewRequest { temp_dir, reply }));
+        let slot = self.reserve().await?;
+        slot.submit_detached(Input::Backup(ViewRequest { temp_dir, reply }));
         let (state, segments) = contents.await.map_err(|_| ViewError::Dropped)?;
 
         let cluster_id = self.image().cluster_id.clone();
@@ -179,7 +181,8 @@ impl BackupView {
     /// Reads from a segment file. Blocks.
     pub(crate) fn read_segment(&self, file: SegmentFile, buffer: &mut [u8], position: u64) -> Result<(), ViewError> {
         let result = self.logs.open_segment_file(file).and_then(|opened| opened.read_exact_at(buffer, position));
-        // Check after the read, because the next runtime may have other data under the same name.
+        // Once this runtime has stopped, the next one may store other data under the same file name. Check for a stop
+        // after the read, so that such data is never returned.
         if self.backups.stop.is_cancelled() {
             return Err(Unavailable::Stopping.into());
         }
@@ -189,7 +192,7 @@ impl BackupView {
         })
     }
 
-    /// When the last complete backup began, or the one that the broker was restored from.
+    /// When the last complete backup began. In a restored broker, this may be the backup that it was restored from.
     pub(crate) fn previous_backup(&self) -> Option<TimestampMs> {
         self.attempt.previous_success
     }

@@ -30,7 +30,7 @@ pub(crate) fn finish_restore(dir: &DataDir, store: SledStore) -> Result<usize, O
     };
     let mut recovered = recover(&options, source, Rng::from_seed(options.seed))?;
 
-    // This writes the manifest, so that the first startup reads no segments.
+    // The checkpoint writes the manifest of the logs, so that the first startup reads no segments.
     recovered.log_writer.begin_checkpoint(recovered.checkpoint_lsn).run()?;
     let aborted = recovered.guard_against_lost_writes(DataOrigin::Restored)?;
     recovered.journal.sync()?;

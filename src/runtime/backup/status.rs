@@ -52,7 +52,8 @@ impl Attempt {
     pub(super) fn begin(status: Arc<BackupStatus>) -> Self {
         let last_success = status.last_success.lock();
         status.metrics.backup.set_enabled();
-        // A full disk must not prevent a backup. Without the file, a restart forgets a failure.
+        // Ignore the error, because a full disk must not prevent a backup. The only cost is that a restart forgets
+        // whether this backup failed.
         let _ = last_backup::write_incomplete(&status.data_dir);
         let previous_success = *last_success;
         drop(last_success);

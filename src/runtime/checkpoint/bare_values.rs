@@ -72,7 +72,8 @@ impl BareValues {
         }
     }
 
-    /// Drops the values whose keys start with `deleted`, which must not reach into the suffix of any key.
+    /// Drops the values whose keys start with `deleted`. Only the keys' prefixes are compared, so `deleted` must end
+    /// before the suffix of a key begins.
     pub(super) fn remove_prefix(&mut self, deleted: &[u8]) {
         self.bytes -= remove_prefixed(&mut self.by_prefix, deleted, |prefix, values| {
             values.values().map(|value| value.estimated_bytes(prefix)).sum()

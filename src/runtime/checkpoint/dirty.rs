@@ -84,7 +84,7 @@ impl DirtyState {
 
     /// Records an append. `batch` needs to contain only the header.
     fn append(&mut self, partition: TopicPartition, batch: &[u8]) {
-        // Only a corrupt journal has an invalid header, and recovery rejects it when it replays the batch.
+        // An invalid header means that the journal is corrupt. Recovery reports that later, when it replays the batch.
         let Ok(header) = BatchHeader::parse(batch) else { return };
         let end = header.next_offset();
         self.appended_bytes += header.total_len() as u64;

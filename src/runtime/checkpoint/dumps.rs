@@ -32,7 +32,7 @@ pub(crate) struct PeriodicDumps {
     cluster_id: ClusterId,
     interval_ms: i64,
     dumps_max: usize,
-    /// Maximum bytes journaled after the newest dump before the next dump is due, regardless of the interval.
+    /// Once the journal has grown by this much since the newest dump, the next dump is due regardless of the interval.
     journal_bytes_max: u64,
     clock: Clock,
     progress: Arc<Progress>,
@@ -53,8 +53,9 @@ struct NewestDump {
 /// Lists the dumps in a directory with their LSNs, oldest first.
 pub(crate) fn dumps_in(disk: &dyn Disk, dir: &Path) -> Result<Vec<(Lsn, PathBuf)>, StoreError> {
     let entries = match disk.list(dir) {
+        Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.map_err(StoreError::io("list", dir))?,
+        Err(error) => return Err(StoreError::io("list", dir)(error)),
     };
 
     let mut dumps = Vec::new();
@@ -165,7 +166,8 @@ impl PeriodicDumps {
         out.get_ref().out.sync().map_err(DumpError::io("sync", path))?;
 
         // Verify the dump by reading it back, because the journal will be truncated up to its LSN.
-        read_dump(&*self.disk, path, &mut |_, _| Ok(())).map(|_| ())
+        read_dump(&*self.disk, path, &mut |_, _| Ok(()))?;
+        Ok(())
     }
 
     /// Renames a complete dump to its final name and deletes the oldest dumps.

@@ -79,26 +79,29 @@ impl Checkpointer {
     /// Runs until the committer exits or a checkpoint fails.
     pub(super) fn run(mut self) {
         while let Some(work) = self.jobs.blocking_recv() {
-            let job = match work {
-                Work::Checkpoint(job) => job,
+            match work {
                 Work::Task(task) => {
                     task(self.store.as_mut());
                     self.space.poll();
-                    continue;
                 }
-            };
-
-            let metrics = Arc::clone(&self.metrics);
-            let timer = metrics.time_checkpoint();
-            let result = sync_segments(&job).and_then(|()| self.write_to_store(job));
-            if let Err(failure) = result {
-                tracing::error!(%failure, "checkpoint failed; the broker is shutting down and will recover from the journal on restart");
-                self.status.send_replace(Status::Failed(failure));
-                return;
+                Work::Checkpoint(job) => {
+                    let metrics = Arc::clone(&self.metrics);
+                    let timer = metrics.time_checkpoint();
+                    let result = sync_segments(&job).and_then(|()| self.write_to_store(job));
+                    if let Err(failure) = result {
+                        self.fail(failure);
+                        return;
+                    }
+                    timer.done();
+                    self.space.set_store_size(self.store.disk_bytes());
+                }
             }
-            timer.done();
-            self.space.set_store_size(self.store.disk_bytes());
         }
+    }
+
+    fn fail(&self, failure: Failure) {
+        tracing::error!(%failure, "checkpoint failed; the broker is shutting down and will recover from the journal on restart");
+        self.status.send_replace(Status::Failed(failure));
     }
 
     /// The second phase of a checkpoint: writes the batch to the KV store. The journal up to the batch's LSN is then

@@ -28,7 +28,7 @@ const MARGIN_FILES: u64 = 5;
 const BATCH_BYTES_MAX: usize = 2 * MIB;
 /// How long a checkpoint with little to store may wait, unless `checkpoint.interval.ms` is set.
 const QUIET_INTERVAL_MS: i64 = 300_000;
-/// A checkpoint has little to store below this much journal and this many bytes of record batches.
+/// A checkpoint has little to store if the journal's growth and the appended record batches are each below this size.
 pub(crate) const QUIET_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 /// Checkpoint triggers and journal size limits.
@@ -39,7 +39,7 @@ pub(crate) struct CheckpointPolicy {
     /// Checkpoint when this much journal file space has been used since the previous checkpoint started, or this
     /// many bytes of record batches have been appended. Recovery has to read both.
     pub(crate) journal_bytes: u64,
-    /// Stop accepting work when the journal written since the last completed checkpoint takes this much file space.
+    /// Stop accepting work when the journal has used this much file space since the last completed checkpoint.
     pub(crate) journal_bytes_max: u64,
     /// The size of a journal file.
     pub(crate) file_bytes: u64,
@@ -61,7 +61,8 @@ impl CheckpointPolicy {
         let interval_ms = config.checkpoint_interval_ms;
         let is_default_interval = config.explicit_text("checkpoint.interval.ms").is_none()
             && interval_ms == Config::default().checkpoint_interval_ms;
-        // With relaxed durability the interval bounds the loss, and dumps are written after checkpoints.
+        // Two features need punctual checkpoints. With relaxed durability, the interval bounds the loss of data.
+        // Periodic dumps are written only after a checkpoint.
         let may_postpone =
             is_default_interval && Durability::configured(config) == Durability::Synced && config.dump_interval_ms == 0;
         Self {

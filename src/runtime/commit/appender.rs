@@ -1,8 +1,8 @@
 //! Appends the record batches of a group commit to the partition logs, and decides which of them the journal contains.
 //!
 //! Small batches share the journal's single fsync, and reach their segments later in large writes. Large batches bypass
-//! the journal: their segments are synced first, and the journal gets only [`Reference`]s. Without fsyncs there is
-//! nothing to share, so with relaxed durability all batches bypass the journal.
+//! the journal: their segments are synced first, and the journal gets only [`Reference`]s. With relaxed durability
+//! there is no fsync to share, so all batches bypass the journal.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,9 +20,10 @@ pub(crate) struct Appender {
     config: Arc<Config>,
     clock: Clock,
     durability: Durability,
-    /// With relaxed durability, the partitions that have not been appended to since startup. Recovery changes logs without
-    /// syncing them, but checks only the batches of unsynced references. The first reference to each of these partitions
-    /// must therefore be a synced one.
+    /// With relaxed durability, the partitions that have had no append since startup. Their first append syncs the log.
+    ///
+    /// Recovery has changed these logs without syncing them. The next recovery would not notice if those changes were
+    /// lost, because it checks only the batches of unsynced references.
     recovered: BTreeSet<TopicPartition>,
 }
 

@@ -69,8 +69,8 @@ pub(super) struct CommitBatch {
     pub(super) rolls: Vec<(TopicPartition, Offset)>,
     /// A request to pause all writes after this batch.
     pub(super) pause: Option<Pause>,
-    /// Requests for a view of the data after this batch. The last checkpoint, which may be this batch's, covers all of
-    /// it.
+    /// Requests for a view of the data as of the end of this batch. The latest checkpoint covers every change up to
+    /// there. That checkpoint may be this batch's own.
     pub(super) backups: Vec<ViewRequest>,
 }
 
@@ -80,11 +80,11 @@ impl CommitBatch {
         first.merge_all(|| queue.try_recv().ok())
     }
 
-    /// Appends the batches that `next` returns, for as long as they may share a group commit.
-    fn merge_all(mut self, mut next: impl FnMut() -> Option<Self>) -> Self {
+    /// Appends the batches that `next_batch` returns, for as long as they may share a group commit.
+    fn merge_all(mut self, mut next_batch: impl FnMut() -> Option<Self>) -> Self {
         let mut bytes = total_bytes(&self.entries);
         while bytes < GROUP_COMMIT_BYTES_MAX && !self.ends_group_commit() {
-            let Some(next) = next() else { break };
+            let Some(next) = next_batch() else { break };
             bytes += total_bytes(&next.entries);
             self.entries.extend(next.entries);
             self.bypassed_bytes += next.bypassed_bytes;
@@ -192,7 +192,10 @@ impl Committer {
         }
 
         let is_graceful = !self.crashed.load(Ordering::Acquire) && *self.status.borrow() == Status::Serving;
-        if is_graceful && let Err(failure) = self.remove_loss_marker() {
+        if !is_graceful {
+            return;
+        }
+        if let Err(failure) = self.remove_loss_marker() {
             self.fail(CommitBatch::default(), failure);
         }
     }
@@ -254,8 +257,9 @@ impl Committer {
     /// Performs one group commit, if the first staged batch is synced: makes that batch and the synced ones after it
     /// durable, then sends their replies.
     pub(super) fn group_commit(&mut self) -> Result<(), CommitError> {
-        let Some(first) = self.staged.pop_synced().map_err(without_batch)? else { return Ok(()) };
-        // The failed sync of a later batch is reported by the next call.
+        let synced = self.staged.pop_synced().map_err(without_batch)?;
+        let Some(first) = synced else { return Ok(()) };
+        // If the sync of a later batch has failed, merging stops there. The next group commit reports that failure.
         let mut batch = first.merge_all(|| self.staged.pop_synced().ok().flatten());
         let pause = batch.pause.take();
         if let Err(failure) = self.write(&batch) {
@@ -313,7 +317,8 @@ impl Committer {
             self.sync()?;
         }
         if batch.registry.is_some() {
-            // Serializers cache a schema's id. Without the schema, nothing that they write later could be read.
+            // Sync a schema even with relaxed durability. Serializers cache its id, so losing the schema would make all
+            // their later records unreadable.
             self.sync_everything()?;
         }
         if let Some(marker) = &self.loss_marker {
@@ -338,8 +343,8 @@ impl Committer {
 
     /// With relaxed durability, makes everything durable.
     ///
-    /// This must precede the deletion of files. Otherwise a power loss could undo the entry that deleted them, or make
-    /// recovery mistake a deleted batch for a torn one.
+    /// Call this before deleting files. Otherwise a power loss could undo the entry that ordered the deletion, or make
+    /// recovery mistake a deleted batch for a torn batch.
     fn sync_everything(&mut self) -> Result<(), Failure> {
         if self.durability != Durability::Synced {
             let writer = &mut self.appender.writer;
@@ -413,7 +418,8 @@ impl Committer {
         assert!(self.staged.is_empty(), "the logs have no batches beyond the checkpoint");
 
         let has_dump = self.progress.dumped_lsn.load(Ordering::Acquire) != NO_DUMP;
-        // After the checkpoint, compaction may delete segments too. Recovery from an older dump would look for them.
+        // Sync if the checkpoint deletes files. Also sync if there is a dump: compaction may delete segments after the
+        // checkpoint, and recovery from the older dump would look for those segments.
         if self.appender.writer.has_pending_deletes() || has_dump {
             self.sync_everything()?;
         }

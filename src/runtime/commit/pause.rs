@@ -1,8 +1,10 @@
 //! Pauses writes to the data directory so that it can be copied. The copy is equivalent to the state after a crash.
 //!
 //! The committer blocks after a group commit. `Handle::pause` also pauses compaction and waits for any checkpoint in
-//! progress. Two kinds of writes continue. Buffered batches may reach their segments, which is harmless because the
-//! journal has them too. If trimming replaces a file during the copy, the copy starts over.
+//! progress. Two kinds of writes continue:
+//!
+//! - Buffered batches may reach their segments. This is harmless, because the journal has those batches too.
+//! - Trimming may replace a file. The copy then starts over.
 
 use std::sync::Arc;
 
@@ -25,7 +27,8 @@ pub(crate) struct PauseGuard {
 impl Pause {
     /// Blocks the committer until the pause ends. `last_checkpoint` is the LSN of the last checkpoint it has started.
     pub(crate) fn block(self, last_checkpoint: Lsn) {
-        if self.begun.send(last_checkpoint).is_ok() {
+        let is_caller_waiting = self.begun.send(last_checkpoint).is_ok();
+        if is_caller_waiting {
             let _ = self.ended.blocking_recv();
         }
     }
@@ -44,7 +47,8 @@ impl Handle {
 
         let (begun, begun_rx) = oneshot::channel();
         let (end, ended) = oneshot::channel();
-        self.reserve().await?.submit_detached(Input::Pause(Pause { begun, ended }));
+        let slot = self.reserve().await?;
+        slot.submit_detached(Input::Pause(Pause { begun, ended }));
         let guard = PauseGuard { _end: end, _compaction: compaction };
 
         let last_checkpoint = begun_rx.await.map_err(|_| self.stop_reason())?;

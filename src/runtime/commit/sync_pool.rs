@@ -47,7 +47,8 @@ impl SyncPool {
         }
     }
 
-    /// If the thread cannot be started, the others or the caller do its share.
+    /// Tries to start a thread. A failure is ignored: the existing threads run the jobs, or `submit` does if there are
+    /// no threads.
     fn start_thread(&mut self) {
         let shared = Arc::clone(&self.shared);
         let builder = thread::Builder::new().name("log-sync".to_owned()).stack_size(STACK_BYTES);

@@ -77,8 +77,8 @@ fn grows_data(input: &Input) -> bool {
             | partitions::Input::RemoveProducers => false,
         },
         Input::Transactions(input) => match input {
-            // Every new transactional id is stored, and a producer that requests a producer id is about to write
-            // records.
+            // The broker stores every new transactional id. Any other producer that requests a producer id is about to
+            // write records.
             transactions::Input::InitProducerId(_) => true,
             transactions::Input::AddPartitionsToTxn(_)
             | transactions::Input::AddOffsetsToTxn(_)

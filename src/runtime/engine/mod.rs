@@ -86,7 +86,7 @@ pub(crate) struct Step {
     pub(crate) assignments: Vec<coordinator::AssignmentTask>,
     /// A request to pause all writes after this commit batch.
     pub(crate) pause: Option<Pause>,
-    /// Whether the input has certainly changed no group state and no counter.
+    /// Set if the input is known to have left all group state and counters unchanged.
     pub(crate) is_inert: bool,
     /// Set if this input made a group stable.
     pub(crate) stabilized: Option<coordinator::unstable::Stabilized>,
@@ -321,8 +321,11 @@ impl Engine {
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);
         let needs_records = input.changes_only_by_records();
-        let decide = |machine: &Coordinator, soft: &mut _, env: &mut _| machine.decide(soft, env, input);
-        if let Some(decision) = catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, decide) {
+        let decision =
+            catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, |machine, soft, env| {
+                machine.decide(soft, env, input)
+            });
+        if let Some(decision) = decision {
             step.is_inert = needs_records && decision.records.is_empty();
             if origin.is_routine(&decision.records) {
                 self.apply_coordinator(decision, Vec::new(), step);
@@ -340,7 +343,7 @@ impl Engine {
         step.stabilized = hard.track_stability(soft, group, self.env.now);
     }
 
-    /// Applies a coordinator decision, and logs how it has changed the type and the members of `group`.
+    /// Applies a coordinator decision, and logs the resulting changes to the type and the members of `group`.
     fn apply_and_log_group_changes(
         &mut self,
         decision: Decision<Coordinator>,
@@ -460,7 +463,7 @@ impl Engine {
         self.coordinator.hard.assert_still_consistent(&self.coordinator.soft, consistent);
     }
 
-    /// Like [`Engine::replay_coordinator`], for partition records. Also collects the updates for log readers.
+    /// Replays partition records at the next LSN and adds them to `items`. Adds the updates for log readers to `step`.
     pub(super) fn replay_partitions(
         &mut self,
         records: Vec<partitions::Record>,
@@ -500,7 +503,7 @@ impl Engine {
         }
     }
 
-    /// Like [`Engine::replay_coordinator`], for transaction records.
+    /// Replays transaction records at the next LSN and adds them to `items`.
     pub(super) fn replay_txn(&mut self, records: &[transactions::Record], items: &mut Vec<Item>) {
         let lsn = self.last_lsn.next();
         for record in records {
@@ -588,7 +591,7 @@ pub(super) fn catch_panic<C: StateMachine, T>(
 ) -> Option<T> {
     match catch_unwind(AssertUnwindSafe(|| call(&state.hard, &mut state.soft, env))) {
         Ok(value) => Some(value),
-        // A test could overlook a failed request, and a timer has no caller at all.
+        // Make the panic visible to tests. A test could overlook a failed request, and a timer has no request to fail.
         Err(panic) if IS_CHECKED_BUILD => resume_unwind(panic),
         Err(_) => {
             recover_from_panic(state, env, scope, caller, step);
@@ -610,7 +613,9 @@ fn recover_from_panic<C: StateMachine>(
     );
     let parked = state.hard.reset(&mut state.soft, env, scope);
     let reject = |to, error| OutgoingReply { to, outcome: Err(error), required_lsn: Lsn(0) };
-    step.replies.extend(caller.map(|to| reject(to, Unavailable::Panicked)));
+    if let Some(to) = caller {
+        step.replies.push(reject(to, Unavailable::Panicked));
+    }
     step.replies.extend(parked.into_iter().map(|to| reject(to, Unavailable::Stopping)));
 }
 

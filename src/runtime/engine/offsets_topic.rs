@@ -1,8 +1,8 @@
 //! Appends committed offsets and classic groups to `__consumer_offsets` while the topic has readers.
 //!
-//! Each read renews a *subscription*, which is soft state. While it lasts, a coordinator change and its records in the
-//! topic share a journal entry. Changes that are not appended, because there is no subscription or because they are too
-//! large, form a *gap*. `maintenance/offsets_topic.rs` closes the gap before the next read is served.
+//! Each read renews a *subscription*, which is soft state. During a subscription, each coordinator change is appended
+//! to the topic in the same journal entry. A change is skipped if there is no subscription or if it is too large. The
+//! skipped changes form a *gap*. `maintenance/offsets_topic.rs` closes the gap before the next read is served.
 //!
 //! Every record states what is true at its own LSN, so changes and catch-up pages can be interleaved in any order.
 
@@ -23,7 +23,7 @@ const SUBSCRIPTION_MS: i64 = 5 * 60 * 1000;
 pub(crate) enum Input {
     /// Starts or renews the subscription. Replies with [`Output::Gap`].
     Subscribe,
-    /// Appends tombstones for those of a partition's keys that have been deleted. Replies with [`Output::Appended`].
+    /// Appends a tombstone to `partition` for each deleted key in `keys`. Replies with [`Output::Appended`].
     AppendTombstones { partition: i32, keys: SeenKeys },
     /// Appends one page of the groups that last changed at or after `since`. Replies with [`Output::Appended`].
     AppendState { since: Lsn, cursor: Option<Cursor> },
@@ -143,7 +143,8 @@ impl Engine {
     }
 
     fn offsets_topic_page(&self) -> Option<Page> {
-        let (_, partition_count) = self.offsets_subscription.as_ref()?.topic;
+        let subscription = self.offsets_subscription.as_ref()?;
+        let (_, partition_count) = subscription.topic;
         Some(Page::new(partition_count, self.env.wall()))
     }
 
@@ -152,7 +153,7 @@ impl Engine {
         for (partition, builder) in page.into_batches() {
             let batch = builder.build().expect("a page fits in a batch");
             let header = BatchHeader::parse(&batch).expect("a new batch has a valid header");
-            // The reply is dropped. An append is rejected only if the topic has been deleted.
+            // The reply can be dropped, because the append is rejected only if the topic has been deleted.
             let append = partitions::Input::Append(partitions::Append {
                 to: ReplyTo(0),
                 partition: TopicPartition { topic_id, partition },

@@ -29,8 +29,8 @@ pub(crate) enum Input {
     ResetSessions(GroupId),
     /// A read-only query about groups.
     Query(ReplyTo, GatewayQuery),
-    /// Commits an empty journal entry and replies once it is durable. The reply proves that no other runtime had taken
-    /// over the journal when this input was submitted.
+    /// Commits an empty journal entry and replies once it is durable. The reply proves that this runtime still owned
+    /// the journal when the input was submitted.
     ConfirmOwnership(ReplyTo),
 }
 

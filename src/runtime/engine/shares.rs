@@ -108,7 +108,8 @@ impl Engine {
         if let Some(append) = append {
             let input = partitions::Input::Append(append);
             let Some(decision) = decide(&mut self.partitions, &mut self.env, input, Some(to), step) else { return };
-            if decision.records.is_empty() {
+            let is_rejected = decision.records.is_empty();
+            if is_rejected {
                 self.apply_partitions(decision, Vec::new(), step);
                 return;
             }

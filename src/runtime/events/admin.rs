@@ -45,6 +45,7 @@ fn log_topic(image: &MetadataImage, id: TopicId, after: Option<&TopicValue>) {
     match (image.topic_by_id(id), after) {
         (None, None) => {}
         (None, Some(after)) => {
+            // The closure formats the configs only if the line is logged.
             let configs = || config_changes(&Configs::new(), &after.configs, TOPIC_KEYS);
             info!(topic = &*after.name, %id, partitions = after.partition_count, configs = configs(), "topic created");
         }

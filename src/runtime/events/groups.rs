@@ -35,12 +35,13 @@ impl Origin {
 
     /// Logs deleted offsets and groups.
     pub(in crate::runtime) fn log_deletions(self, records: &[Record]) {
-        for records in records.chunk_by(|previous, next| previous.group() == next.group()) {
-            let Some(last) = records.last() else { continue };
+        for group_records in records.chunk_by(|previous, next| previous.group() == next.group()) {
+            let Some(last) = group_records.last() else { continue };
             let group_id = truncated(last.group());
             let reason = self.reason;
-            let offsets = records.iter().filter(|record| matches!(record, Record::OffsetCommit { value: None, .. }));
-            let partitions = offsets.count();
+            let deleted_offsets =
+                group_records.iter().filter(|record| matches!(record, Record::OffsetCommit { value: None, .. }));
+            let partitions = deleted_offsets.count();
             if matches!(last, Record::GroupDeleted { .. }) {
                 info!(group_id, reason, "group deleted");
             } else if partitions > 0 {

@@ -17,7 +17,7 @@ use crate::config::TopicConfig;
 use crate::memory::{Budget, Purpose};
 use crate::metrics::Metrics;
 use crate::runtime::disk_space::DiskMonitor;
-use crate::runtime::{Durability, Handle, Input};
+use crate::runtime::{Durability, Handle, Input, Unavailable};
 use crate::state::partitions;
 use crate::storage::log::{
     CompactionError, CompactionPlan, CompactionSettings, CompactionSummary, PartitionLog, Progress,
@@ -58,8 +58,8 @@ impl Cleaner {
             let guard = Cell::new(Some(self.lock.blocking_write()));
             let result = job.log.run_compaction(job.plan, &|progress| {
                 if matches!(progress, Progress::Read(_)) {
-                    // The lock is fair, so a backup that is waiting gets it now, and the compaction continues
-                    // afterwards.
+                    // Unlock and lock again. The lock is fair, so a waiting backup runs first, and the compaction
+                    // continues afterwards.
                     guard.set(None);
                     guard.set(Some(self.lock.blocking_write()));
                 }
@@ -148,11 +148,13 @@ pub(crate) async fn run_compaction(
         schedule.wait_until(handle, handle.now().plus_ms(scheduler.topics.backoff_ms)).await;
         if let Some(topic) = schedule.forced_topic() {
             let ignore_lag = |settings| CompactionSettings { min_compaction_lag_ms: 0, ..settings };
-            if scheduler.compact_all(handle.logs_of(topic), ignore_lag).await.is_none() {
+            let result = scheduler.compact_all(handle.logs_of(topic), ignore_lag).await;
+            if result.is_err() {
                 return;
             }
         }
-        if scheduler.pass().await.is_none() {
+        let result = scheduler.pass().await;
+        if result.is_err() {
             return;
         }
     }
@@ -168,8 +170,8 @@ struct Scheduler<'a> {
 }
 
 impl Scheduler<'_> {
-    /// Compacts logs until none is due. Returns `None` if the broker is stopping.
-    async fn pass(&mut self) -> Option<()> {
+    /// Compacts logs until none is due. Fails only if the broker is stopping.
+    async fn pass(&mut self) -> Result<(), Unavailable> {
         loop {
             if self.topics.lsn != self.handle.image().lsn {
                 self.topics = CompactedTopics::of(self.handle);
@@ -181,7 +183,7 @@ impl Scheduler<'_> {
             self.compact_all(due, std::convert::identity).await?;
             self.report_blocked();
             if is_idle {
-                return Some(());
+                return Ok(());
             }
         }
     }
@@ -229,7 +231,7 @@ impl Scheduler<'_> {
         &mut self,
         logs: Vec<Arc<PartitionLog>>,
         adjust: impl Fn(CompactionSettings) -> CompactionSettings,
-    ) -> Option<()> {
+    ) -> Result<(), Unavailable> {
         let handle = self.handle;
         let mut plans = Vec::new();
         for log in logs {
@@ -238,9 +240,10 @@ impl Scheduler<'_> {
             plans.push((log, settings, plan));
         }
 
-        // With relaxed durability, the plans may rely on changes that a power loss would undo.
+        // With relaxed durability, the plans may rely on changes that a power loss would undo. A checkpoint makes those
+        // changes durable.
         if !plans.is_empty() && handle.shared.durability == Durability::Relaxed {
-            handle.checkpoint().await.ok()?;
+            handle.checkpoint().await?;
         }
         for (log, settings, plan) in plans {
             // The topic may have been reconfigured or deleted in the meantime.
@@ -248,15 +251,16 @@ impl Scheduler<'_> {
                 self.compact(log, plan).await?;
             }
         }
-        Some(())
+        Ok(())
     }
 
-    async fn compact(&mut self, log: Arc<PartitionLog>, plan: CompactionPlan) -> Option<()> {
+    async fn compact(&mut self, log: Arc<PartitionLog>, plan: CompactionPlan) -> Result<(), Unavailable> {
         let handle = self.handle;
         let partition = log.partition();
-        let (done, result) = oneshot::channel();
-        self.cleaner.send(Job { log: Arc::clone(&log), plan, done }).await.ok()?;
-        let result = result.await.ok()?;
+        let (done, receiver) = oneshot::channel();
+        let job = Job { log: Arc::clone(&log), plan, done };
+        self.cleaner.send(job).await.map_err(|_| Unavailable::Stopping)?;
+        let result = receiver.await.map_err(|_| Unavailable::Stopping)?;
 
         let retry_at = handle.now().plus_ms(handle.config().log_retention_check_interval_ms.max(1_000));
         let compacted = match result {
@@ -265,7 +269,7 @@ impl Scheduler<'_> {
             Err(CompactionError::Log(error)) => {
                 tracing::error!(partition = %partition_name(handle, partition), %error, "log compaction failed; the log stays uncompacted");
                 self.outcomes.insert(partition, Outcome::Failed { free_bytes: self.space.usable_bytes(), retry_at });
-                return Some(());
+                return Ok(());
             }
         };
         tracing::debug!(?partition, ?compacted, "log compacted");
@@ -277,10 +281,10 @@ impl Scheduler<'_> {
 
         for markers in compacted.empty_aborts.chunks(REMOVE_ABORTED_MAX) {
             let markers = markers.to_vec();
-            let slot = handle.reserve().await.ok()?;
+            let slot = handle.reserve().await?;
             slot.submit_detached(Input::Partitions(partitions::Input::RemoveAborted { partition, markers }));
         }
-        Some(())
+        Ok(())
     }
 
     /// Reports the blocked partitions in the metrics, and warns about the one that needs the least disk space.

@@ -46,14 +46,16 @@ pub(crate) async fn run(handle: &Handle) {
 }
 
 async fn write_next(handle: &Handle, next_warning: &mut TimestampMs) -> Result<(), Unavailable> {
-    let Some(letters) = handle.call(Call::next_dead_letters).await? else { return Ok(()) };
+    let pending = handle.call(Call::next_dead_letters).await?;
+    let Some(letters) = pending else { return Ok(()) };
     if let Some(low_space) = handle.low_disk_space() {
         return Err(Unavailable::LowDiskSpace(low_space));
     }
 
     let image = handle.image();
     let config = GroupConfig::from_metadata(handle.config(), &image, &letters.group);
-    let topic = match dead_letter_topic(handle, &letters.group, &config.errors_deadletterqueue_topic_name).await? {
+    let lookup = dead_letter_topic(handle, &letters.group, &config.errors_deadletterqueue_topic_name).await?;
+    let topic = match lookup {
         Ok(topic) => topic,
         Err(reason) => {
             if handle.now() >= *next_warning {
@@ -107,7 +109,9 @@ async fn dead_letter_topic(
         let topics =
             vec![metadata::TopicSpec { name: name.into(), partition_count: 1, replication_factor: -1, configs }];
         let create = Input::Metadata(metadata::Input::CreateInternalTopics { group: group.clone(), topics });
-        handle.reserve().await?.submit_detached(create);
+        let slot = handle.reserve().await?;
+        slot.submit_detached(create);
+        // Wait until the creation has been processed.
         handle.process_due_timers().await?;
         if let Some(low_space) = handle.low_disk_space() {
             return Err(Unavailable::LowDiskSpace(low_space));
@@ -166,6 +170,7 @@ impl DeadLetterBuilder {
         let mut read_up_to = i64::MIN;
         for (offset, state) in &letters.records {
             if *offset >= read_up_to {
+                // If the source batch is unavailable, this letter has no contents, and the next letter reads again.
                 (contents, read_up_to) = self.read_source_batch(*offset, &letters).unwrap_or_default();
             }
             let content = match contents.remove(offset) {
@@ -211,7 +216,8 @@ impl DeadLetterBuilder {
     /// `offset` on, and the offset at which to continue reading.
     fn read_source_batch(&self, offset: i64, letters: &DeadLetters) -> Option<(BTreeMap<i64, KeyValue>, i64)> {
         let one_batch = ReadLimit { max_bytes: 0, at_least_one: true, allow_partial: false };
-        let read = self.log.as_ref()?.read(Offset(offset), one_batch, Offset(i64::MAX)).ok()?;
+        let log = self.log.as_ref()?;
+        let read = log.read(Offset(offset), one_batch, Offset(i64::MAX)).ok()?;
         let header = BatchHeader::parse(&read.bytes).ok()?;
         if header.attributes.is_control() {
             return None;

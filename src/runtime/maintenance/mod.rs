@@ -1,5 +1,5 @@
 //! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring, dead-letter topics,
-//! `__consumer_offsets` and unused read buffers, and schedules the first two.
+//! `__consumer_offsets` and unused read buffers. Also schedules the passes of retention and compaction.
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
@@ -60,7 +60,8 @@ impl Schedule {
 
     /// The topic that the current pass must process even if it is not due.
     pub(super) fn forced_topic(&self) -> Option<TopicId> {
-        self.requester.as_ref()?.forced_topic
+        let request = self.requester.as_ref()?;
+        request.forced_topic
     }
 
     /// Completes the current pass, then waits until `due`, until a pass is requested, or until free space is near the

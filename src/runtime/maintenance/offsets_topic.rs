@@ -29,8 +29,8 @@ impl Handle {
     /// Waits until `__consumer_offsets` reflects all acknowledged changes, and keeps it so for the next minutes.
     ///
     /// # Errors
-    /// The error for the topic's partitions. It is retriable if the disk is nearly full, the broker is stopping, or
-    /// catching up takes longer than `WAIT_MAX`, in which case it continues.
+    /// The error code for the topic's partitions. The code is retriable if the disk is nearly full, the broker is
+    /// stopping, or catching up takes longer than `WAIT_MAX`. After a timeout, catching up continues in the background.
     pub(crate) async fn refresh_offsets_topic(&self) -> Result<(), ErrorCode> {
         let (reader, result) = oneshot::channel();
         let refresh = async {
@@ -48,8 +48,14 @@ impl Handle {
 pub(crate) async fn run(handle: &Handle, mut queue: mpsc::Receiver<OffsetsTopicReader>) {
     let mut readers = Vec::new();
     let mut gap = None;
-    // A reader that arrives during a pass waits for the next one, because this one may miss the latest changes.
-    while queue.recv_many(&mut readers, READERS_QUEUED_MAX).await > 0 {
+    loop {
+        // A reader that arrives during a pass stays queued, because the running pass may miss the latest changes.
+        let count = queue.recv_many(&mut readers, READERS_QUEUED_MAX).await;
+        let is_closed = count == 0;
+        if is_closed {
+            return;
+        }
+
         let result = catch_up(handle, &mut gap).await;
         for reader in readers.drain(..) {
             let _ = reader.send(result);
@@ -59,7 +65,8 @@ pub(crate) async fn run(handle: &Handle, mut queue: mpsc::Receiver<OffsetsTopicR
 
 /// Renews the subscription and closes the gap. After a failure, `open_gap` holds the gap for the next attempt.
 async fn catch_up(handle: &Handle, open_gap: &mut Option<Gap>) -> Result<(), ErrorCode> {
-    if let Output::Gap(Some(gap)) = submit(handle, Input::Subscribe).await? {
+    let subscribed = submit(handle, Input::Subscribe).await?;
+    if let Output::Gap(Some(gap)) = subscribed {
         *open_gap = Some(gap.merge(*open_gap));
     }
     let Some(Gap { since, has_deletions }) = *open_gap else { return Ok(()) };
@@ -76,8 +83,10 @@ async fn catch_up(handle: &Handle, open_gap: &mut Option<Gap>) -> Result<(), Err
     }
 
     let mut cursor = None;
-    while let Output::Appended(next @ Some(_)) = submit(handle, Input::AppendState { since, cursor }).await? {
-        cursor = next;
+    loop {
+        let output = submit(handle, Input::AppendState { since, cursor }).await?;
+        let Output::Appended(Some(next_page)) = output else { break };
+        cursor = Some(next_page);
     }
 
     *open_gap = None;
@@ -101,8 +110,10 @@ async fn append_tombstones(handle: &Handle, log: Arc<PartitionLog>) -> Result<()
 }
 
 /// Reads from `next` until `end`, or until the keys fill a page. Returns the keys in that range, and the offset at
-/// which to continue. A key whose tombstone is in a later range gets a second one, which is harmless and keeps the
-/// memory bounded.
+/// which to continue.
+///
+/// Each range is handled on its own, to bound the memory. A key whose tombstone is in a later range therefore gets a
+/// second tombstone, which is harmless.
 fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenKeys, Offset), ErrorCode> {
     let mut keys = SeenKeys::default();
     while next < end && !keys.is_full() {
@@ -119,6 +130,7 @@ fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenK
                 keys.add(record.key.unwrap_or_default(), record.value.is_none());
             }
         }
+        // A read that makes no progress ends the scan.
         next = if read.next_offset > next { read.next_offset } else { end };
     }
     Ok((keys, next))

@@ -40,13 +40,13 @@ pub(crate) struct RetentionTask {
     committer: mpsc::WeakSender<CommitBatch>,
     trimmer: Trimmer,
     trimming: Option<JoinHandle<TrimResults>>,
-    /// No trim failure is logged before this time.
+    /// The earliest time for the next warning about a failed trim or about the hold.
     next_warning: TimestampMs,
     hold: Option<Hold>,
 }
 
-/// Suspends retention after a restore. A limit that the operator has changed since startup applies, and so do the limits
-/// of new topics.
+/// Suspends retention after a restore. The hold covers only the limits that topics had at startup. Changed limits and
+/// the limits of new topics are enforced.
 pub(crate) struct Hold {
     pub(crate) end: TimestampMs,
     /// The topics at startup.
@@ -102,7 +102,8 @@ impl RetentionTask {
             self.check_hold(handle);
             let should_delete =
                 handle.now() >= next_deletion || schedule.is_requested() || self.trimmer.space.is_near_floor();
-            if self.pass(handle, should_delete, schedule.forced_topic()).await.is_err() {
+            let result = self.pass(handle, should_delete, schedule.forced_topic()).await;
+            if result.is_err() {
                 return;
             }
             if should_delete {
@@ -111,7 +112,7 @@ impl RetentionTask {
         }
     }
 
-    /// Ends the hold when its time is up, and warns while it lasts on a nearly full disk.
+    /// Ends the hold when its time is up. Until then, warns if the disk is nearly full.
     fn check_hold(&mut self, handle: &Handle) {
         let Some(hold) = &self.hold else { return };
         if hold.end <= handle.now() {
@@ -238,7 +239,7 @@ impl RetentionTask {
             if retention.ms == held.ms {
                 retention.ms = None;
             }
-            // A size limit protects the disk, so it is held only while writes are accepted.
+            // A size limit protects the disk, so the hold stops suspending it once the disk is nearly full.
             if retention.bytes == held.bytes && !self.trimmer.space.is_below_floor() {
                 retention.bytes = None;
             }
@@ -269,7 +270,8 @@ impl RetentionTask {
         committer.send(batch).await.map_err(|_| handle.stop_reason())?;
         drop(committer);
         let outcome = rolled.await.map_err(|_| handle.stop_reason())?;
-        outcome.map(drop)
+        outcome?;
+        Ok(())
     }
 }
 
@@ -291,9 +293,10 @@ impl Trimmer {
                 break;
             }
             let bounds = candidate.log.bounds();
+            let outcome = self.trim_once(&candidate, wall, &mut results.changes);
             // Ignore the error if the log start offset has moved, because the segment may have been deleted
             // concurrently.
-            if let Err(error) = self.trim_once(&candidate, wall, &mut results.changes)
+            if let Err(error) = outcome
                 && candidate.log.bounds().log_start == bounds.log_start
             {
                 results.failures.push((candidate, error));

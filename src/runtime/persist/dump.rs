@@ -209,8 +209,8 @@ impl<R: BufRead> Lines<'_, R> {
         self.number += 1;
         self.line.clear();
         let format_max = if self.number == 1 { HEADER_BYTES_MAX } else { LINE_BYTES_MAX };
-        // Cap the line at a fraction of the memory limit, because it is held both as text, with spare capacity, and in
-        // decoded form.
+        // Cap the line at a fraction of the memory limit. A line is in memory twice, as text and in decoded form, and
+        // the text's buffer has spare capacity.
         let max = process_limit().map_or(format_max, |memory| format_max.min(memory as u64 / 6));
 
         let mut limited = self.input.by_ref().take(max);

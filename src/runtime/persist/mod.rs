@@ -25,7 +25,7 @@ use crate::types::{GroupId, Lsn, Offset, TopicName};
 
 /// The typical size of a key and its value, used to preallocate buffers.
 const TYPICAL_ITEM_BYTES: usize = 192;
-/// The typical size of a committed offset's payload, likewise.
+/// The typical size of a committed offset's payload, used to preallocate buffers.
 const TYPICAL_OFFSET_BYTES: usize = 64;
 
 /// A record of any state machine.
@@ -72,7 +72,8 @@ struct CommittedOffset<'a> {
 impl<'a> CommittedOffset<'a> {
     fn of(record: &'a coordinator::Record) -> Option<Self> {
         let coordinator::Record::OffsetCommit { group, topic, partition, value } = record else { return None };
-        Some(Self { group, topic, partition: *partition, value: value.as_ref()? })
+        let value = value.as_ref()?;
+        Some(Self { group, topic, partition: *partition, value })
     }
 }
 
@@ -208,11 +209,15 @@ pub(crate) fn read(key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Recor
     read_value(Key::decode(key_bytes)?, key_bytes, value)
 }
 
-/// Like [`read`], for a key that has been decoded already.
+/// Decodes the value stored under `key`, whose encoding is `key_bytes`. A `None` value yields the tombstone record.
 pub(super) fn read_value(key: Key, key_bytes: &[u8], value: Option<&[u8]>) -> Result<(Lsn, Record), PersistError> {
-    let Some(value) = value else { return Ok((Lsn(0), record(key, None)?)) };
+    let Some(value) = value else {
+        let tombstone = record(key, None)?;
+        return Ok((Lsn(0), tombstone));
+    };
     let envelope = envelope::decode_as(Some(key.record_type()), key_bytes, value)?;
-    Ok((envelope.lsn, record(key, Some(&envelope))?))
+    let decoded = record(key, Some(&envelope))?;
+    Ok((envelope.lsn, decoded))
 }
 
 fn record(key: Key, envelope: Option<&Envelope<'_>>) -> Result<Record, PersistError> {
@@ -256,7 +261,10 @@ fn record(key: Key, envelope: Option<&Envelope<'_>>) -> Result<Record, PersistEr
             Record::Transactions(transactions::Record::TransactionalId { id, value: stored.payload()? })
         }
         Key::TransactionPartition(producer_id, partition) => {
-            stored.payload::<()>()?.ok_or_else(|| unexpected(&Key::TransactionPartition(producer_id, partition)))?;
+            let value: Option<()> = stored.payload()?;
+            if value.is_none() {
+                return Err(unexpected(&Key::TransactionPartition(producer_id, partition)));
+            }
             Record::Transactions(transactions::Record::Partition { producer_id, partition })
         }
         Key::SharePartition(ref group, partition) => {

@@ -116,7 +116,8 @@ pub(crate) fn load(options: &Options, disk: Arc<dyn Disk>) -> Result<OpenedDataD
         identity: Identity { cluster_id: dir.cluster_id().clone(), node_id: options.config.node_id },
         open_files_max: DescriptorBudget::of_process().log_files,
     };
-    Ok(OpenedDataDir { recovered: recover(options, source, rng)?, dir })
+    let recovered = recover(options, source, rng)?;
+    Ok(OpenedDataDir { dir, recovered })
 }
 
 fn open_store(dir: &DataDir, durability: Durability, disk: &dyn Disk) -> Result<Box<dyn KvStore>, StoreError> {
@@ -171,8 +172,8 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     let log_options =
         LogOptions { open_files_max, ..LogOptions::with_budget(options.config.memory_budget(), disk, logs_dir) };
     let dir_status = |partition| directory_status(partition, &image, &suffix);
-    let logs = LogWriter::open(&log_options, checkpoint_lsn, bounds.into_iter(), &dir_status);
-    let (mut log_writer, logs) = logs.map_err(|error| with_repair_hint(error, &options.data_dir, &image))?;
+    let opened = LogWriter::open(&log_options, checkpoint_lsn, bounds.into_iter(), &dir_status);
+    let (mut log_writer, logs) = opened.map_err(|error| with_repair_hint(error, &options.data_dir, &image))?;
     for partition in suffix.referenced_ends.keys().copied() {
         logs.note_checkpointed_end(partition, engine.partitions().partition_state(partition).log_end_offset);
     }
@@ -207,7 +208,7 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
     })
 }
 
-/// Replays the journal's appends into the partition state, and appends the record batches that it contains to the logs.
+/// Replays the journal's appends into the partition state, and copies the journal's record batches to the logs.
 fn append_journaled_batches(
     options: &Options,
     journal: &journal::Options,
@@ -401,8 +402,8 @@ impl AppendBuffer {
         let mut settings_cache = SegmentSettingsCache::new(image, &options.config);
         for (partition, batches) in std::mem::take(&mut self.batches) {
             let settings = settings_cache.get(partition.topic_id);
-            // The log already holds the batches before a referenced one. If the KV store was restored to an older
-            // checkpoint, it may also hold these offsets in compacted segments.
+            // Skip the batches that the log already holds. It holds every batch before a referenced batch. If the KV
+            // store was restored to an older checkpoint, the log may also hold these offsets in compacted segments.
             let log_end = log_writer.next_offset(partition);
             for (base_offset, batch) in batches.into_iter().filter(|(base_offset, _)| *base_offset >= log_end) {
                 log_writer.append(partition, base_offset, &batch, &settings, now)?;

@@ -43,7 +43,7 @@ pub(crate) struct ReadOnlyDataDir {
     bounds: Vec<RecoveredOffsets>,
 }
 
-/// The options for a journal that no entries are written to.
+/// The journal options for an offline command that writes no entries.
 pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::Options {
     let batches = Arc::new(UnsyncedBatches::new(Arc::clone(disk), dir.logs_dir()));
     journal::Options { disk: Arc::clone(disk), dir: dir.journal_dir(), file_bytes: 0, batches }
@@ -189,6 +189,7 @@ impl ReadOnlyDataDir {
         read_logs(&*self.disk, &dir, self.checkpoint, bounds.into_values(), &dir_status, &mut |partition, batch| {
             match batch {
                 Some(batch) => write(partition, batch),
+                // The partition's segments have been read. Its batches from the journal come next.
                 None => spill_file.take(partition, &mut |batch| write(partition, batch)),
             }
         })
@@ -296,8 +297,9 @@ impl SpilledBatches {
     ) -> Result<(), DumpError> {
         for range in self.ranges.remove(&partition).unwrap_or_default() {
             let mut batch = vec![0; usize::try_from(range.end - range.start).unwrap_or(0)];
-            let read = self.file.seek(SeekFrom::Start(range.start)).and_then(|_| self.file.read_exact(&mut batch));
-            read.map_err(DumpError::io("read a file in", &std::env::temp_dir()))?;
+            let temp_dir = std::env::temp_dir();
+            self.file.seek(SeekFrom::Start(range.start)).map_err(DumpError::io("read a file in", &temp_dir))?;
+            self.file.read_exact(&mut batch).map_err(DumpError::io("read a file in", &temp_dir))?;
             visit(&batch)?;
         }
         Ok(())

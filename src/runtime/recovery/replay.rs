@@ -1,7 +1,7 @@
 //! Replays the KV store into the engine. A large store is decoded on two threads.
 //!
 //! The calling thread scans the store and cuts it into chunks, and a second thread decodes and replays them in order.
-//! While that thread is behind, the calling thread decodes the chunks for it.
+//! While the second thread lags, the calling thread decodes each chunk before it queues the chunk.
 
 use std::sync::mpsc::{TrySendError, sync_channel};
 use std::thread;
@@ -73,14 +73,16 @@ pub(super) fn replay(
         let replayer = scope.spawn(|| chunks.into_iter().try_for_each(|chunk| chunk.replay(engine)));
         let keys = scan(store, journal, &mut |chunk| {
             // If the queue is closed, the other thread has failed and returns its error.
-            if let Err(TrySendError::Full(mut chunk)) = queue.try_send(chunk) {
+            let sent = queue.try_send(chunk);
+            if let Err(TrySendError::Full(mut chunk)) = sent {
                 chunk.decode()?;
                 let _ = queue.send(chunk);
             }
             Ok(())
         });
         drop(queue);
-        replayer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        let outcome = replayer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        outcome?;
         keys
     })
 }

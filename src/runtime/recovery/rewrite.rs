@@ -18,7 +18,7 @@ pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
     let Recovered { engine, mut journal, mut store, mut log_writer, mut dirty, .. } = recovered;
     let lsn = engine.last_lsn();
     dirty.resolve_log_ends(engine.partitions());
-    // The new store needs the memory.
+    // Free the engine's memory for building the new store.
     drop(engine);
 
     // As in every checkpoint, sync the segments before writing the store.
@@ -31,8 +31,11 @@ pub(crate) fn rewrite(data_dir: &Path) -> Result<(), OpenError> {
     drop(new_store.finish(lsn)?);
 
     // Retain the journal that the newest dump needs, as a running broker would.
-    let dump = dumps_in(&*disk, &dir.dumps_dir())?.pop();
-    let obsolete_lsn = dump.map_or(lsn, |(dump_lsn, _)| dump_lsn.min(lsn));
+    let dumps = dumps_in(&*disk, &dir.dumps_dir())?;
+    let obsolete_lsn = match dumps.last() {
+        Some((newest_lsn, _)) => lsn.min(*newest_lsn),
+        None => lsn,
+    };
     journal.recycle(obsolete_lsn)?;
     Ok(journal.take_all_spares().remove()?)
 }

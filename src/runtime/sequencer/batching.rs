@@ -37,8 +37,8 @@ const BATCH_TIMERS_MAX: usize = 1_000;
 /// minimum). A checkpoint removes deleted segments and old journal files, and allows closed segments to be compacted.
 const RECLAIM_INTERVAL_MS: i64 = 1_000;
 
-/// New work waits for the running checkpoint once the changes for the next one reach this multiple of the checkpoint
-/// threshold.
+/// Changes keep accumulating while a checkpoint runs. Once they reach this multiple of the checkpoint threshold, new
+/// work waits until the checkpoint has completed.
 const BACKPRESSURE_FACTOR: usize = 4;
 
 /// The engine, and the state that the sequencer keeps between commit batches.
@@ -115,7 +115,7 @@ impl Batcher {
             callers: BTreeMap::new(),
             later: interrupted_deletions.map(Input::Coordinator).into_iter().collect(),
             assignments: Vec::new(),
-            dirty_since: (!dirty.is_empty()).then_some(engine.now()),
+            dirty_since: if dirty.is_empty() { None } else { Some(engine.now()) },
             postponable_ms: policy.postponable_ms,
             dirty,
             has_store: true,
@@ -143,7 +143,7 @@ impl Batcher {
         }
     }
 
-    /// Makes timers that expire because `clock` is advanced manually fire before any later request.
+    /// Tracks manual advances of `clock`. The timers that expire in such an advance fire before any later request.
     pub(crate) fn with_clock_tracking(self, clock: &Clock) -> Self {
         Self { clock_shift: Some(clock.shift()), ..self }
     }
@@ -447,8 +447,8 @@ impl Batcher {
         }
     }
 
-    /// Starts another interval if the checkpoint would only shorten the next startup a little. It would cost more device
-    /// writes than the changes themselves.
+    /// Postpones the checkpoint by another interval if there is little to store. Such a checkpoint would barely shorten
+    /// the next startup, and would cost more device writes than the changes themselves.
     fn postpone_quiet_checkpoint(&mut self, now: TimestampMs) {
         let Some(since) = self.dirty_since else { return };
         let elapsed_ms = now.0.saturating_sub(since.0);

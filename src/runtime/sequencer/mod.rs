@@ -21,7 +21,7 @@ use batching::Batcher;
 /// Maximum number of queued requests taken per pass.
 const BATCH_REQUESTS_MAX: usize = 256;
 
-/// What the sequencer must do next, if no request is the cause.
+/// A reason other than a request for the sequencer to wake up.
 enum Signal {
     Stop,
     /// Run a pass, which may find nothing to do.
@@ -45,8 +45,9 @@ impl Sequencer {
     /// Runs until `stop` is cancelled or a write fails.
     pub(super) async fn run(mut self) {
         let mut requests = Vec::with_capacity(BATCH_REQUESTS_MAX);
-        // Requests far outnumber signals. In this set, the wait for a signal is polled only after it has been woken.
-        let mut signal = FuturesUnordered::new();
+        // This set holds at most one future, the wait for the next signal. Requests far outnumber signals, and
+        // `FuturesUnordered` avoids polling that future for every request: it polls only futures that have been woken.
+        let mut signal_wait = FuturesUnordered::new();
         let mut wakes_at = None;
         loop {
             let deadline = self.batcher.next_deadline();
@@ -55,9 +56,9 @@ impl Sequencer {
                 (Some(_), None) => true,
                 (None, _) => false,
             };
-            if signal.is_empty() || is_earlier {
-                signal.clear();
-                signal.push(self.next_signal(deadline));
+            if signal_wait.is_empty() || is_earlier {
+                signal_wait.clear();
+                signal_wait.push(self.next_signal(deadline));
                 wakes_at = deadline;
             }
 
@@ -65,7 +66,7 @@ impl Sequencer {
             let has_backlog = self.batcher.has_backlog();
             tokio::select! {
                 biased;
-                Some(signal) = signal.next() => match signal {
+                Some(signal) = signal_wait.next() => match signal {
                     Signal::Stop => break,
                     Signal::Pass if has_backlog => {}
                     // After a stall, the queued requests must come before the timers that have expired.
@@ -92,7 +93,7 @@ impl Sequencer {
         }
     }
 
-    /// Waits for anything but a request that needs the sequencer, or until `deadline`.
+    /// Waits for a stop, a change of status, a completed checkpoint, a change in disk space, or `deadline`.
     fn next_signal(&self, deadline: Option<TimestampMs>) -> impl Future<Output = Signal> + use<> {
         let stop = self.stop.clone();
         let clock = self.clock.clone();
