@@ -41,6 +41,12 @@ pub(crate) fn split<'a>(data: &'a [u8], header: Option<&[u8]>) -> Option<(Schema
     }
 }
 
+/// Whether data of `len` bytes that looks framed may be a big-endian long instead. A long usually starts with zeros, so
+/// it reads as a schema id followed by three bytes. `header` is the same as for [`split`].
+pub(crate) fn may_be_long(len: usize, header: Option<&[u8]>) -> bool {
+    len == size_of::<i64>() && header.is_none()
+}
+
 fn split_prefix(data: &[u8]) -> Option<(SchemaKey, &[u8])> {
     match data.split_first()? {
         (&ID_MAGIC, rest) => {

@@ -7,7 +7,6 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::contract::{self, Metadata, RuleSet};
-use super::errors::INVALID_SCHEMA;
 use super::fingerprints::sorted;
 use super::limits::check_parsed_size;
 use super::request::{Call, NAME_BYTES_MAX, parse_subject, parse_version, reject_unsupported};
@@ -15,7 +14,8 @@ use super::{Context, Version};
 use crate::schema::wire::SchemaKey;
 use crate::schema::{DEPENDENCIES_MAX, SCHEMA_BYTES_MAX, Schema, SchemaType, memory, repair_wire_literals};
 use crate::state::registry::{
-    Contract, Deleted, Mode, Reference, Registration, RegistryError, RegistryImage, SchemaValue, Settings, Subject,
+    Contract, Deleted, INVALID_SCHEMA, Mode, Reference, Registration, RegistryError, RegistryImage, SchemaValue,
+    Settings, Subject,
 };
 
 /// The `version` with which a request asks for the subject's next version.

@@ -7,14 +7,14 @@ use serde_json::json;
 use serde_json::value::RawValue;
 
 use super::contract::{Metadata, raw};
-use super::errors::{BAD_REQUEST, SCHEMA_NOT_FOUND};
+use super::errors::BAD_REQUEST;
 use super::limits::{BodyMemory, listed_bytes_max};
 use super::request::Call;
 use super::{Handled, Registry, Version, ok, to_json};
 use crate::schema::SchemaType;
 use crate::schema::wire::SchemaKey;
 use crate::state::registry::{
-    Deleted, Reference, RegistryError, RegistryImage, Subject, SubjectVersionValue, VersionSelector,
+    Deleted, Reference, RegistryError, RegistryImage, SCHEMA_NOT_FOUND, Subject, SubjectVersionValue, VersionSelector,
 };
 
 /// A generous estimate of a subject's length.

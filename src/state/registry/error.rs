@@ -4,12 +4,12 @@ use std::fmt::Display;
 
 const SUBJECT_NOT_FOUND: u16 = 40401;
 const VERSION_NOT_FOUND: u16 = 40402;
-const SCHEMA_NOT_FOUND: u16 = 40403;
+pub(crate) const SCHEMA_NOT_FOUND: u16 = 40403;
 pub(super) const SUBJECT_SOFT_DELETED: u16 = 40404;
 pub(super) const SUBJECT_NOT_SOFT_DELETED: u16 = 40405;
 pub(super) const VERSION_SOFT_DELETED: u16 = 40406;
 pub(super) const VERSION_NOT_SOFT_DELETED: u16 = 40407;
-const INVALID_SCHEMA: u16 = 42201;
+pub(crate) const INVALID_SCHEMA: u16 = 42201;
 const OPERATION_NOT_PERMITTED: u16 = 42205;
 pub(super) const REFERENCE_EXISTS: u16 = 42206;
 const TOO_LARGE: u16 = 42209;

@@ -2,7 +2,6 @@
 //! a logarithmic part of it.
 
 use std::collections::BTreeSet;
-use std::fmt;
 use std::ops::Bound;
 use std::sync::{Arc, LazyLock};
 
@@ -15,7 +14,7 @@ use super::{
     SubjectVersionValue,
 };
 use crate::schema::wire::SchemaKey;
-use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError};
+use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError, VersionSelector};
 use crate::types::Lsn;
 
 #[derive(Clone, Debug, Default)]
@@ -71,21 +70,6 @@ impl Deleted {
             Self::Excluded => !version.deleted,
             Self::Included => true,
             Self::Only => version.deleted,
-        }
-    }
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum VersionSelector {
-    Latest,
-    Number(i32),
-}
-
-impl fmt::Display for VersionSelector {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Latest => f.write_str("latest"),
-            Self::Number(number) => number.fmt(f),
         }
     }
 }

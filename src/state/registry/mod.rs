@@ -13,13 +13,14 @@ mod tests;
 use std::sync::Arc;
 
 pub(crate) use changes::Registration;
-pub(crate) use error::RegistryError;
-pub(crate) use image::{Deleted, Lineage, RegistryImage, VersionSelector};
+pub(crate) use error::{INVALID_SCHEMA, RegistryError, SCHEMA_NOT_FOUND};
+pub(crate) use image::{Deleted, Lineage, RegistryImage};
 pub(crate) use records::{
     CompatibilityLevel, CompatibilityPolicy, Contract, Mode, Record, Reference, SchemaIdsValue, SchemaValue,
     SchemaValueV1, Settings, SubjectConfigValue, SubjectConfigValueV1, SubjectVersionValue, content_guid, parse_name,
 };
 
+pub(crate) use crate::schema::VersionSelector;
 use crate::state::{Decision, Env, ReplyTo, StateMachine};
 use crate::types::{Lsn, TimestampMs};
 

@@ -86,7 +86,7 @@ impl Decoder {
 
         // A large long, such as a timestamp, looks like a schema id followed by three bytes. A key of that size is
         // therefore decoded only if the topic has a key subject.
-        let may_be_long = header.is_none() && data.len() == size_of::<i64>();
+        let may_be_long = wire::may_be_long(data.len(), header);
         if may_be_long && part == Part::Key && decoding == Decoding::IfFramed {
             let topic = &fetched.partition.topic;
             match self.has_key_subject.get(topic) {

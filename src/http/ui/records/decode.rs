@@ -6,7 +6,7 @@ use super::reader::{Content, RawField};
 use super::schemas::{SchemaDecoder, TopicSchemas};
 use super::windowed::Layout;
 use crate::protocol::batch::FieldKind;
-use crate::schema::wire::{KEY_HEADER, VALUE_HEADER};
+use crate::schema::wire::{self, KEY_HEADER, VALUE_HEADER};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum Format {
@@ -178,8 +178,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn detect_format<'c>(&mut self, raw: RawField<'c>, hints: SchemaHints<'_>) -> Decoded<'c> {
-        // A big-endian long starts with zeros, like the framing of a record with a schema.
-        let may_be_long = raw.len == size_of::<i64>() && hints.header.is_none();
+        let may_be_long = wire::may_be_long(raw.len, hints.header);
         if may_be_long && !hints.has_subject {
             return Decoded::text_or_number(raw);
         }
