@@ -70,7 +70,7 @@ async fn create(handle: &Handle, name: &str, password: &str) -> Result<(), Strin
     let slot = handle.reserve().await.map_err(|error| error.to_string())?;
     let reply = slot.submit(|to| Input::Access(access::Input::AlterUserScramCredentials(context(to)))).await;
     let Response::AlterUserScramCredentials(response) = reply.map_err(|error| error.to_string())? else {
-        return Err(Unavailable::Panicked.to_string());
+        return Err(Unavailable::unexpected_reply("Response::AlterUserScramCredentials").to_string());
     };
     if let Some(failed) = response.results.iter().find(|result| result.error_code != 0) {
         return Err(failed.error_message.as_deref().unwrap_or_default().to_owned());

@@ -42,7 +42,7 @@ pub(crate) async fn create_topics(
     let request = message!(CreateTopicsRequest { topics: topics, validate_only: validate_only });
     let input = |context| Input::Metadata(metadata::Input::CreateTopics(context));
     let Response::CreateTopics(response) = submit(handle, CREATE_TOPICS_VERSION, request, input).await? else {
-        return Err(Unavailable::Panicked);
+        return Err(Unavailable::unexpected_reply("Response::CreateTopics"));
     };
     let rejected = response.topics.iter().find(|topic| topic.error_code != ErrorCode::None.code());
     Ok(rejected.map(|topic| Rejection {

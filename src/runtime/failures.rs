@@ -75,6 +75,14 @@ pub(crate) enum Unavailable {
 }
 
 impl Unavailable {
+    /// Logs a reply that does not belong to its input, and returns the error for the caller. The reply's contents are
+    /// left out because they may be a client's data.
+    #[cold]
+    pub(crate) fn unexpected_reply(expected: &str) -> Self {
+        tracing::error!(expected, "a state machine sent a reply of the wrong type");
+        Self::Panicked
+    }
+
     /// The error code for a request that reads or writes partition data.
     pub(crate) fn partition_error_code(self) -> ErrorCode {
         match self {

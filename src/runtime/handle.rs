@@ -368,13 +368,6 @@ impl<T> Future for Pending<T> {
             return Poll::Ready(Err(handle.stop_reason()));
         };
         let reply = outcome?;
-        Poll::Ready((self.extract)(reply).ok_or_else(unexpected_reply::<T>))
+        Poll::Ready((self.extract)(reply).ok_or_else(|| Unavailable::unexpected_reply(std::any::type_name::<T>())))
     }
-}
-
-/// Logs a reply that does not belong to its input. The contents are left out because they may be a client's data.
-#[cold]
-fn unexpected_reply<T>() -> Unavailable {
-    tracing::error!(expected = std::any::type_name::<T>(), "a state machine sent a reply of the wrong type");
-    Unavailable::Panicked
 }

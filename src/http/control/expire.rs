@@ -88,7 +88,7 @@ async fn commit(handle: &Handle, id: &str) -> Result<bool, Unavailable> {
     let describe = message!(DescribeTransactionsRequest { transactional_ids: vec![id.into()] });
     let input = |context| Input::Transactions(transactions::Input::DescribeTransactions(context));
     let Response::DescribeTransactions(response) = submit(handle, 0, describe, input).await? else {
-        return Err(Unavailable::Panicked);
+        return Err(Unavailable::unexpected_reply("Response::DescribeTransactions"));
     };
     let txn_state = response.transaction_states.into_iter().next().unwrap_or_default();
     if &*txn_state.transaction_state != transactions::State::Ongoing.name() {
@@ -104,6 +104,6 @@ async fn commit(handle: &Handle, id: &str) -> Result<bool, Unavailable> {
     match submit(handle, END_TXN_VERSION, end, input).await? {
         // The producer may have ended the transaction in the meantime.
         Response::EndTxn(response) => Ok(response.error_code == ErrorCode::None.code()),
-        _ => Err(Unavailable::Panicked),
+        _ => Err(Unavailable::unexpected_reply("Response::EndTxn")),
     }
 }

@@ -225,7 +225,7 @@ pub(super) async fn group_ids(handle: &Handle, states: &[&str]) -> Result<Vec<St
     let input = |context| Input::Coordinator(coordinator::Input::ListGroups(context));
     match submit(handle, LIST_GROUPS_VERSION, request, input).await? {
         Response::ListGroups(response) => Ok(response.groups.into_iter().map(|group| group.group_id).collect()),
-        _ => Err(Unavailable::Panicked),
+        _ => Err(Unavailable::unexpected_reply("Response::ListGroups")),
     }
 }
 

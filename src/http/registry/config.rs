@@ -218,6 +218,6 @@ fn falls_back(call: &Call, subject: &str) -> bool {
 fn previous_settings(outcome: &Outcome) -> Result<(Option<CompatibilityLevel>, Mode), RegistryError> {
     match *outcome {
         Outcome::Configured { compatibility, mode } => Ok((compatibility, mode)),
-        _ => Err(Unavailable::Panicked.into()),
+        _ => Err(Unavailable::unexpected_reply("Outcome::Configured").into()),
     }
 }

@@ -63,7 +63,7 @@ async fn add_version(registry: &Registry<'_>, call: &Call, subject: &Subject) ->
             // The registry changed after the checks, so repeat them. This happens only if the client of an earlier
             // change disconnected, which released the writer lock while that change was still in flight.
             Outcome::Stale => {}
-            _ => return Err(Unavailable::Panicked.into()),
+            _ => return Err(Unavailable::unexpected_reply("Outcome::Registered").into()),
         }
     }
 }
@@ -203,6 +203,6 @@ pub(super) async fn delete_version(
 async fn delete(registry: &Registry<'_>, change: Change) -> Result<Vec<i32>, RegistryError> {
     match registry.change(change).await? {
         Outcome::Deleted { versions } => Ok(versions),
-        _ => Err(Unavailable::Panicked.into()),
+        _ => Err(Unavailable::unexpected_reply("Outcome::Deleted").into()),
     }
 }

@@ -203,7 +203,7 @@ pub(super) async fn committed_offsets(
     let request = message!(OffsetFetchRequest { groups: vec![request_group], require_stable: true });
     let input = |context| Input::Coordinator(coordinator::Input::OffsetFetch(context));
     let Response::OffsetFetch(response) = submit(handle, OFFSET_FETCH_VERSION, request, input).await? else {
-        return Err(Unavailable::Panicked);
+        return Err(Unavailable::unexpected_reply("Response::OffsetFetch"));
     };
     for topic in response.groups.iter().flat_map(|group| &group.topics) {
         for partition in &topic.partitions {
