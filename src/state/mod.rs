@@ -57,8 +57,8 @@ pub trait StateMachine: Default {
     /// The part of the soft state that one input can touch, such as a group.
     type Scope;
 
-    /// Computes the records, replies and effects for an input. Cannot change the hard state, so an error or panic
-    /// leaves it intact.
+    /// Computes the records, replies and effects for an input. The hard state is read-only here, so it stays intact
+    /// after an error or a panic.
     fn decide(&self, soft: &mut Self::Soft, env: &mut Env, input: Self::Input) -> Decision<Self>;
 
     /// Applies one record. Must accept any record, with keys in any order. A tombstone for an unknown key is a no-op.
@@ -89,7 +89,7 @@ pub struct Env {
     pub now: TimestampMs,
     /// The offset of the system clock from `now`. It is 0 until the system clock is adjusted.
     pub wall_ahead_ms: i64,
-    /// After a restore, the time before which no committed offset expires. It is on the clock of `now`.
+    /// After a restore, committed offsets are kept at least until this time. It is a monotonic time, like `now`.
     pub(crate) retention_hold_end: Option<TimestampMs>,
     /// A seeded random number generator.
     pub rng: Rng,

@@ -156,7 +156,9 @@ fn describe_matching(
     filter: &DeleteAclsFilter,
 ) -> Result<Vec<DescribeAclsResource>, ItemError> {
     check_enabled(config, "No Authorizer is configured on the broker")?;
-    let matches = find_matching(acls, filter, &mut 0)?;
+    // The request has only one filter, so its comparisons need no limit.
+    let mut comparisons = 0;
+    let matches = find_matching(acls, filter, &mut comparisons)?;
     let resources = matches.chunk_by(|left, right| has_same_pattern(left, right)).filter_map(to_described_resource);
     let mut meter = ResponseMeter::new(config.listing_bytes_max());
     meter.collect(resources).map_err(|TooLarge| ItemError::too_large(&mut meter))
@@ -261,15 +263,15 @@ fn applies_to(acl: &Acl, name: &str) -> bool {
 /// Returns the ACLs that match a filter, and adds the number of ACLs examined to `comparisons`.
 fn find_matching<'a>(
     acls: &'a Acls,
-    filter: &'a DeleteAclsFilter,
+    wire_filter: &'a DeleteAclsFilter,
     comparisons: &mut usize,
 ) -> Result<Vec<&'a Acl>, ItemError> {
-    let is_by_match = filter.pattern_type_filter == MATCH;
-    let filter = Filter::parse(filter)?;
+    let is_by_match = wire_filter.pattern_type_filter == MATCH;
+    let filter = Filter::parse(wire_filter)?;
     let Filter { name, principal, .. } = filter;
     // Look up the host in the index only if the filter also has a principal. A lookup by host alone would visit every
-    // principal of a pattern without adding that work to `comparisons`. In that case, leave the host check to
-    // `examine`, which counts every ACL.
+    // principal of a pattern without adding that work to `comparisons`. Without a principal, `examine` checks the host
+    // instead, and it counts every ACL.
     let host = if principal.is_some() { filter.host } else { None };
 
     let mut matches = Vec::new();

@@ -28,8 +28,8 @@ use id_map::IdMap;
 
 /// Maximum number of records that one request may write, as in Kafka.
 const CHANGES_PER_REQUEST_MAX: usize = 10_000;
-/// Maximum length of a resource, principal, host or client name. Together with the limit above, it ensures that a
-/// request fits in one journal entry.
+/// Maximum length of a resource, principal, host or client name. This limit and `CHANGES_PER_REQUEST_MAX` ensure that
+/// a request fits in one journal entry.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// The hard state.
@@ -87,7 +87,9 @@ impl StateMachine for AccessControl {
             Record::ScramCredentials { user, value: Some(value) } => {
                 image.users.insert(Arc::clone(user), value.clone());
             }
-            Record::ScramCredentials { user, value: None } => drop(image.users.remove(user)),
+            Record::ScramCredentials { user, value: None } => {
+                image.users.remove(user);
+            }
             Record::ClientQuota { id, value } => {
                 if let Some(before) = self.quotas.set(*id, value.as_ref().map(|value| &value.entity)) {
                     image.quotas.remove(&before);

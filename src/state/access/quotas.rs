@@ -88,9 +88,9 @@ impl AccessControl {
         }
         check_change_count(request.entries.len())?;
 
-        let id = self.quotas.id_of(&entity).unwrap_or(alteration.next_id);
-        let is_new = id == alteration.next_id;
-        if is_new {
+        let stored_id = self.quotas.id_of(&entity);
+        let id = stored_id.unwrap_or(alteration.next_id);
+        if stored_id.is_none() {
             check_capacity("entities with quotas", alteration.entity_count, config.max_access_entries)?;
             alteration.next_id += 1;
             alteration.entity_count += 1;
@@ -173,7 +173,7 @@ fn validate_quota(entity: &QuotaEntity, key: &str, value: f64) -> Result<Quota, 
         return Err(format!("{name} is not a valid IP address; host names are not resolved."));
     }
 
-    // An IP address can have only the connection creation rate, and no other entity can have that.
+    // The connection creation rate is the only quota for IP addresses. It does not apply to users or client ids.
     let fits_entity = |quota: &Quota| (*quota == Quota::ConnectionCreationRate) == entity.ip.is_some();
     let Some(quota) = Quota::from_key(key).filter(fits_entity) else {
         // Reject this quota, since accepting it would suggest that it is enforced.
@@ -256,6 +256,19 @@ fn described_entry(entity: &QuotaEntity, quotas: &QuotaValues) -> described::Ent
     message!(described::EntryData { entity: entity.collect(), values: values.collect() })
 }
 
+/// Checks that a component has a match string if and only if its match type is `EXACT`.
+fn check_match_type(component: &ComponentData) -> Result<(), ItemError> {
+    let invalid = |text: &str| Err(ItemError::invalid(text));
+    let has_match_string = component.match_.is_some();
+    match (component.match_type, has_match_string) {
+        (EXACT, true) | (DEFAULT | SPECIFIED, false) => Ok(()),
+        (EXACT, false) => invalid("Request specified MATCH_TYPE_EXACT, but set match string to null."),
+        (DEFAULT, true) => invalid("Request specified MATCH_TYPE_DEFAULT, but also specified a match string."),
+        (SPECIFIED, true) => invalid("Request specified MATCH_TYPE_SPECIFIED, but also specified a match string."),
+        (other, _) => Err(ItemError::invalid(format!("Unknown match type {other}"))),
+    }
+}
+
 fn check_filter(components: &[ComponentData]) -> Result<(), ItemError> {
     let invalid = |text: String| Err(ItemError::invalid(text));
     let mut seen = BTreeSet::new();
@@ -270,16 +283,7 @@ fn check_filter(components: &[ComponentData]) -> Result<(), ItemError> {
         if !ENTITY_TYPES.contains(&entity_type) {
             return Err(ItemError(ErrorCode::UnsupportedVersion, format!("Unsupported entity type {entity_type}")));
         }
-        let name = match (component.match_type, component.match_.is_some()) {
-            (EXACT, true) | (DEFAULT | SPECIFIED, false) => continue,
-            (EXACT, false) => {
-                return invalid("Request specified MATCH_TYPE_EXACT, but set match string to null.".to_owned());
-            }
-            (DEFAULT, true) => "MATCH_TYPE_DEFAULT",
-            (SPECIFIED, true) => "MATCH_TYPE_SPECIFIED",
-            (other, _) => return invalid(format!("Unknown match type {other}")),
-        };
-        return invalid(format!("Request specified {name}, but also specified a match string."));
+        check_match_type(component)?;
     }
 
     if seen.contains(IP) && seen.len() > 1 {

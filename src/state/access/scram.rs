@@ -97,7 +97,10 @@ fn apply_changes(mut credentials: ScramCredentials, changes: &[Change<'_>]) -> R
         let mechanism = ScramMechanism::from_code(*code).ok_or_else(unknown)?;
         if let Some(upsertion) = upsertion {
             credentials.insert(mechanism, credential(mechanism, upsertion)?);
-        } else if credentials.remove(&mechanism).is_none() {
+            continue;
+        }
+        let removed = credentials.remove(&mechanism);
+        if removed.is_none() {
             let text = "Attempt to delete a user credential that does not exist";
             return Err(ItemError(ErrorCode::ResourceNotFound, text.to_owned()));
         }

@@ -157,12 +157,12 @@ impl ClusterMetadata {
             return Ok(None);
         }
 
-        let value = (!altered.is_empty()).then_some(ConfigValue { configs: altered });
+        let value = if altered.is_empty() { None } else { Some(ConfigValue { configs: altered }) };
         Ok(Some(Record::GroupConfig { group: GroupId::from(name), value }))
     }
 }
 
-/// The results of a request with too many resources, or with too large records. Nothing changes.
+/// Rejects every resource, because the request has too many resources or its records are too large.
 fn reject_all(resource_count: usize) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
     let outcomes = (0..resource_count).map(|index| Err(MetadataError::too_many_items(index))).collect();
     (outcomes, Vec::new())
@@ -208,8 +208,12 @@ fn apply_changes(
             MetadataError::new(ErrorCode::InvalidConfig, message)
         };
         match change.config_operation {
-            SET => drop(altered.insert(name.to_owned(), value.to_owned())),
-            DELETE => drop(altered.remove(name)),
+            SET => {
+                altered.insert(name.to_owned(), value.to_owned());
+            }
+            DELETE => {
+                altered.remove(name);
+            }
             APPEND => {
                 let current_list = effective_list(name).ok_or_else(|| not_a_list("APPEND"))?;
                 altered.insert(name.to_owned(), appended(&current_list, value));

@@ -38,7 +38,7 @@ impl ClusterMetadata {
         if altered == **current {
             return Ok(None);
         }
-        let value = (!altered.is_empty()).then_some(ConfigValue { configs: altered });
+        let value = if altered.is_empty() { None } else { Some(ConfigValue { configs: altered }) };
         Ok(Some(Record::BrokerConfig { default: is_default, value }))
     }
 
@@ -54,8 +54,12 @@ impl ClusterMetadata {
             // Only a deletion has no value.
             let value = change.value.as_deref().unwrap_or_default();
             match change.config_operation {
-                SET => drop(altered.insert(name.to_owned(), value.to_owned())),
-                DELETE => drop(altered.remove(name)),
+                SET => {
+                    altered.insert(name.to_owned(), value.to_owned());
+                }
+                DELETE => {
+                    altered.remove(name);
+                }
                 APPEND => {
                     let list = self.current_broker_list(current, name, "append", config)?;
                     altered.insert(name.to_owned(), appended(&list, value));
@@ -121,18 +125,18 @@ impl ClusterMetadata {
         }
 
         let Some(first) = resource.configs.first() else { return Ok(()) };
-        let operation = match first.config_operation {
+        let error = match first.config_operation {
             SET | DELETE => {
                 let message = format!("Logger {} does not exist!", &*first.name);
-                return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+                MetadataError::new(ErrorCode::InvalidConfig, message)
             }
-            APPEND => "APPEND",
-            SUBTRACT => "SUBTRACT",
-            other => return Err(MetadataError::invalid_request(format!("Unknown operations type {other}"))),
+            APPEND => MetadataError::invalid_request("APPEND operation is not allowed for the BROKER_LOGGER resource"),
+            SUBTRACT => {
+                MetadataError::invalid_request("SUBTRACT operation is not allowed for the BROKER_LOGGER resource")
+            }
+            other => MetadataError::invalid_request(format!("Unknown operations type {other}")),
         };
-        Err(MetadataError::invalid_request(format!(
-            "{operation} operation is not allowed for the BROKER_LOGGER resource"
-        )))
+        Err(error)
     }
 }
 
@@ -188,10 +192,13 @@ fn check_min_isr(changes: &[AlterableConfig], is_default: bool) -> Result<(), Me
     let Some(change) = changes.iter().find(|change| &*change.name == describe::MIN_INSYNC_REPLICAS) else {
         return Ok(());
     };
-    let message = match (is_default, change.config_operation) {
-        (true, DELETE) => "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.",
-        (true, _) => return Ok(()),
-        (false, _) => "Broker-level min.insync.replicas cannot be altered while ELR is enabled.",
-    };
-    Err(MetadataError::new(ErrorCode::InvalidConfig, message))
+    if !is_default {
+        let message = "Broker-level min.insync.replicas cannot be altered while ELR is enabled.";
+        return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+    }
+    if change.config_operation == DELETE {
+        let message = "Cluster-level min.insync.replicas cannot be removed while ELR is enabled.";
+        return Err(MetadataError::new(ErrorCode::InvalidConfig, message));
+    }
+    Ok(())
 }

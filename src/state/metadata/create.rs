@@ -45,7 +45,8 @@ impl ClusterMetadata {
         for topic in &request.topics {
             let outcome = if duplicates.contains(&*topic.name) {
                 // A repeated name gets only one result.
-                if !reported_duplicates.insert(&*topic.name) {
+                let is_first_occurrence = reported_duplicates.insert(&*topic.name);
+                if !is_first_occurrence {
                     continue;
                 }
                 Err(MetadataError::invalid_request("Duplicate topic name."))
@@ -207,7 +208,8 @@ impl<'a> CreationBatch<'a> {
         check_enough_brokers(spec.replication_factor, &env.config)?;
         let count = if spec.partition_count == 0 { DEFAULT_PARTITION_COUNT } else { spec.partition_count };
         let partition_count = resolve_partition_count(count, &env.config)?;
-        self.add(env, &spec.name, partition_count, configs).map(drop)
+        self.add(env, &spec.name, partition_count, configs)?;
+        Ok(())
     }
 
     fn check_name(&self, name: &str) -> Result<(), MetadataError> {
@@ -289,9 +291,10 @@ fn requested_configs(topic: &CreatableTopic) -> Result<Configs, MetadataError> {
     let mut configs = Configs::new();
     let mut null_valued = BTreeSet::new();
     for config in &topic.configs {
-        match &config.value {
-            Some(value) => drop(configs.insert(config.name.to_string(), value.to_string())),
-            None => drop(null_valued.insert(&*config.name)),
+        if let Some(value) = &config.value {
+            configs.insert(config.name.to_string(), value.to_string());
+        } else {
+            null_valued.insert(&*config.name);
         }
     }
     if null_valued.is_empty() {
@@ -340,11 +343,13 @@ fn resolve_partition_count(requested: i32, config: &Config) -> Result<i32, Metad
 }
 
 fn check_counts_unset(topic: &CreatableTopic) -> Result<(), MetadataError> {
-    let field = match (topic.replication_factor, topic.num_partitions) {
-        (DEFAULT_REPLICATION_FACTOR, DEFAULT_PARTITION_COUNT) => return Ok(()),
-        (DEFAULT_REPLICATION_FACTOR, _) => "numPartitions",
-        _ => "replication factor",
-    };
+    let has_replication_factor = topic.replication_factor != DEFAULT_REPLICATION_FACTOR;
+    let has_partition_count = topic.num_partitions != DEFAULT_PARTITION_COUNT;
+    if !has_replication_factor && !has_partition_count {
+        return Ok(());
+    }
+
+    let field = if has_replication_factor { "replication factor" } else { "numPartitions" };
     let message = format!("A manual partition assignment was specified, but {field} was not set to -1.");
     Err(MetadataError::invalid_request(message))
 }

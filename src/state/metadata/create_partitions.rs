@@ -1,6 +1,5 @@
 //! `CreatePartitions`. A topic's partition count can only increase.
 
-use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use super::configs::record_bytes;
@@ -40,7 +39,8 @@ impl ClusterMetadata {
         for topic in &request.topics {
             let outcome = if duplicates.contains(&*topic.name) {
                 // A repeated name gets only one result.
-                if !reported_duplicates.insert(&*topic.name) {
+                let is_first_occurrence = reported_duplicates.insert(&*topic.name);
+                if !is_first_occurrence {
                     continue;
                 }
                 Err(MetadataError::invalid_request("Duplicate topic name."))
@@ -129,12 +129,14 @@ fn topic_result(topic: &CreatePartitionsTopic, error: Option<&MetadataError>) ->
 
 fn check_increase(topic: &TopicImage, count: i32) -> Result<(), MetadataError> {
     let current = topic.partition_count;
-    let message = match count.cmp(&current) {
-        Ordering::Greater => return Ok(()),
-        Ordering::Equal => format!("Topic already has {current} partition(s)."),
-        Ordering::Less => {
-            format!("The topic {} currently has {current} partition(s); {count} would not be an increase.", topic.name)
-        }
+    if count > current {
+        return Ok(());
+    }
+
+    let message = if count == current {
+        format!("Topic already has {current} partition(s).")
+    } else {
+        format!("The topic {} currently has {current} partition(s); {count} would not be an increase.", topic.name)
     };
     Err(MetadataError::new(ErrorCode::InvalidPartitions, message))
 }

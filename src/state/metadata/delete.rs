@@ -14,7 +14,7 @@ use crate::types::{ErrorCode, TopicId, TopicName};
 /// The first `DeleteTopics` version that supports `TOPIC_DELETION_DISABLED`.
 const FIRST_VERSION_WITH_DELETION_DISABLED: i16 = 3;
 
-/// A topic as identified in the request: by name, by id or, invalidly, by both or neither.
+/// A topic as the request identifies it. A valid entry has either a name or a nonzero id.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct RequestedTopic {
     name: Option<String>,
@@ -60,7 +60,7 @@ impl ClusterMetadata {
         let mut responses = Vec::new();
         let mut deleted: Vec<(TopicId, TopicName)> = Vec::new();
         for topic in &topics {
-            // A repeated topic gets only one result.
+            // A repeated topic gets only one result, because its first occurrence removes the count.
             let Some(count) = occurrences.remove(topic) else { continue };
             match self.resolve(topic, count, &requested_ids) {
                 // The request lists the topic twice, by name and by id. Only the entry with the name gets a result.

@@ -229,7 +229,8 @@ pub(super) fn key_definition(name: &str) -> Option<&'static Key> {
 
 /// The effective value of a broker config.
 pub(super) fn broker_value(image: &MetadataImage, config: &Config, name: &str) -> Option<String> {
-    broker_synonyms(image, config, name).into_iter().next()?.value
+    let highest_precedence = broker_synonyms(image, config, name).into_iter().next()?;
+    highest_precedence.value
 }
 
 /// The cluster-wide dynamic value of a broker config.
@@ -252,6 +253,7 @@ fn broker_synonyms(image: &MetadataImage, config: &Config, name: &str) -> Vec<Sy
     for source in [source::DYNAMIC_BROKER, source::DYNAMIC_DEFAULT_BROKER, source::STATIC, source::DEFAULT] {
         for name in names {
             let Some(value) = value_at(image, config, source, name) else { continue };
+            // The value of an unknown key may be a secret.
             let is_sensitive = key_definition(name).is_none_or(Key::is_sensitive);
             let visible_value = if is_sensitive { None } else { Some(value) };
             synonyms.push(Synonym::new(name, visible_value, source));
@@ -299,7 +301,7 @@ fn effective_value(synonyms: &[Synonym]) -> Option<String> {
     synonyms.first()?.value.clone()
 }
 
-/// Drops leading synonyms up to the first entry for `name` itself, as Kafka does.
+/// Drops the synonyms that come before the first entry for `name` itself, as Kafka does.
 fn skip_to_name(synonyms: Vec<Synonym>, name: &str) -> impl Iterator<Item = Synonym> {
     synonyms.into_iter().skip_while(move |synonym| synonym.name != name)
 }
@@ -392,7 +394,8 @@ fn extra_key_entry(image: &MetadataImage, config: &Config, name: &str) -> Config
     let source = effective_source(&synonyms);
     let entry = new_entry(key, value, source, synonyms);
     // Kafka reports listener-prefixed configs as read-only, although they can be changed.
-    ConfigEntry { name: name.to_owned(), is_read_only: key.name != name || !key.is_dynamic, ..entry }
+    let has_listener_prefix = key.name != name;
+    ConfigEntry { name: name.to_owned(), is_read_only: has_listener_prefix || !key.is_dynamic, ..entry }
 }
 
 /// Describes the cluster-wide dynamic configs.

@@ -49,9 +49,8 @@ const CONTROLLER_ENDPOINT: i8 = 2;
 
 /// Handles a `Metadata` request. `host` and `port` are the listener's advertised address.
 ///
-/// Also returns the missing topics to auto-create. An internal topic is always included, and any other topic only if
-/// both the request and the broker config allow auto-creation. The returned response still reports these topics as
-/// unknown.
+/// Also returns the missing topics to auto-create, which the response still reports as unknown. A missing internal
+/// topic is always created. Other topics are created only if both the request and the broker config allow it.
 pub(crate) fn metadata(
     image: &MetadataImage,
     config: &Config,
@@ -246,11 +245,11 @@ pub(crate) fn describe_topic_partitions(
             next_cursor = Some(cursor(name, first_partition));
             break;
         }
-        let (mut topic, next) = describe_partitions(image, name, first_partition, remaining);
+        let (mut topic, next_partition) = describe_partitions(image, name, first_partition, remaining);
         authorizer.mask_operations(&mut topic.topic_authorized_operations, ResourceType::Topic, name);
         remaining = remaining.saturating_sub(topic.partitions.len());
         topics.push(topic);
-        if let Some(index) = next {
+        if let Some(index) = next_partition {
             next_cursor = Some(cursor(name, index));
             break;
         }

@@ -1,5 +1,6 @@
 //! Kafka's internal coordinator topics, such as `__consumer_offsets`. Our coordinators keep their state in the KV
-//! store, so these topics stay empty, except that `__consumer_offsets` gets a copy while it has readers.
+//! store, so these topics stay empty. The exception is `__consumer_offsets`: while clients read that topic, the group
+//! coordinator's state is copied into it.
 //!
 //! Clients and health checks assume that these topics exist. Each is created the first time a client requests it by
 //! name, regardless of the auto-creation settings. Until then its partitions cost nothing.
@@ -23,8 +24,8 @@ pub(super) fn topic_spec(name: &TopicName) -> TopicSpec {
 }
 
 impl ClusterMetadata {
-    /// Lowers the segment size of `__consumer_offsets` before the topic is filled, unless the topic sets its own. This
-    /// is not done at creation, because a client or an earlier version may have created the topic.
+    /// Lowers the segment size of `__consumer_offsets` before the topic is filled, unless the topic sets its own size.
+    /// Setting the size at creation would miss a topic that a client or an earlier broker version has created.
     pub(crate) fn limit_offsets_topic_segments(&self, env: &Env) -> Decision<Self> {
         const SEGMENT_BYTES: &str = "segment.bytes";
 

@@ -19,11 +19,12 @@ impl ClusterMetadata {
             Record::Topic { topic_id, value: None } => self.remove_topic(*topic_id),
             Record::GroupConfig { group, value } => {
                 let image = Arc::make_mut(&mut self.image);
-                match value {
-                    Some(value) if !value.configs.is_empty() => {
-                        image.group_configs.insert(group.clone(), Arc::new(value.configs.clone()));
-                    }
-                    _ => drop(image.group_configs.remove(group)),
+                if let Some(value) = value
+                    && !value.configs.is_empty()
+                {
+                    image.group_configs.insert(group.clone(), Arc::new(value.configs.clone()));
+                } else {
+                    image.group_configs.remove(group);
                 }
             }
             Record::BrokerConfig { default, value } => self.put_broker_configs(*default, value.as_ref()),
@@ -39,6 +40,7 @@ impl ClusterMetadata {
         let previous = self.image.topic_by_id(id).filter(|topic| topic.name == value.name);
         let previous_count = previous.map(|previous| previous.partition_count);
         if previous_count.is_none() {
+            // Remove any topic that has this id under another name.
             self.remove_topic(id);
             // Names are unique. A re-created topic can be replayed before the old topic's tombstone, so remove the old
             // one now.

@@ -95,7 +95,7 @@ pub(crate) fn elect_leaders(
     let mut messages = ErrorMessages::new();
     let is_valid_type = ELECTION_TYPES.contains(&request.election_type);
     let top_level_error = if is_valid_type { ErrorCode::None } else { ErrorCode::InvalidRequest };
-    let result = |topic: &str, index: i32| {
+    let partition_result = |topic: &str, index: i32| {
         let (code, text) = if is_valid_type {
             check_election(image, topic, index, &mut messages)
         } else {
@@ -105,7 +105,7 @@ pub(crate) fn elect_leaders(
     };
 
     let results = if let Some(topics) = &request.topic_partitions {
-        election_results(topics, result)
+        election_results(topics, partition_result)
     } else {
         // When electing for all partitions, Kafka reports only those whose leader changed.
         let names = image.topics.keys();
@@ -140,15 +140,16 @@ fn check_election(
 
 fn election_results(
     topics: &[TopicPartitions],
-    mut result: impl FnMut(&str, i32) -> PartitionResult,
+    mut result_of: impl FnMut(&str, i32) -> PartitionResult,
 ) -> Vec<ReplicaElectionResult> {
-    let topics = topics.iter().map(|topic| {
+    let mut results = Vec::with_capacity(topics.len());
+    for topic in topics {
         // Call `as_str` once per topic, because each call validates the whole name.
         let name = topic.topic.as_str();
-        let partitions = topic.partitions.iter().map(|index| result(name, *index)).collect();
-        message!(ReplicaElectionResult { topic: topic.topic.clone(), partition_result: partitions })
-    });
-    topics.collect()
+        let partitions = topic.partitions.iter().map(|index| result_of(name, *index)).collect();
+        results.push(message!(ReplicaElectionResult { topic: topic.topic.clone(), partition_result: partitions }));
+    }
+    results
 }
 
 /// Handles `DescribeQuorum`. This node is the only voter, and the metadata image's LSN serves as the last offset of the

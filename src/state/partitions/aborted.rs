@@ -53,6 +53,7 @@ impl PartitionStates {
         let Some(partition) = backlog.partitions.pop_first() else { return Decision::empty() };
         let log_start_offset = self.partition_state(partition).log_start_offset;
         let records = self.remove_aborted_below(backlog, env, partition, log_start_offset);
+        // If any partition remains, schedule the next step. Adding the partition again only arms the timer.
         if let Some(next) = backlog.partitions.first() {
             backlog.add(*next, env);
         }

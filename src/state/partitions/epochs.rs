@@ -27,8 +27,9 @@ impl PartitionStates {
         let mut records =
             vec![Record::LeaderEpoch { partition, epoch, value: Some(LeaderEpochValue { start_offset }) }];
 
-        // `count` misses two epochs: the latest one, which `next_back` consumed, and the new one.
-        let excess = (epochs.clone().count() + 2).saturating_sub(EPOCHS_MAX);
+        // The iterator lacks two epochs: the latest one, which `next_back` consumed, and the new one.
+        let epoch_count = epochs.clone().count() + 2;
+        let excess = epoch_count.saturating_sub(EPOCHS_MAX);
         records.extend(epochs.take(excess).map(|(key, _)| tombstone(*key)));
         records
     }

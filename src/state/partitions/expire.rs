@@ -124,8 +124,9 @@ fn next_scan_time(env: &Env) -> TimestampMs {
 
 /// The current value of `producer.id.expiration.ms`, which is a dynamic config.
 fn expiration_ms(env: &Env) -> i64 {
-    let dynamic = env.image.broker_configs.get("producer.id.expiration.ms").and_then(|value| value.trim().parse().ok());
-    dynamic.unwrap_or(i64::from(env.config.producer_id_expiration_ms))
+    let dynamic_text = env.image.broker_configs.get("producer.id.expiration.ms");
+    let dynamic_ms: Option<i64> = dynamic_text.and_then(|text| text.trim().parse().ok());
+    dynamic_ms.unwrap_or(i64::from(env.config.producer_id_expiration_ms))
 }
 
 fn ms_between(earlier: TimestampMs, later: TimestampMs) -> i64 {

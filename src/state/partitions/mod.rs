@@ -153,14 +153,18 @@ impl StateMachine for PartitionStates {
             }
             Record::LogStartOffset { partition, value } => self.replay_log_start_offset(lsn, *partition, *value),
             Record::LogEndOffset { partition, value } => self.replay_log_end_offset(lsn, *partition, *value),
-            Record::Aborted { partition, last_offset, value } => match value {
-                Some(value) => drop(self.aborted.insert((*partition, *last_offset), *value)),
-                None => drop(self.aborted.remove(&(*partition, *last_offset))),
-            },
-            Record::LeaderEpoch { partition, epoch, value } => match value {
-                Some(value) => drop(self.leader_epochs.insert((*partition, *epoch), value.start_offset)),
-                None => drop(self.leader_epochs.remove(&(*partition, *epoch))),
-            },
+            Record::Aborted { partition, last_offset, value: Some(value) } => {
+                self.aborted.insert((*partition, *last_offset), *value);
+            }
+            Record::Aborted { partition, last_offset, value: None } => {
+                self.aborted.remove(&(*partition, *last_offset));
+            }
+            Record::LeaderEpoch { partition, epoch, value: Some(value) } => {
+                self.leader_epochs.insert((*partition, *epoch), value.start_offset);
+            }
+            Record::LeaderEpoch { partition, epoch, value: None } => {
+                self.leader_epochs.remove(&(*partition, *epoch));
+            }
             Record::Producer { partition, producer_id, value } => match value {
                 Some(value) => self.replay_producer(*partition, *producer_id, |producer| {
                     *producer = ProducerState::from_value(lsn, value);
@@ -299,7 +303,7 @@ impl PartitionStates {
         });
     }
 
-    /// Applies `change` to a partition's state. The partition has an entry afterwards unless both of its offsets are 0.
+    /// Applies `change` to a partition's state. If both offsets are then 0, removes the partition's entry.
     fn replay_offsets(&mut self, lsn: Lsn, partition: TopicPartition, change: impl FnOnce(&mut PartitionState)) {
         let state = self.partitions.entry(partition).or_default();
         change(state);

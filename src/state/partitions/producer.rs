@@ -137,8 +137,8 @@ impl ProducerState {
             return BatchCheck::Duplicate(*batch, *lsn);
         }
 
-        // Unless `must_start_at_zero` is set, accept any sequence from a producer that is unknown or has no epoch. Its
-        // earlier batches may have been deleted from the log, or its state may have expired.
+        // A producer without a known epoch may still have written before: its batches may have been deleted from the
+        // log, or its state may have expired. So accept any sequence from it, unless it must start at zero.
         let accepts_any_sequence = self.epoch == NO_EPOCH && !must_start_at_zero;
         let expected_sequence = if is_same_epoch { self.next_sequence() } else { 0 };
         let is_in_sequence = accepts_any_sequence || meta.base_sequence == expected_sequence;

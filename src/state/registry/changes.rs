@@ -43,19 +43,22 @@ type Decided = Result<(Outcome, Vec<Record>), RegistryError>;
 impl RegistryImage {
     /// Returns the outcome of a change and the records that apply it.
     pub(super) fn decide(&self, change: Change, bytes_max: usize) -> Decided {
+        // Deleting versions and reserving ids never grow the registry, so they return without the size check below.
         let (outcome, records) = match change {
-            Change::Register(registration) => self.register(registration)?,
             Change::DeleteVersion { subject, version, is_permanent } => {
                 return self.delete_version(&subject, version, is_permanent);
             }
             Change::DeleteSubject { subject, is_permanent } => return self.delete_subject(&subject, is_permanent),
+            Change::ReserveIds { max_id } => return self.reserve_ids(max_id),
+            Change::Register(registration) => self.register(registration)?,
             Change::SetConfig { subject, settings } => {
                 self.check_writable(&subject)?;
                 self.configure(subject, |config| config.settings = settings.or(&config.settings))
             }
             Change::DeleteConfig { subject } => {
                 self.check_writable(&subject)?;
-                check_is_set(&subject, !self.own_config(&subject).settings.is_empty())?;
+                let has_settings = !self.own_config(&subject).settings.is_empty();
+                check_is_set(&subject, has_settings)?;
                 self.configure(subject, |config| config.settings = Settings::default())
             }
             Change::SetMode { subject, mode, force } => {
@@ -67,7 +70,6 @@ impl RegistryImage {
                 }
                 self.configure(subject, |config| config.mode = Some(mode))
             }
-            Change::ReserveIds { max_id } => return self.reserve_ids(max_id),
             Change::DeleteMode { subject } => {
                 check_is_set(&subject, self.own_config(&subject).mode.is_some())?;
                 self.configure(subject, |config| config.mode = None)
@@ -101,7 +103,7 @@ impl RegistryImage {
         }
     }
 
-    /// Whether the subject, or for the empty name any subject, has a version that is not deleted.
+    /// Whether the subject has a version that is not deleted. The empty name stands for any subject.
     fn has_schemas(&self, subject: &str) -> bool {
         if subject.is_empty() {
             self.subjects("", Deleted::Excluded).next().is_some()
@@ -152,8 +154,8 @@ impl RegistryImage {
         Ok((Outcome::Registered { id, version }, records))
     }
 
-    /// The value to store under `id`, unless it has that already. An import can add a GUID to a stored schema, but a
-    /// GUID never changes its meaning.
+    /// Returns the value to store under `id`, or `None` if the stored value needs no change. An import can add a GUID
+    /// to a stored schema, but cannot reassign a GUID that is in use to different content.
     fn changed_schema(&self, id: i32, schema: Arc<SchemaValue>) -> Result<Option<Arc<SchemaValue>>, RegistryError> {
         let stored = self.schemas.get(&id).filter(|(_, stored)| stored.has_content_of(&schema));
         let Some(guid) = schema.parsed_imported_guid() else {
@@ -205,9 +207,9 @@ impl RegistryImage {
     fn choose_version(&self, subject: &str, id: i32, requested: Option<i32>) -> Result<i32, RegistryError> {
         let last = self.versions(subject, Deleted::Included).next_back().map_or(0, |(version, _)| version);
         let next = last.checked_add(1);
-        let fits = |version: &i32| {
-            self.version_count(subject) < VERSIONS_MAX || self.exact_version(subject, *version).is_some()
-        };
+        let has_capacity = self.version_count(subject) < VERSIONS_MAX;
+        // Replacing an existing version needs no capacity.
+        let fits = |version: &i32| has_capacity || self.exact_version(subject, *version).is_some();
         let Some(version) = requested.or(next).filter(fits) else {
             return Err(RegistryError::too_large(format!(
                 "Subject {subject} has reached the limit of {VERSIONS_MAX} versions or the highest version number; \
@@ -270,24 +272,25 @@ impl RegistryImage {
         let numbers: BTreeSet<i32> = versions.iter().map(|(version, _)| *version).collect();
         let deleted = if is_permanent { Deleted::Included } else { Deleted::Excluded };
 
-        // `remains` tells whether a schema id is still in use after the deletion. Many versions can have one id, so it
-        // looks at each id's versions only once.
-        let mut remaining = BTreeMap::new();
-        let mut remains = |id| {
+        // `stays_in_use` tells whether a schema id is still in use after the deletion. Many versions can share one id,
+        // so the result is cached per id.
+        let mut cache = BTreeMap::new();
+        let mut stays_in_use = |id| {
             let is_kept = |(other, version): (&Subject, i32)| other != subject || !numbers.contains(&version);
-            *remaining.entry(id).or_insert_with(|| self.usages(id, deleted).any(is_kept))
+            *cache.entry(id).or_insert_with(|| self.usages(id, deleted).any(is_kept))
         };
 
         let mut records = Vec::new();
         for (version, value) in versions.iter().copied() {
-            if self.referrers(subject, version, deleted).any(&mut remains) {
+            let is_referenced = self.referrers(subject, version, deleted).any(&mut stays_in_use);
+            if is_referenced {
                 let message = format!(
                     "One or more references exist to the schema {{magic=1,keytype=SCHEMA,subject={subject},\
                      version={version}}}."
                 );
                 return Err(RegistryError::new(REFERENCE_EXISTS, message));
             }
-            if is_permanent && !remains(value.id) {
+            if is_permanent && !stays_in_use(value.id) {
                 records.push(Record::Schema { id: value.id, value: None });
             }
             let value = if is_permanent { None } else { Some(SubjectVersionValue { deleted: true, ..value }) };
@@ -308,13 +311,14 @@ impl RegistryImage {
         if config == *before {
             return (outcome, Vec::new());
         }
-        let value = (config != SubjectConfigValue::default()).then_some(config);
+        let value = if config == SubjectConfigValue::default() { None } else { Some(config) };
         (outcome, vec![Record::SubjectConfig { subject, value }])
     }
 
-    /// The records that keep a predecessor's ids valid. Its clients have cached them and keep writing them to records.
+    /// Returns the records that keep a predecessor's schema ids valid. Clients have cached those ids and keep producing
+    /// with them.
     ///
-    /// They take at most half of `bytes_max`, because no deletion can remove them.
+    /// The inherited schemas take at most half of `bytes_max`, because no deletion can remove them.
     pub(super) fn inherit(&self, predecessor: &Self, bytes_max: usize) -> Vec<Record> {
         let mut records = Vec::new();
         if predecessor.last_id > self.last_id {
@@ -327,27 +331,28 @@ impl RegistryImage {
             let base = match self.schemas.get(id) {
                 // This image has given the id to another schema.
                 Some((_, own)) if !own.has_content_of(value) => continue,
+                // The stored schema is up to date.
                 Some((_, own)) if own.former_versions == former_versions => continue,
                 Some((_, own)) => own,
                 None => value,
             };
-            let value = SchemaValue { former_versions, ..(**base).clone() };
-            bytes += value.bytes();
+            let inherited = SchemaValue { former_versions, ..(**base).clone() };
+            bytes += inherited.bytes();
             if bytes > INHERITED_BYTES_MAX.min(bytes_max / 2) {
                 break;
             }
-            records.push(Record::Schema { id: *id, value: Some(Arc::new(value)) });
+            records.push(Record::Schema { id: *id, value: Some(Arc::new(inherited)) });
         }
         records
     }
 
-    /// The subjects that had a schema in the predecessor or before it, but not in this image. Each comes with its newest
-    /// version.
+    /// Returns the subjects that have lost schema `id`: they had it in the predecessor or in an earlier image, and lack
+    /// it in this image. Each subject is paired with its newest version of that schema.
     fn missing_versions(&self, predecessor: &Self, id: i32, value: &SchemaValue) -> Vec<(Subject, i32)> {
+        let in_predecessor: BTreeMap<_, _> = predecessor.usages(id, Deleted::Included).collect();
         let earlier = value.former_versions.iter().map(|(subject, version)| (subject, *version));
-        let current: BTreeMap<_, _> = predecessor.usages(id, Deleted::Included).collect();
-        let earlier = earlier.filter(|(subject, _)| !current.contains_key(subject));
-        let all = current.iter().map(|(subject, version)| (*subject, *version)).chain(earlier);
+        let only_earlier = earlier.filter(|(subject, _)| !in_predecessor.contains_key(subject));
+        let all = in_predecessor.iter().map(|(subject, version)| (*subject, *version)).chain(only_earlier);
         let missing = all.filter(|(subject, _)| self.versions_with(subject, id).next().is_none());
         missing.take(FORMER_VERSIONS_MAX).map(|(subject, version)| (Arc::clone(subject), version)).collect()
     }

@@ -33,7 +33,7 @@ pub(crate) struct RegistryImage {
     guids: RedBlackTreeSetSync<(Uuid, i32)>,
     /// The schema id, subject and number of each version.
     usages: RedBlackTreeSetSync<(i32, Subject, i32)>,
-    /// The referenced subject and version of each reference, and the id of the schema that has the reference.
+    /// One entry per reference: the referenced subject, the referenced version, and the id of the referring schema.
     referrers: RedBlackTreeSetSync<(Subject, i32, i32)>,
     /// The subject, schema id and number of each version that a test reset has removed.
     former_versions: RedBlackTreeSetSync<(Subject, i32, i32)>,
@@ -45,8 +45,8 @@ struct Versions {
     lineage: Lineage,
 }
 
-/// Identifies a history in which a subject only gains versions at its end. If a subject has the same lineage in two
-/// images, the later image has the versions of the earlier one, with the same schemas.
+/// A token that stays the same as long as a subject's versions are only appended to. If a subject has the same lineage
+/// in two images, the later image has all versions of the earlier image, with the same schemas.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Lineage(Arc<()>);
 
@@ -196,12 +196,12 @@ impl RegistryImage {
         self.preferred_id(value.content_guid(), |id| self.has_value(id, value))
     }
 
-    /// Imports and test resets can leave several ids with one GUID.
+    /// The ids of the schemas with this GUID. Imports and test resets can leave more than one.
     pub(crate) fn ids_of(&self, guid: Uuid) -> impl Iterator<Item = i32> {
         self.guids.range((guid, i32::MIN)..=(guid, i32::MAX)).map(|(_, id)| *id)
     }
 
-    /// Prefers an id that is in use, and then the highest.
+    /// Chooses among the GUID's ids that pass `filter`. Returns the highest id in use, or else the highest id.
     fn preferred_id(&self, guid: Uuid, filter: impl Fn(i32) -> bool) -> Option<i32> {
         self.ids_of(guid).filter(|id| filter(*id)).max_by_key(|id| self.is_in_use(*id))
     }
@@ -231,7 +231,8 @@ impl RegistryImage {
         usages.filter(move |(subject, version)| self.selected_version(subject, *version, deleted).is_some())
     }
 
-    /// The ids of the schemas that refer to this version and have a selected version themselves.
+    /// The ids of the schemas that refer to this version. A schema counts only if `deleted` selects one of the versions
+    /// that use it.
     pub(crate) fn referrers(&self, subject: &Subject, version: i32, deleted: Deleted) -> impl Iterator<Item = i32> {
         let bound = |id| (Arc::clone(subject), version, id);
         let ids = self.referrers.range(bound(i32::MIN)..=bound(i32::MAX)).map(|(_, _, id)| *id);
@@ -289,8 +290,8 @@ impl RegistryImage {
         }
     }
 
-    /// The number and id of a version that a test reset has removed, if a schema that outlived the reset refers to it.
-    /// Running clients still ask for such versions.
+    /// Looks up a version that a test reset has removed, and returns its number and schema id. The version is found
+    /// only if a schema that outlived the reset refers to it. Running clients still request such versions.
     pub(crate) fn inherited_version(&self, subject: &Subject, selector: VersionSelector) -> Option<(i32, i32)> {
         let VersionSelector::Number(version) = selector else { return None };
         if self.exact_version(subject, version).is_some() {
@@ -335,7 +336,7 @@ impl RegistryImage {
         }
     }
 
-    /// The schemas that `references` lead to, each after those that it refers to.
+    /// The schemas that `references` lead to, directly or indirectly. Each schema comes after its own dependencies.
     pub(crate) fn dependencies<'a>(&'a self, references: &'a [Reference]) -> Result<Vec<Dependency<'a>>, SchemaError> {
         let mut dependencies = Vec::new();
         let mut seen = BTreeSet::new();

@@ -26,7 +26,7 @@ use crate::types::{Lsn, TimestampMs};
 
 /// The number of ids that are skipped after changes were lost.
 const IDS_SKIPPED: i32 = 100_000;
-/// The first id after a restore advances by one in this time.
+/// A restore skips one more id for each interval of this length on the clock. See `restore_offset`.
 const RESTORED_ID_STEP_MS: i64 = 10;
 
 /// The name of a subject. In configs and modes, the empty name stands for the global setting.
@@ -48,7 +48,7 @@ pub(crate) enum Input {
     Enable,
     /// Skips the ids that lost changes may have assigned, if the registry was ever enabled.
     SkipIds,
-    /// Like `SkipIds`, and also avoids the ids that an earlier restore of the same data may have assigned.
+    /// Skips the same ids as `SkipIds`, and also the ids that an earlier restore of the same data may have assigned.
     SkipIdsAfterRestore,
 }
 
@@ -169,13 +169,16 @@ impl SchemaRegistry {
     }
 }
 
-/// The ids that a restore skips in addition. Two restores of one backup know nothing of each other, so only the clock
-/// can tell them apart: the offset grows faster than ids are assigned, and wraps around after about a week.
+/// The number of ids that a restore skips in addition to `IDS_SKIPPED`.
 ///
-/// The period shrinks with the square of the remaining ids, so that they last for over 1,000 successive restores.
+/// Two restores of one backup start from the same state, so only the clock can give them different ids. The offset
+/// grows with the clock, faster than ids are assigned, and wraps around after a period of about a week.
+///
+/// The period shrinks with the square of the number of remaining ids, so the ids last for over 1,000 successive
+/// restores.
 fn restore_offset(last_id: i32, now: TimestampMs) -> i32 {
     let remaining = i64::from(i32::MAX - last_id.max(0));
     let period = ((remaining * remaining) >> 36).max(1);
     let offset = (now.0 / RESTORED_ID_STEP_MS).rem_euclid(period);
-    i32::try_from(offset).expect("the period is at most 2^26")
+    i32::try_from(offset).expect("the period is at most 2^26, so the offset fits in an i32")
 }

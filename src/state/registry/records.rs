@@ -145,14 +145,14 @@ pub(crate) enum Mode {
     #[default]
     Readwrite,
     Readonly,
-    /// Like `Readonly`. As the global mode, it also overrides the modes of subjects.
+    /// Forbids changes, as `Readonly` does. As the global mode, it also overrides the modes of subjects.
     ReadonlyOverride,
     /// Clients choose ids and versions, and compatibility is not checked.
     Import,
 }
 
 impl CompatibilityLevel {
-    /// The level that applies if neither a subject nor the registry has one.
+    /// The level that applies if neither the subject's config nor the global config sets a level.
     pub(crate) fn default_of(config: &Config) -> Self {
         parse_name(&config.schema_compatibility_level).unwrap_or_default()
     }
@@ -179,7 +179,7 @@ pub(crate) fn parse_name<T: DeserializeOwned>(name: &str) -> Option<T> {
 }
 
 impl SchemaValue {
-    /// The GUID of the content. Without a contract, it is the one that Confluent's registry computes.
+    /// The GUID of the content. For a schema without a contract, Confluent's registry computes the same GUID.
     pub(crate) fn content_guid(&self) -> Uuid {
         content_guid(&self.text, &self.references, &self.contract)
     }

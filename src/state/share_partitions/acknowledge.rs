@@ -133,15 +133,17 @@ impl Acknowledger<'_> {
         let locks = self.soft.locks(&self.session.group, partition);
         let locked_up_to = locks.all().last().map_or(i64::MIN, |lock| lock.offsets.end);
         let delivered_up_to = locked_up_to.max(stored.end_offset());
+        let has_deliveries = delivered_up_to > stored.start_offset;
         let mut checked_up_to = i64::MIN;
         for (offsets, kind) in acknowledgements {
             if *kind == AcknowledgeType::Renew && !self.config.share_renew_acknowledge_enable {
                 return reject(ErrorCode::InvalidRecordState, "The group has share.renew.acknowledge.enable=false.");
             }
-            if offsets.end > delivered_up_to && delivered_up_to > stored.start_offset {
+            if has_deliveries && offsets.end > delivered_up_to {
                 return reject(ErrorCode::InvalidRequest, "Some of these offsets were never delivered.");
             }
-            if offsets.start < checked_up_to || !locks.are_held_by(offsets, &self.session.member) {
+            let overlaps_previous = offsets.start < checked_up_to;
+            if overlaps_previous || !locks.are_held_by(offsets, &self.session.member) {
                 let reason = "Some of these records are not acquired by this member. They were already acknowledged, or \
                  their acquisition lock has expired (share.record.lock.duration.ms).";
                 return reject(ErrorCode::InvalidRecordState, reason);

@@ -115,7 +115,8 @@ impl SharePartitions {
             return Decision::reply(to, Reply::Acquired(None), Lsn(0));
         };
         if may_wait && available.is_empty() {
-            if let Some(earlier) = session.parked.replace(ParkedFetch { to, is_at_lock_limit }) {
+            let replaced = session.parked.replace(ParkedFetch { to, is_at_lock_limit });
+            if let Some(earlier) = replaced {
                 soft.woken.push(earlier.to);
             }
             return Decision::empty();
@@ -144,21 +145,20 @@ impl SharePartitions {
         let mut decision = Decision { required_lsn: self.reset_lsn, ..Decision::empty() };
         let initial_max_records = limits.max_records;
         let mut per_partition = Vec::with_capacity(batches.len());
-        for (partition, batches) in batches {
-            let stored = match self.stored(group, *partition) {
-                Some(stored) if stored.value.start_offset != NO_START_OFFSET => stored,
-                _ => {
-                    per_partition.push(Vec::new());
-                    continue;
-                }
+        for (partition, partition_batches) in batches {
+            let started = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START_OFFSET);
+            let Some(stored) = started else {
+                per_partition.push(Vec::new());
+                continue;
             };
             let view = PartitionView { stored: &stored.value, locks: soft.locks(group, *partition), config: &config };
-            let Selection { mut acquired, skipped, .. } = view.select(batches, limits);
+            let Selection { mut acquired, skipped, .. } = view.select(partition_batches, limits);
 
             // A record on its last delivery attempt must be the only record in the response, across all partitions.
             let last_delivery = config.share_delivery_count_limit.max(UNTHROTTLED_DELIVERIES + 1);
             if acquired.iter().any(|range| i32::from(range.delivery_count) >= last_delivery) {
-                if limits.max_records < initial_max_records {
+                let has_earlier_records = limits.max_records < initial_max_records;
+                if has_earlier_records {
                     acquired.clear();
                 } else {
                     limits.max_records = 0;
@@ -204,7 +204,7 @@ impl PartitionView<'_> {
         })
     }
 
-    /// Returns the first offsets that a fetch could acquire, at most `remaining` of them, and deducts them from
+    /// Returns the lowest offsets that a fetch could acquire, up to `remaining` offsets. Subtracts their number from
     /// `remaining`.
     fn available(&self, readable: Range<i64>, remaining: &mut i64) -> Vec<Range<i64>> {
         let mut available = Vec::new();
@@ -284,6 +284,7 @@ impl Selection {
     /// Selects the `unlocked` offsets that `batches` cover. Does not start a batch at or after `window_end`.
     fn add(&mut self, batches: &[FetchedBatch], unlocked: &Range<i64>, window_end: i64, delivery_count: i16) {
         let AcquireLimits { batch_size, is_strict, .. } = self.limits;
+        // Whether the next batch may be merged into the last acquired range.
         let mut can_extend = false;
         let earlier_batches = batches.partition_point(|batch| batch.offsets.end <= unlocked.start);
         for batch in batches.iter().skip(earlier_batches) {

@@ -24,11 +24,13 @@ pub(crate) struct DeadLetters {
 
 impl SharePartitions {
     pub(super) fn next_dead_letters(&self, soft: &mut Soft, to: ReplyTo) -> Decision<Self> {
-        let after_last = soft.dead_letter_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
-        // After the last partition, start again with the first.
-        let next = self.dead_letters.range((after_last, Bound::Unbounded)).next().or(self.dead_letters.first());
+        let after_cursor = soft.dead_letter_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
+        // At the end of the index, wrap around to the first partition.
+        let next = self.dead_letters.range((after_cursor, Bound::Unbounded)).next().or(self.dead_letters.first());
         let Some((group, partition)) = next else {
-            if let Some(earlier) = soft.dead_letter_writer.replace(to) {
+            // Park the request until there are dead letters.
+            let replaced = soft.dead_letter_writer.replace(to);
+            if let Some(earlier) = replaced {
                 soft.woken.push(earlier);
             }
             return Decision::empty();

@@ -39,7 +39,7 @@ impl Locks {
     }
 
     fn overlapping(&self, offsets: &Range<i64>) -> &[Lock] {
-        self.0.get(self.overlapping_indices(offsets)).expect("the indices come from a search of the locks")
+        self.0.get(self.overlapping_indices(offsets)).expect("a search of the locks returns indices in range")
     }
 
     /// Whether `member` holds all of these offsets.
@@ -79,6 +79,7 @@ impl Locks {
     }
 
     fn replace(&mut self, offsets: &Range<i64>, lock: Option<Lock>) {
+        // Keep the parts of the old locks that lie before and after `offsets`.
         let old = self.overlapping(offsets);
         let before = old.first().map(|old| Lock { offsets: old.offsets.start..offsets.start, ..old.clone() });
         let after = old.last().map(|old| Lock { offsets: offsets.end..old.offsets.end, ..old.clone() });

@@ -94,7 +94,7 @@ pub(crate) enum Input {
     Disconnected(ConnectionId),
     /// Acquisition locks in this share partition have expired.
     LocksExpired(GroupId, TopicPartition),
-    /// Requests pending dead letters. If there are none, the request is parked, and gets `Changed` when there are some.
+    /// Requests pending dead letters. If there are none, the request is parked and later woken with `Changed`.
     NextDeadLetters { to: ReplyTo },
 }
 

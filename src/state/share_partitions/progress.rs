@@ -15,14 +15,14 @@ use crate::state::Env;
 use crate::types::{MetadataImage, ShareProgress, TopicId, TopicPartition};
 
 impl SharePartitions {
-    /// The progress of each of a group's partitions, ordered by topic id and partition index. `log` returns the offset
-    /// range of a partition's log.
+    /// The progress of each of a group's partitions, ordered by topic id and partition index. `log_range_of` returns
+    /// the offset range of a partition's log.
     pub(crate) fn progress(
         &self,
         soft: &Soft,
         env: &Env,
         group: &str,
-        log: impl Fn(TopicPartition) -> Range<i64>,
+        log_range_of: impl Fn(TopicPartition) -> Range<i64>,
     ) -> Vec<ShareProgress> {
         let Some(partitions) = self.groups.get(group) else { return Vec::new() };
         let locks_max = i64::from(group_config(env, group).share_partition_max_record_locks);
@@ -30,7 +30,7 @@ impl SharePartitions {
         let mut entries = Vec::new();
         for (partition, stored) in partitions {
             let stored = &stored.value;
-            let log = log(*partition);
+            let log = log_range_of(*partition);
             let Some(topic) = env.image.topic_name(partition.topic_id) else { continue };
 
             let locks = soft.locks(group, *partition);
@@ -68,13 +68,13 @@ impl SharePartitions {
         soft: &Soft,
         env: &Env,
         request: &DescribeShareGroupOffsetsRequest,
-        log: impl Fn(TopicPartition) -> Range<i64>,
+        log_range_of: impl Fn(TopicPartition) -> Range<i64>,
     ) -> DescribeShareGroupOffsetsResponse {
         let mut meter = ResponseMeter::new(env.config.response_bytes_max());
         let mut groups = Vec::with_capacity(request.groups.len());
         for requested in &request.groups {
             let described = meter.add(|| {
-                let progress = self.progress(soft, env, &requested.group_id, &log);
+                let progress = self.progress(soft, env, &requested.group_id, &log_range_of);
                 describe_topics(requested, &progress, &env.image)
             });
             let mut group = message!(DescribeShareGroupOffsetsResponseGroup { group_id: requested.group_id.clone() });

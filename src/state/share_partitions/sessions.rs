@@ -37,7 +37,7 @@ pub(super) struct Session {
     fetch_count: usize,
     /// The connection that opened the session.
     connection: ConnectionId,
-    /// The session's partitions, each with whether its topic existed when the partition was added.
+    /// The session's partitions. The value is `true` if the topic existed when the partition was added.
     partitions: BTreeMap<TopicPartition, bool>,
     pub(super) parked: Option<ParkedFetch>,
 }
@@ -94,14 +94,18 @@ impl SharePartitions {
             self.stored(&id.group, partition).ok_or(ErrorCode::UnknownTopicOrPartition)
         };
 
-        let mut update =
-            SessionUpdate { added: session.update_partitions(&request, &env.image), ..SessionUpdate::default() };
+        let added = session.update_partitions(&request, &env.image);
+        let mut update = SessionUpdate { added, ..SessionUpdate::default() };
         if request.is_fetch {
-            let partitions = session.partitions.iter().map(|(partition, existed)| match authorized_state(*partition) {
-                Err(ErrorCode::UnknownTopicId) if *existed => (*partition, Err(ErrorCode::UnknownTopicOrPartition)),
-                result => (*partition, result.map(drop)),
-            });
-            update.partitions = partitions.collect();
+            update.partitions.reserve(session.partitions.len());
+            for (partition, topic_existed) in &session.partitions {
+                let outcome = match authorized_state(*partition) {
+                    Ok(_) => Ok(()),
+                    Err(ErrorCode::UnknownTopicId) if *topic_existed => Err(ErrorCode::UnknownTopicOrPartition),
+                    Err(error) => Err(error),
+                };
+                update.partitions.push((*partition, outcome));
+            }
             update.fetch_count = session.fetch_count;
             session.fetch_count = session.fetch_count.wrapping_add(1);
         }
@@ -115,7 +119,8 @@ impl SharePartitions {
             let outcome = acknowledgements.and_then(|acknowledgements| {
                 let stored = authorized_state(partition).map_err(|code| AcknowledgeError { code, reason: None })?;
                 decision.required_lsn = decision.required_lsn.max(stored.lsn);
-                decision.records.extend(acknowledger.acknowledge(partition, &stored.value, acknowledgements)?);
+                let record = acknowledger.acknowledge(partition, &stored.value, acknowledgements)?;
+                decision.records.extend(record);
                 Ok(())
             });
             update.acknowledged.push((partition, outcome));
@@ -182,6 +187,7 @@ impl Soft {
         if *epoch != session.epoch && *epoch != CLOSE_EPOCH {
             return Err(ErrorCode::InvalidShareSessionEpoch);
         }
+        // The epoch wraps around to 1, because 0 opens a session.
         session.epoch = session.epoch.checked_add(1).unwrap_or(1);
         Ok(session)
     }

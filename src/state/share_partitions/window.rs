@@ -73,7 +73,8 @@ impl SharePartitionValue {
         self.runs.last().map_or(self.start_offset, |run| run.end_offset)
     }
 
-    /// The runs that end after `from`, unclipped, followed by an unbounded run of undelivered records.
+    /// The runs that end after `from`, followed by an unbounded run of undelivered records. The first run is returned
+    /// whole, so it may start before `from`.
     pub(super) fn runs_from(&self, from: i64) -> impl Iterator<Item = StateRange> {
         let ended_count = self.runs.partition_point(|run| run.end_offset <= from);
         let (before, rest) = self.runs.split_at(ended_count);
@@ -116,7 +117,7 @@ impl SharePartitionValue {
         }
     }
 
-    /// Whether each run ends after it begins. A stored value need not be valid.
+    /// Whether each run ends after it begins. A value loaded from disk may violate this.
     fn has_ascending_runs(&self) -> bool {
         let ends = self.runs.iter().map(|run| run.end_offset);
         std::iter::once(self.start_offset).chain(ends).is_sorted_by(|end, next| end < next)

@@ -126,9 +126,10 @@ impl TransactionCoordinator {
         let mut is_any_unknown = false;
         for topic in &request.topics {
             for index in &topic.partitions {
-                match find_partition(&env.image, topic, *index) {
-                    Some(partition) => drop(partitions.insert(partition)),
-                    None => is_any_unknown = true,
+                if let Some(partition) = find_partition(&env.image, topic, *index) {
+                    partitions.insert(partition);
+                } else {
+                    is_any_unknown = true;
                 }
             }
         }

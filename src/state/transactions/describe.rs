@@ -84,6 +84,7 @@ impl TransactionCoordinator {
             } else if let Some(name) = image.topic_name(partition.topic_id) {
                 name
             } else {
+                // The topic has been deleted.
                 continue;
             };
             if last_id != Some(partition.topic_id) {
@@ -145,5 +146,6 @@ impl TransactionCoordinator {
 /// Compiles a regex that must match the whole transactional id. As observed on Kafka, an empty pattern means no filter.
 fn compile_pattern(pattern: Option<&str>) -> Result<Option<Regex>, ErrorCode> {
     let Some(pattern) = pattern.filter(|pattern| !pattern.is_empty()) else { return Ok(None) };
-    re2::compile(pattern, Subject::AnyText).map(Some).map_err(|_| ErrorCode::InvalidRegularExpression)
+    let regex = re2::compile(pattern, Subject::AnyText).map_err(|_| ErrorCode::InvalidRegularExpression)?;
+    Ok(Some(regex))
 }

@@ -122,8 +122,8 @@ impl TransactionCoordinator {
         }
         let partitions = added.into_iter().flatten().copied().collect();
 
-        // The markers carry the old producer id, with the bumped epoch if there is a bump. They therefore fence that id
-        // even if its epoch is exhausted and the producer gets a new id below.
+        // The markers always carry the old producer id, even if its epoch is exhausted and the producer gets a new id
+        // below. After a bump they also carry the bumped epoch, which fences the old id.
         let producer_epoch = ProducerEpoch(epoch.0.saturating_add(i16::from(bump_epoch)));
 
         let mut value = TransactionalIdValue {
@@ -157,7 +157,7 @@ impl TransactionCoordinator {
     }
 }
 
-/// The response reports the producer only in the versions that bump its epoch.
+/// Builds the response. Only the API versions that bump the epoch report the producer id and epoch.
 fn end_txn_response(outcome: Result<Producer, ErrorCode>, ending: Ending) -> EndTxnResponse {
     let (error, reported) = match outcome {
         Ok(producer) if ending.bump_epoch => (ErrorCode::None, producer),

@@ -117,8 +117,11 @@ impl TransactionCoordinator {
         Ok(Assignment { producer, previous: request_producer })
     }
 
-    /// Lost changes may have bumped an epoch any number of times, so another bump could match a running producer. This
-    /// exhausts the epochs instead, and the next `InitProducerId` allocates a new producer id.
+    /// Fences the producers of these transactional ids by setting the highest epoch. The next `InitProducerId` then
+    /// allocates a new producer id.
+    ///
+    /// A single bump would not be enough. Lost changes may have bumped the epoch any number of times, so a running
+    /// producer could already have the bumped epoch.
     pub(super) fn fence_producers(&self, ids: Vec<TransactionalId>) -> Decision<Self> {
         let mut decision = Decision::empty();
         for id in ids {

@@ -42,7 +42,8 @@ fn assert_valid_transition(
     if next.producer.id == stored.producer.id {
         assert!(next.producer.epoch >= stored.producer.epoch, "a producer epoch never decreases");
     } else {
-        // A producer id that an abort allocates is bumped at once if `InitProducerId` caused the abort.
+        // A new id normally has epoch 0. It has epoch 1 if `InitProducerId` aborted a transaction, the abort allocated
+        // the id, and `InitProducerId` then bumped the epoch.
         assert!(next.producer.epoch <= ProducerEpoch(1), "a new producer id starts with a new epoch");
     }
     if let Some(completion) = completion {

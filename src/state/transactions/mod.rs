@@ -67,7 +67,8 @@ pub(crate) enum Input {
     ListTransactions(RequestContext<ListTransactionsRequest>),
     /// Skips the producer ids that lost changes may have allocated.
     SkipProducerIds,
-    /// Fences every producer that lost changes may have initialized for these ids, which have no open transaction.
+    /// Fences all producers of these transactional ids, including producers whose initialization was lost. The ids
+    /// must have no open transaction.
     FenceProducers(Vec<TransactionalId>),
     /// A timer has expired.
     Expired(TimerKey),
@@ -82,7 +83,7 @@ impl Soft {
         was_armed.then_some(Input::Expired(key))
     }
 
-    /// Ensures that no producer id less than `below` is allocated.
+    /// Ensures that all producer ids allocated from here on are at least `below`.
     pub(crate) fn skip_producer_ids(&mut self, below: ProducerId) {
         self.next_producer_id = self.next_producer_id.max(below);
     }
@@ -122,10 +123,10 @@ impl StateMachine for TransactionCoordinator {
             Input::EndTxn(context) => self.end_txn(soft, env, &context),
             Input::DescribeTransactions(context) => self.describe(env, &context),
             Input::ListTransactions(context) => self.list(env, &context),
-            Input::SkipProducerIds => Decision {
-                records: vec![self.producer_ids.skip(&mut soft.next_producer_id, env.wall())],
-                ..Decision::empty()
-            },
+            Input::SkipProducerIds => {
+                let record = self.producer_ids.skip(&mut soft.next_producer_id, env.wall());
+                Decision { records: vec![record], ..Decision::empty() }
+            }
             Input::FenceProducers(ids) => self.fence_producers(ids),
             Input::Expired(TimerKey::TransactionTimeout(id)) => self.abort_timed_out(soft, env, &id),
             Input::Expired(TimerKey::IdExpiration) => self.expire_ids(soft, env),
@@ -136,14 +137,23 @@ impl StateMachine for TransactionCoordinator {
 
     fn replay(&mut self, lsn: Lsn, record: &Record) {
         match record {
-            // A reservation has its own LSN.
-            Record::ProducerIds { value } => return self.producer_ids.replay(lsn, *value),
-            Record::TransactionalId { id, value: Some(value) } => drop(self.transactions.insert(id.clone(), *value)),
-            Record::TransactionalId { id, value: None } => drop(self.transactions.remove(id)),
+            Record::ProducerIds { value } => {
+                self.producer_ids.replay(lsn, *value);
+                // A reservation has its own LSN, so it leaves `self.lsn` unchanged.
+                return;
+            }
+            Record::TransactionalId { id, value: Some(value) } => {
+                self.transactions.insert(id.clone(), *value);
+            }
+            Record::TransactionalId { id, value: None } => {
+                self.transactions.remove(id);
+            }
             Record::Partition { producer_id, partition } => {
                 self.partitions.entry(*producer_id).or_default().insert(*partition);
             }
-            Record::NoPartitions { producer_id } => drop(self.partitions.remove(producer_id)),
+            Record::NoPartitions { producer_id } => {
+                self.partitions.remove(producer_id);
+            }
         }
         self.lsn = self.lsn.max(lsn);
     }

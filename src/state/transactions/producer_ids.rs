@@ -33,15 +33,15 @@ impl ProducerIds {
         Ok(id)
     }
 
-    /// Advances `next` past every id that a lost future of this state may have allocated, and returns the record for
-    /// it.
+    /// Advances `next` past every id that lost changes may have allocated. Returns the record that reserves the skipped
+    /// ids.
     ///
     /// The new id is at least the time in microseconds, so that a second restore of the same backup skips the ids of
     /// the first. It stays below 2^53, the limit of JavaScript clients, until the year 2255.
     pub(super) fn skip(&self, next: &mut ProducerId, wall: TimestampMs) -> Record {
         let wall_us = wall.0.saturating_mul(1000);
         let skipped_to = self.reserved_below.0.saturating_add(SKIPPED_MIN).max(wall_us);
-        // A successor may have skipped even further, past the ids of its predecessor.
+        // After a reset, `next` may be higher already, because it has skipped the ids of the previous broker.
         *next = ProducerId(skipped_to).max(*next);
         Record::ProducerIds { value: ProducerIdsValue { reserved_below: *next } }
     }

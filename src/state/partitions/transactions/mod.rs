@@ -45,8 +45,8 @@ impl TxnMarker {
 }
 
 impl PartitionStates {
-    /// The first offset of the earliest open transaction, but at least the log start offset. If no transaction is open,
-    /// the log end offset.
+    /// Returns the first offset of the earliest open transaction, or the log start offset if that is higher. Returns
+    /// the log end offset if no transaction is open.
     pub(crate) fn last_stable_offset(&self, partition: TopicPartition) -> Offset {
         let state = self.partition_state(partition);
         let first_open = self.first_unstable_offset(partition, None);
@@ -67,7 +67,8 @@ impl PartitionStates {
         }
 
         let base_offset = self.partition_state(partition).log_end_offset;
-        let (meta, batch) = marker.batch(env.wall(), base_offset).expect("a marker has a small, fixed size");
+        let (meta, batch) =
+            marker.batch(env.wall(), base_offset).expect("a marker is small, so it always fits in a batch");
         let mut records = self.maybe_start_epoch(env, partition);
 
         // The abort is recorded before the marker, because readers must know that the transaction was aborted before
