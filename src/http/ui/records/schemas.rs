@@ -74,6 +74,7 @@ impl<'a> SchemaDecoder<'a> {
     }
 
     /// Returns `None` if neither the field nor the record's schema `header` has a schema id.
+    #[cfg_attr(not(feature = "registry"), expect(clippy::unused_self, reason = "only the registry needs it"))]
     pub(super) fn decode<'c>(&mut self, raw: RawField<'c>, header: Option<&[u8]>) -> Option<Decoded<'c>> {
         let (key, payload) = wire::split(raw.bytes, header)?;
         if key == SchemaKey::Id(0) {
