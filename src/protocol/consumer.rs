@@ -54,7 +54,7 @@ pub fn assigned_partitions(assignment: &Bytes) -> Option<BTreeMap<String, Vec<i3
 /// Decodes the topics of a member's subscription. Returns `None` if it is malformed.
 #[must_use]
 pub fn subscribed_topics(subscription: &[u8]) -> Option<Vec<String>> {
-    // Every version starts with the fields of version 0.
+    // Decode any version as version 0, which has the topics. Later versions only append fields.
     let subscription: ConsumerProtocolSubscription = decode(subscription, 0)?;
     Some(subscription.topics.iter().map(ToString::to_string).collect())
 }
@@ -108,10 +108,10 @@ pub fn assignment_for(subscription: &[u8], partitions: &BTreeMap<&str, Vec<i32>>
 
 fn write_partitions(bytes: &mut Vec<u8>, partitions: &BTreeMap<&str, Vec<i32>>) {
     write_count(bytes, partitions.len());
-    for (topic, partitions) in partitions {
+    for (topic, indexes) in partitions {
         write_string(bytes, topic);
-        write_count(bytes, partitions.len());
-        bytes.extend(partitions.iter().flat_map(|partition| partition.to_be_bytes()));
+        write_count(bytes, indexes.len());
+        bytes.extend(indexes.iter().flat_map(|index| index.to_be_bytes()));
     }
 }
 

@@ -17,9 +17,8 @@ const LOG_START_SINCE: i16 = 5;
 const READ_REPLICA_SINCE: i16 = 11;
 const TOPIC_IDS_SINCE: i16 = 13;
 
-/// The tag and size of the diverging epoch field, which holds an epoch, an end offset and an empty list of tagged
-/// fields.
 const DIVERGING_EPOCH_TAG: u8 = 0;
+/// The size of the diverging epoch field: an epoch, an end offset and an empty list of tagged fields.
 const DIVERGING_EPOCH_BYTES: u8 = 13;
 
 /// Appends a complete response frame. Returns `false`, and appends nothing, if the generic encoder must be used
@@ -111,8 +110,8 @@ impl FrameWriter {
         self.version >= FLEXIBLE_SINCE
     }
 
-    /// Whether this encoder supports the topic. It must be identified only by name or only by id, as the version
-    /// requires.
+    /// Whether this encoder supports the topic. Depending on the version, the topic must have only a name or only an
+    /// id.
     fn supports_topic(self, topic: &FetchableTopicResponse) -> bool {
         let by_id = self.version >= TOPIC_IDS_SINCE;
         let name_fits = self.is_flexible() || i16::try_from(topic.topic.len()).is_ok();

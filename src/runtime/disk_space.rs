@@ -1,5 +1,5 @@
-//! Monitors free disk space against the floor, the free-space minimum: `disk.free.min.bytes` plus the size of the KV
-//! store.
+//! Monitors free disk space. The *floor* is the space that must stay free: `disk.free.min.bytes` plus the size of the
+//! KV store.
 //!
 //! Below the floor the disk counts as nearly full, and the engine rejects inputs that grow the data
 //! (`engine/admission.rs`). This leaves space for the writes that must still succeed: journal entries
@@ -192,7 +192,8 @@ impl DiskMonitor {
 
     /// Adds the size of the KV store to the floor, because the next startup copies the store.
     ///
-    /// The first call follows the first checkpoint. Until then, the copy made by this startup occupies that space.
+    /// This is first called after the first checkpoint. Until then the floor can omit the store, because the copy made
+    /// by this startup already occupies that space.
     pub(crate) fn set_store_size(&self, store_bytes: u64) {
         self.update_and_poll(|floor| floor.store_bytes = store_bytes);
     }

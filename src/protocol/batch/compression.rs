@@ -9,8 +9,8 @@ use std::io::{self, BufRead, BufReader, ErrorKind, Read, Write};
 use super::{BatchError, Compression, lz4, snappy, zstd_frames};
 
 const KIB: usize = 1024;
-/// Maximum decompressed size of a snappy block, which is held in memory as a whole. The limit is raised to four times
-/// the payload size if that is larger.
+/// A snappy block is held in memory as a whole, so its decompressed size is limited. The limit is this size or four
+/// times the payload size, whichever is larger.
 const SNAPPY_BLOCK_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 impl Compression {

@@ -29,7 +29,7 @@ impl Effort {
         Self { limit: None, spent: 0 }
     }
 
-    /// Validation stops when it would cost more than `limit`, or would have to wait for memory.
+    /// With this effort, validation stops when it would cost more than `limit`, or would have to wait for memory.
     pub(crate) const fn up_to(limit: usize) -> Self {
         Self { limit: Some(limit), spent: 0 }
     }

@@ -82,9 +82,11 @@ impl BatchError {
 
     /// The error code returned to a producer whose batch fails with this error.
     ///
-    /// Kafka 4.4.0 returns `UNKNOWN_SERVER_ERROR` for an unknown codec or an invalid compressed stream. This returns a
-    /// more specific error, which producers do not retry either. Decompression and memory limits map to
-    /// `MESSAGE_TOO_LARGE`, so that the Java producer splits the batch and retries.
+    /// Kafka 4.4.0 returns `UNKNOWN_SERVER_ERROR` for an unknown codec or an invalid compressed stream. This broker
+    /// returns more specific errors. Like Kafka's error, they are not retriable.
+    ///
+    /// Decompression and memory limits map to `MESSAGE_TOO_LARGE`, so that the Java producer splits the batch and
+    /// retries.
     #[must_use]
     pub const fn code(&self) -> ErrorCode {
         match self {

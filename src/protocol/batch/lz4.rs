@@ -88,7 +88,7 @@ fn skip(rest: &mut &[u8], len: usize) -> Option<()> {
 impl BufRead for Reader<'_> {
     fn fill_buf(&mut self) -> io::Result<&[u8]> {
         if self.decoder.fill_buf()?.is_empty() && !self.decoder.get_ref().is_empty() {
-            // The decoder mistakes an empty block for the end of the frame.
+            // The output has ended but input remains: the decoder has mistaken an empty block for the end of the frame.
             return Err(invalid("an empty block"));
         }
         self.decoder.fill_buf()

@@ -68,7 +68,7 @@ struct Retained<'a> {
     index: u32,
     /// The new header, covering the records retained so far.
     new_header: BatchHeader,
-    /// The unread part of the current record's re-encoded length, attributes and timestamp.
+    /// The current record's length, attributes and timestamp, re-encoded. Bytes are removed as they are read.
     prefix: Vec<u8>,
     /// The number of unread bytes in the current record's other fields, which are copied unchanged.
     rest_len: usize,
@@ -97,7 +97,7 @@ impl Retained<'_> {
             let new_delta = self.count_record(delta);
 
             // The length depends on the size of the re-encoded fields, so append it last and rotate it to the front.
-            self.prefix.push(0);
+            self.prefix.push(0); // The record's attributes, which are unused.
             write_varlong(&mut self.prefix, new_delta);
             let fields_len = self.prefix.len();
             let new_len = i32::try_from(fields_len + self.rest_len)

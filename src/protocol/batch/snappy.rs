@@ -31,7 +31,7 @@ impl<'a> Reader<'a> {
         let is_framed = rest.len() < payload.len();
         if is_framed {
             let version = rest.try_get_i32().map_err(|_| invalid("a truncated frame header"))?;
-            rest.try_get_i32().map_err(|_| invalid("a truncated frame header"))?;
+            let _compatible_version = rest.try_get_i32().map_err(|_| invalid("a truncated frame header"))?;
             if version < VERSION {
                 return Err(invalid("an unknown frame version"));
             }
@@ -111,6 +111,7 @@ impl Read for Reader<'_> {
 /// Compresses `records` with snappy-java's framing.
 pub(super) fn compress(records: &mut dyn BufRead, out: &mut dyn Write) -> io::Result<()> {
     out.write_all(MAGIC)?;
+    // The version, then the lowest compatible version.
     out.write_all(&VERSION.to_be_bytes())?;
     out.write_all(&VERSION.to_be_bytes())?;
     let mut encoder = snap::raw::Encoder::new();

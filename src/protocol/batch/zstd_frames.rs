@@ -85,7 +85,9 @@ impl Frame {
         }
     }
 
-    /// The base-2 logarithm of a smaller window that is sufficient for this frame, if there is one.
+    /// The base-2 logarithm of a window that fits this frame's content. Returns `None` if the declared window must
+    /// stay: it is already small enough, it is implied by a single segment, or it is so large that the decoder must
+    /// reject it.
     fn smaller_window_log(&self) -> Option<u32> {
         let needed = self.content_max.max(BLOCK_BYTES_MAX).checked_next_power_of_two()?;
         let is_smaller = !self.is_single_segment && needed < self.window && self.window <= 1 << WINDOW_LOG_MAX;
@@ -107,11 +109,12 @@ pub(super) fn decoder_bytes(payload: &[u8]) -> usize {
         let is_first = rest.len() == payload.len();
         let mut frame = Frame::default();
         let is_complete = frame.read(&mut rest).is_some();
+        // `reader` reduces the window of the first frame only.
         let window = match frame.smaller_window_log() {
             Some(log) if is_first => 1 << log,
             _ => frame.window,
         };
-        // The decoder rejects a larger window without allocating it.
+        // A window above the maximum needs no memory, because the decoder rejects it without allocating.
         if window <= 1 << WINDOW_LOG_MAX {
             largest_window = largest_window.max(window);
         }

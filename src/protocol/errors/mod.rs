@@ -18,7 +18,7 @@ pub fn error_response(request: &Request, version: i16, error: ErrorCode) -> Resp
     request.error_response(version, error)
 }
 
-/// Like [`error_response`], with the types of `FindCoordinator`.
+/// Builds the response that rejects a `FindCoordinator` request as a whole.
 pub(crate) fn find_coordinator_error(
     request: &FindCoordinatorRequest,
     version: i16,

@@ -68,7 +68,8 @@ pub(super) fn dedup_by<T, K: Ord>(items: &mut Vec<T>, key: impl Fn(&T) -> K) {
     merge(items, key, |_, _| ());
 }
 
-/// Merges each item into the first item with the same key. A list in ascending order, the usual case, is not copied.
+/// Merges each item into the first item with the same key. Usually the keys are strictly ascending. Such a list has no
+/// duplicates, so it is not copied.
 pub(super) fn merge<T, K: Ord>(items: &mut Vec<T>, key: impl Fn(&T) -> K, merge_into: impl Fn(&mut T, T)) {
     if items.is_sorted_by(|previous, next| key(previous) < key(next)) {
         return;

@@ -30,7 +30,7 @@ pub(super) const SCRIPTS: &str = "\
 
 const ALL: &[(char, char)] = &[('\0', char::MAX)];
 const ASCII: &[(char, char)] = &[('\0', '\x7f')];
-/// ASCII, and the long s and the Kelvin sign, which match `s` and `k` if case is ignored.
+/// ASCII plus two characters that match ASCII letters if case is ignored: the long s (`s`) and the Kelvin sign (`k`).
 const FOLDING_TO_ASCII: &[(char, char)] = &[('\0', '\x7f'), ('\u{17f}', '\u{17f}'), ('\u{212a}', '\u{212a}')];
 const DIGIT: &[(char, char)] = &[('0', '9')];
 const WORD: &[(char, char)] = &[('0', '9'), ('A', 'Z'), ('_', '_'), ('a', 'z')];
@@ -126,6 +126,7 @@ impl ClassParser {
             return Ok(None);
         }
         let Some((mut name, after)) = rest.split_once(":]") else {
+            // The failed search has scanned the rest of the pattern.
             self.spend(rest.len())?;
             return Ok(None);
         };
@@ -170,7 +171,7 @@ impl ClassParser {
                 is_negated ^= eat(&mut name, "^");
                 let mut class = unicode_class(name)?;
                 if ignores_case && name == "Ll" {
-                    // In RE2/J, ignoring case adds only these two of the ASCII capitals to this class.
+                    // When RE2/J ignores case in `\p{Ll}`, the only ASCII capitals that it adds are K and S.
                     class.union(&class_of(&[('K', 'K'), ('S', 'S')]));
                     ignores_case = false;
                 }
@@ -183,7 +184,7 @@ impl ClassParser {
         Ok(Some(negated_if(is_negated, class)))
     }
 
-    /// Drops the characters that cannot affect a match, and adds the other cases of the rest if case is ignored.
+    /// Drops the characters that cannot affect a match. If case is ignored, then adds each character's other cases.
     fn fold(&mut self, mut class: ClassUnicode, ignores_case: bool) -> Result<ClassUnicode, RegexError> {
         if self.subject == Subject::TopicName {
             class.intersect(&class_of(FOLDING_TO_ASCII));
@@ -256,7 +257,7 @@ fn code_point(rest: &mut &str) -> Result<u32, RegexError> {
 /// Consumes an escape after its backslash.
 fn escaped_code_point(rest: &mut &str) -> Option<u32> {
     let octal_len = rest.bytes().take(3).take_while(|byte| matches!(byte, b'0'..=b'7')).count();
-    // A single digit other than 0 would be a back reference.
+    // A single digit from 1 to 7 is not octal: it would be a back reference, and is rejected below.
     if octal_len > 1 || rest.starts_with('0') {
         let (digits, after) = rest.split_at(octal_len);
         *rest = after;

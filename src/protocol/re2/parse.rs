@@ -12,7 +12,8 @@ use crate::types::topic_names;
 
 /// The largest repetition count that RE2 allows.
 const COUNT_MAX: usize = 1000;
-/// Nested repetitions may require at most this many characters. Kafka expands them, and would run out of memory.
+/// The limit on the shortest match of nested repetitions, in characters. Kafka expands repetitions, so it would run
+/// out of memory on longer ones.
 const REQUIRED_CHARS_MAX: usize = 10_000_000;
 /// The maximum length of the translation, which bounds the memory that the `regex` crate needs to parse it.
 const TRANSLATION_BYTES_MAX: usize = 1 << 20;
@@ -96,7 +97,7 @@ pub(super) fn translate(pattern: &str, subject: Subject) -> Result<String, Regex
     };
     let mut follows_operator = false;
     while !parser.rest.is_empty() {
-        // RE2/J also rejects a repetition operator after a literal `{`.
+        // A literal `{` counts as an operator here, because RE2/J rejects a repetition operator after it.
         let is_brace = parser.rest.starts_with('{');
         let count = parser.repetition_operator()?;
         match count {
@@ -134,7 +135,7 @@ impl Parser<'_> {
         if largest > COUNT_MAX || largest < count.min {
             return Err(RegexError::RepetitionCount);
         }
-        // The suffix that makes a repetition lazy.
+        // Ignore the suffix that makes a repetition lazy.
         eat(&mut self.rest, "?");
         Ok(Some(count))
     }
@@ -291,7 +292,7 @@ fn changed_flags(mut flags: Flags, letters: &str) -> Result<Flags, RegexError> {
             'i' => flags.ignores_case = is_set,
             'm' => flags.is_multi_line = is_set,
             's' => flags.dot_matches_newline = is_set,
-            // Swaps greedy and lazy repetitions.
+            // `U` swaps greedy and lazy repetitions, which does not affect whether a whole subject matches.
             'U' => {}
             '-' if is_set => is_set = false,
             _ => return Err(RegexError::GroupSyntax),

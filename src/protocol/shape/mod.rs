@@ -122,7 +122,7 @@ impl Field {
         Self { shape, since: 0, until: i16::MAX, tag: None }
     }
 
-    /// Like [`Field::new`], with the shape of the accessor's return type.
+    /// An untagged field that is present in all versions. Its shape is inferred from the accessor's return type.
     pub(super) const fn of<S, T: Shaped>(_accessor: fn(&S) -> &T) -> Self {
         Self::new(T::SHAPE)
     }
@@ -290,6 +290,7 @@ impl<'a> Walk<'a> {
             let end = self.end;
             match fields.iter().find(|field| field.tag == Some(tag) && field.is_in_version(self.layout.version)) {
                 Some(field) => {
+                    // Restrict the walk to the field's payload. The full input is restored below.
                     self.rest = payload;
                     self.end = end - rest.len();
                     self.value(&field.shape)?;

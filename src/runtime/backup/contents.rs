@@ -41,7 +41,7 @@ pub(crate) struct StoredTopic {
 pub(crate) struct StoredPartition {
     /// The log start offset and the log end offset.
     pub(crate) offsets: Range<Offset>,
-    /// The aborted and open transactions. Maps the producer and the marker offset to the transaction's first offset.
+    /// The aborted and open transactions. Maps (producer id, marker offset) to the transaction's first offset.
     uncommitted: BTreeMap<(ProducerId, Offset), Offset>,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct StoredGroup {
 }
 
 impl BackupContents {
-    /// Adds an entry of the KV store. The entries must come in key order, which has the topics first.
+    /// Adds an entry of the KV store. The entries must come in key order, so that the topics are loaded first.
     pub(crate) fn load(&mut self, key: &[u8], value: &[u8], filter: OffsetFilter<'_>) -> Result<(), StoreError> {
         let (_, record) = persist::read(key, Some(value))?;
         match record {
@@ -78,8 +78,8 @@ impl BackupContents {
                     && let Some(topic) = self.names.get(&partition.topic_id).cloned()
                 {
                     let offset = (value.start_offset, String::new());
-                    let group = self.add_offset(group, (topic, partition.partition), offset, filter);
-                    group.is_share_group = true;
+                    let stored_group = self.add_offset(group, (topic, partition.partition), offset, filter);
+                    stored_group.is_share_group = true;
                 }
             }
             _ => {}

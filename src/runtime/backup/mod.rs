@@ -8,8 +8,9 @@
 //! 3. The committer lists the segment files and their lengths.
 //! 4. After the checkpoint, the checkpointer exports the KV store to a temporary file.
 //!
-//! Step 1 only keeps the listed files from disappearing. The view is consistent without it. Compaction and deletions
-//! therefore resume just before the disk is nearly full. The backup then fails if it needs a file that is gone.
+//! Step 1 only keeps the listed files from disappearing. The view is consistent without that step, so compaction
+//! and deletions may safely resume if the disk is about to fill up. The backup then fails if it needs a file that is
+//! gone.
 
 mod contents;
 mod restore;
@@ -60,7 +61,7 @@ pub(super) struct Backups {
     /// The read guard of `compaction_lock`, shared by all backups. If a second backup took its own guard, it would
     /// queue behind the waiting cleaner, and so wait until the first backup ends.
     compaction_guard: tokio::sync::Mutex<Weak<OwnedRwLockReadGuard<()>>>,
-    /// Backups lock this for reading. Trimming locks it for writing, and never waits for it.
+    /// Backups lock this for reading. Trimming tries to lock it for writing, but never waits.
     pub(super) trim_lock: Arc<RwLock<()>>,
     pub(super) checkpointer: mpsc::WeakSender<Work>,
     space: Arc<DiskMonitor>,

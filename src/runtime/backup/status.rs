@@ -18,7 +18,7 @@ pub(super) struct BackupStatus {
     disk: RealDisk,
     data_dir: PathBuf,
     metrics: Arc<Metrics>,
-    /// When the last complete backup began. Locked while the files are written.
+    /// When the last complete backup began. The lock also serializes the writes to the status files.
     last_success: Mutex<Option<TimestampMs>>,
 }
 
@@ -48,7 +48,7 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    /// Blocks.
+    /// Records on disk that a backup is incomplete. Blocks.
     pub(super) fn begin(status: Arc<BackupStatus>) -> Self {
         let last_success = status.last_success.lock();
         status.metrics.backup.set_enabled();
@@ -60,7 +60,7 @@ impl Attempt {
         Self { status, previous_success, has_succeeded: false }
     }
 
-    /// Blocks.
+    /// Records the success in the metrics and on disk. Blocks.
     pub(super) fn succeed(&mut self, began: TimestampMs, corrupt_files: u32) {
         self.has_succeeded = true;
         let mut last_success = self.status.last_success.lock();

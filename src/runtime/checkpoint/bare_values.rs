@@ -72,8 +72,8 @@ impl BareValues {
         }
     }
 
-    /// Drops the values whose keys start with `deleted`. Only the keys' prefixes are compared, so `deleted` must end
-    /// before the suffix of a key begins.
+    /// Drops the values whose keys start with `deleted`. The comparison ignores each key's four-byte suffix, so
+    /// `deleted` must not extend into a suffix.
     pub(super) fn remove_prefix(&mut self, deleted: &[u8]) {
         self.bytes -= remove_prefixed(&mut self.by_prefix, deleted, |prefix, values| {
             values.values().map(|value| value.estimated_bytes(prefix)).sum()

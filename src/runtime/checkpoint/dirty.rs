@@ -137,7 +137,7 @@ impl DirtyState {
         !self.log_ends.is_empty()
     }
 
-    /// Whether all changes are appends and committed offsets.
+    /// Whether all changes are appends and multi-puts. Multi-puts hold only committed offsets.
     pub(crate) fn has_only_appends_and_offsets(&self) -> bool {
         self.values.is_empty() && self.deleted_prefixes.is_empty()
     }
@@ -162,7 +162,8 @@ impl DirtyState {
             }
         }
         for &(partition, producer_id) in &self.producers {
-            if states.log_end_offset_value(partition).is_some() {
+            let partition_exists = states.log_end_offset_value(partition).is_some();
+            if partition_exists {
                 let value = states.producer_state_value(partition, producer_id);
                 records.push(partitions::Record::Producer { partition, producer_id, value });
             }

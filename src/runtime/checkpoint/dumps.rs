@@ -83,11 +83,11 @@ impl PeriodicDumps {
         }
 
         let cluster_id = dir.cluster_id().clone();
-        let dir = dir.dumps_dir();
-        let newest = dumps_in(&*disk, &dir).ok().and_then(|mut dumps| dumps.pop());
+        let dumps_dir = dir.dumps_dir();
+        let newest = dumps_in(&*disk, &dumps_dir).ok().and_then(|mut dumps| dumps.pop());
         let dumps = Self {
             disk,
-            dir,
+            dir: dumps_dir,
             cluster_id,
             interval_ms: config.dump_interval_ms,
             dumps_max: usize::try_from(config.dump_count).unwrap_or(1),
@@ -103,7 +103,7 @@ impl PeriodicDumps {
         Some(dumps)
     }
 
-    /// Publishes the newest dump's LSN, from which the committer retains the journal.
+    /// Publishes the newest dump's LSN, so that the committer retains the journal from that LSN onwards.
     fn publish_newest(&self) {
         let lsn = self.newest.map_or(NO_DUMP, |newest| newest.lsn.0);
         self.progress.dumped_lsn.store(lsn, Ordering::Release);

@@ -133,9 +133,9 @@ impl Checkpointer {
     /// the KV store cannot retry a failed write.
     fn reserve_for(&mut self, changes: &[Change]) -> Result<(), StoreError> {
         self.space.poll();
-        // Reserve at most a quarter of the free-space minimum (the floor). The broker stops accepting data at the
-        // floor, so its own writes always leave room for this reservation. A failed reservation would block the
-        // checkpoint, which is what frees journal files.
+        // A failed reservation would block the checkpoint, and with it the recycling of journal files. So reserve at
+        // most a quarter of the floor (the free-space minimum). The broker stops accepting data at the floor, so its
+        // own writes always leave that much space free.
         let bytes_max = self.space.floor_bytes() / 4;
         if bytes_max == 0 || self.space.usable_bytes() > RESERVE_BELOW_BYTES {
             return Ok(());

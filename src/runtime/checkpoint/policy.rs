@@ -36,8 +36,8 @@ pub(crate) const QUIET_BYTES_MAX: u64 = 4 * 1024 * 1024;
 pub(crate) struct CheckpointPolicy {
     /// Checkpoint when the changed keys use this much memory.
     pub(crate) dirty_bytes: usize,
-    /// Checkpoint when this much journal file space has been used since the previous checkpoint started, or this
-    /// many bytes of record batches have been appended. Recovery has to read both.
+    /// Checkpoint when the journal's growth or the appended record batches reach this size, counted from the start of
+    /// the previous checkpoint. The batches count because recovery has to read them as well as the journal.
     pub(crate) journal_bytes: u64,
     /// Stop accepting work when the journal has used this much file space since the last completed checkpoint.
     pub(crate) journal_bytes_max: u64,
@@ -124,11 +124,11 @@ impl JournalUsage {
 
     /// The file space used since the last completed checkpoint, including the queued batches.
     pub(crate) fn held_bytes(&self) -> u64 {
-        // Read the queue first, so that a batch written in the meantime is counted twice instead of missed. A queued
-        // frame counts double: if it does not fit in the current file, the rest of that file stays unused, and that
-        // rest can be almost as large as the frame.
-        let queued = 2 * self.queued_bytes();
-        queued + self.written_bytes().saturating_sub(self.bytes_at_completed_start)
+        // Read the queue before the written bytes, so that a batch written in between is included in both, not missed.
+        let queued = self.queued_bytes();
+        // A queued frame can use up to twice its size. If it does not fit in the current file, the rest of that file
+        // stays unused, and that rest can be almost as large as the frame.
+        2 * queued + self.written_bytes().saturating_sub(self.bytes_at_completed_start)
     }
 
     fn durable_lsn(&self) -> Lsn {

@@ -19,7 +19,7 @@ pub(crate) struct ViewRequest {
 pub(crate) type Segments = Vec<(SegmentFile, u64)>;
 
 impl ViewRequest {
-    /// The checkpointer's part of the request. The KV store must then be at the same LSN as `segments`.
+    /// The checkpointer's part of the request. When it runs, the KV store must be at the same LSN as `segments`.
     pub(in crate::runtime) fn into_work(self, segments: Segments) -> Work {
         Work::Task(Box::new(move |store| {
             let state = ExportedStore::create(store, &self.temp_dir);

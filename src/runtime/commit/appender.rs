@@ -20,10 +20,10 @@ pub(crate) struct Appender {
     config: Arc<Config>,
     clock: Clock,
     durability: Durability,
-    /// With relaxed durability, the partitions that have had no append since startup. Their first append syncs the log.
+    /// With relaxed durability, the partitions that have had no append since startup.
     ///
     /// Recovery has changed these logs without syncing them. The next recovery would not notice if those changes were
-    /// lost, because it checks only the batches of unsynced references.
+    /// lost, because it checks only the batches of unsynced references. So the first append to each log syncs it.
     recovered: BTreeSet<TopicPartition>,
 }
 
@@ -60,23 +60,23 @@ impl Appender {
         if !is_relaxed {
             return Ok(self.writer.begin_syncs(&to_sync));
         }
-        // A referenced batch must survive a kill of the process.
+        // Hand the batches to the operating system, because a referenced batch must survive a kill of the process.
         self.writer.write_buffers()?;
         self.writer.sync_partitions(&to_sync)?;
         Ok(Vec::new())
     }
 
     fn partitions_to_sync(&mut self, entries: &[Entry]) -> BTreeSet<TopicPartition> {
-        let mut bytes = BTreeMap::<TopicPartition, usize>::new();
+        let mut bytes_by_partition = BTreeMap::<TopicPartition, usize>::new();
         for item in entries.iter().flat_map(|entry| &entry.items) {
             if let Item::Append { partition, batch, .. } = item {
-                *bytes.entry(*partition).or_default() += batch.len();
+                *bytes_by_partition.entry(*partition).or_default() += batch.len();
             }
         }
 
         let bytes_min = usize::try_from(self.config.journal_bypass_min_bytes).unwrap_or(usize::MAX);
         let mut to_sync = BTreeSet::new();
-        for (partition, bytes) in bytes {
+        for (partition, bytes) in bytes_by_partition {
             let needs_sync = match self.durability {
                 Durability::Synced => bytes >= bytes_min,
                 Durability::Relaxed | Durability::Ephemeral => self.recovered.remove(&partition),

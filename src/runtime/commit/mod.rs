@@ -69,8 +69,8 @@ pub(super) struct CommitBatch {
     pub(super) rolls: Vec<(TopicPartition, Offset)>,
     /// A request to pause all writes after this batch.
     pub(super) pause: Option<Pause>,
-    /// Requests for a view of the data as of the end of this batch. The latest checkpoint covers every change up to
-    /// there. That checkpoint may be this batch's own.
+    /// Requests for a view of the data as of the end of this batch. Every change up to that point is covered by this
+    /// batch's checkpoint or by an earlier one.
     pub(super) backups: Vec<ViewRequest>,
 }
 
@@ -295,8 +295,8 @@ impl Committer {
             self.metrics.set_journal_live_bytes(self.journal.live_bytes());
         }
 
-        // Normally the next checkpoint deletes the spare files, but there may be no checkpoint until disk space is
-        // freed.
+        // On a nearly full disk, release the spare files here. Normally the next checkpoint deletes them, but there may
+        // be no checkpoint until disk space is freed.
         if self.space.is_below_floor() {
             let has_released = self.journal.release_spares();
             if has_released {

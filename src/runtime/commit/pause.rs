@@ -25,7 +25,7 @@ pub(crate) struct PauseGuard {
 }
 
 impl Pause {
-    /// Blocks the committer until the pause ends. `last_checkpoint` is the LSN of the last checkpoint it has started.
+    /// Blocks the committer until the pause ends. `last_checkpoint` is the LSN of the last checkpoint started.
     pub(crate) fn block(self, last_checkpoint: Lsn) {
         let is_caller_waiting = self.begun.send(last_checkpoint).is_ok();
         if is_caller_waiting {

@@ -96,8 +96,8 @@ impl StagedBatches {
         }
     }
 
-    /// Removes the first batch if its syncs have succeeded. After a failed sync, neither its batch nor any later one is
-    /// ever returned.
+    /// Removes the first batch if its syncs have succeeded. A batch whose sync has failed stays at the front, so every
+    /// later call returns the same failure.
     pub(super) fn pop_synced(&mut self) -> Result<Option<CommitBatch>, Failure> {
         let Some(first) = self.0.front_mut() else { return Ok(None) };
         if first.poll_syncs(&mut Context::from_waker(Waker::noop())).is_pending() {

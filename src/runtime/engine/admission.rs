@@ -77,8 +77,8 @@ fn grows_data(input: &Input) -> bool {
             | partitions::Input::RemoveProducers => false,
         },
         Input::Transactions(input) => match input {
-            // The broker stores every new transactional id. Any other producer that requests a producer id is about to
-            // write records.
+            // With a transactional id, the request makes the broker store that id. Without one, the producer is about
+            // to write records.
             transactions::Input::InitProducerId(_) => true,
             transactions::Input::AddPartitionsToTxn(_)
             | transactions::Input::AddOffsetsToTxn(_)

@@ -86,8 +86,8 @@ impl Engine {
     ) {
         let mut partition_records = Vec::new();
         let mut group_records = Vec::new();
-        // All markers are built before any is replayed. If two transactions ended here, their markers could get the
-        // same offsets.
+        // Only one transaction may end here. All markers are built before any is replayed, so the markers of two
+        // transactions could get the same offsets.
         assert!(decision.effects.len() <= 1, "a decision ends at most one transaction");
         if let Some(ended_txn) = decision.effects.first() {
             let marker = TxnMarker {

@@ -31,7 +31,8 @@ pub(super) use whole_request;
 ///
 /// - `failed` builds an item's entry from the item and an error code.
 /// - `duplicates` is applied to the list, and removes or keeps duplicate items.
-/// - `select_by` is empty, or has the `ItemKey` by which faults select and a function from an item to its [`Item`].
+/// - `select_by` is empty if faults cannot select items. Otherwise it has an `ItemKey`, followed by a function that
+///   converts a list element to an [`Item`].
 macro_rules! flat_list {
     (
         $items:ident => $entries:ident,
@@ -78,7 +79,8 @@ pub(super) use flat_selection;
 /// - `failed` builds a partition's entry from the partition and an error code.
 /// - `duplicates` is applied to the list of topics, and removes or keeps duplicate partitions.
 /// - `select_by` is empty if faults cannot select items. Otherwise it starts with the partition index fields, as
-///   `request_field => response_field`. For a group or transactional id, its `ItemKey` and field follow.
+///   `request_field => response_field`. To select by group id or transactional id as well, append the `ItemKey` and the
+///   request's field.
 macro_rules! partition_list {
     (
         $topics:ident.$partitions:ident => $topic_entries:ident.$partition_entries:ident,
@@ -152,9 +154,9 @@ macro_rules! partition_selection {
                     let mut same_topic = None;
                     for other in &mut response.$topic_entries {
                         if other.$name == topic.$name $(&& other.$id == topic.$id)? {
-                            let failed = &topic.$partition_entries;
+                            let failed_partitions = &topic.$partition_entries;
                             other.$partition_entries.retain(|old| {
-                                failed.iter().all(|new| new.$entry_index != old.$entry_index)
+                                failed_partitions.iter().all(|new| new.$entry_index != old.$entry_index)
                             });
                             same_topic = Some(other);
                         }
@@ -236,6 +238,7 @@ pub(super) fn empty_response<R: Exchange<Answer: Default>>(_: &R) -> R::Answer {
     R::Answer::default()
 }
 
+/// The size of one item. The iterator only supplies the item type.
 pub(super) const fn item_bytes<'a, T: 'a>(_: &impl Iterator<Item = &'a T>) -> usize {
     size_of::<T>()
 }

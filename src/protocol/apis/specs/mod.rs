@@ -70,7 +70,7 @@ pub(super) enum Selection<R: Exchange> {
         keys: &'static [ItemKey],
         /// Removes the items that the callback rejects.
         retain: fn(&mut R, i16, &mut Keep<'_>),
-        /// Adds the entries of the second response, for the failed items, to the first response.
+        /// Adds the entries of the second response to the first. The second response is that of the failed items.
         merge: fn(&mut R::Answer, R::Answer),
     },
 }
@@ -84,6 +84,7 @@ impl<R: Exchange> Selection<R> {
         }
     }
 
+    /// Calls `keep` for each item, and removes the rejected ones. A request that is a single item stays unchanged.
     pub(super) fn retain(&self, request: &mut R, version: i16, keep: &mut Keep<'_>) {
         let only_item = match self {
             Self::Items { retain, .. } => return retain(request, version, keep),

@@ -127,8 +127,8 @@ fn offset_fetch_error(request: &OffsetFetchRequest, version: i16, error: ErrorCo
     message!(OffsetFetchResponse { topics: topics.collect() })
 }
 
-/// Two entries for a group are duplicates only if their member and partitions also match, because entries that differ
-/// in those can have different results.
+/// Two entries for the same group are duplicates only if they also have the same member and partitions. Otherwise
+/// their results can differ.
 fn normalize_offset_fetch(request: &mut OffsetFetchRequest) -> Result<(), ErrorCode> {
     if let Some(topics) = &mut request.topics {
         merge_topics!(&mut *topics, name, partition_indexes, |index| *index);

@@ -19,9 +19,9 @@ const METADATA_NULL_NAMES_SINCE: i16 = 12;
 /// The first `Metadata` version with a top-level error code.
 const METADATA_TOP_LEVEL_SINCE: i16 = 13;
 
-/// Sets the error on each partition if it is a replica error, and otherwise on each topic. If a topic has no
-/// partitions, even a replica error is set on the topic. This is a macro because `Metadata` and
-/// `DescribeTopicPartitions` have the same fields in different structs.
+/// Sets a replica error on each partition, or on the topic if it has no partitions. Sets any other error on the topic.
+///
+/// This is a macro because `Metadata` and `DescribeTopicPartitions` have the same fields in different structs.
 macro_rules! mark_topics {
     ($topics:expr, $error:ident) => {
         for topic in &mut $topics {
@@ -95,6 +95,7 @@ fn metadata_injection(request: &MetadataRequest, version: i16, error: ErrorCode)
     if error == ErrorCode::RebootstrapRequired && version >= METADATA_TOP_LEVEL_SINCE {
         Injection::respond(message!(MetadataResponse { error_code: error.code() }))
     } else if version > 0 && request.topics.as_ref().is_some_and(Vec::is_empty) {
+        // An empty list requests no topics, except in version 0, where it requests all of them.
         Injection::Skip
     } else {
         Injection::Amend(amend_metadata)

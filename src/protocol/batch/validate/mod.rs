@@ -46,8 +46,8 @@ pub struct Rules<'a> {
     pub partition: i32,
     /// `max.message.bytes`: the limit on the compressed size of a batch.
     pub max_message_bytes: i32,
-    /// `max.decompressed.message.bytes`: the limit on each record of a compressed batch. If it exceeds
-    /// [`decompressed_bytes_max`], it is also the limit on the whole batch. Kafka's default is 2147483639.
+    /// `max.decompressed.message.bytes`: the limit on each record of a compressed batch. Kafka's default is 2147483639.
+    /// The whole batch is limited to this value or [`decompressed_bytes_max`], whichever is larger.
     pub max_decompressed_message_bytes: i32,
     /// `segment.bytes`.
     pub segment_bytes: i32,
@@ -84,8 +84,8 @@ pub struct Invalid {
     pub error: ErrorCode,
     /// A description of the problem, for logging.
     pub reason: String,
-    /// The error message for the response. It is set together with record errors, as in Kafka, and if the batch needs
-    /// too much memory.
+    /// The error message for the response. As in Kafka, it is set if there are record errors. It is also set if the
+    /// batch needs too much memory.
     pub message: Option<String>,
     /// The record errors for the response.
     pub record_errors: Vec<RecordError>,
@@ -177,7 +177,8 @@ fn check_and_convert<'a>(
 
     let scanned = check_records(&header, batch, rules, effort.decompressed_bytes_max());
     if scanned.is_err() && effort.is_limited() {
-        // Either the scan reached the effort's limit, or there are invalid records, which are costly to report.
+        // Either the scan reached the effort's limit, or there are invalid records, which are costly to report. In both
+        // cases, the caller must repeat the validation without a limit.
         return Err(effort.give_up().into());
     }
     let (largest_timestamp, decompressed_bytes) = scanned?;
@@ -208,7 +209,8 @@ fn check_and_convert<'a>(
     Ok(Checked { meta, batch })
 }
 
-/// Reserves the memory to decompress `payload`, plus `extra` bytes. A limited effort does not wait for it.
+/// Reserves the memory to decompress `payload`, plus `extra` bytes. Returns `None` if no memory is needed. A limited
+/// effort gives up instead of waiting for memory.
 fn reserve_for_codecs(
     budget: &Budget,
     codec: Compression,
@@ -234,8 +236,8 @@ fn single_batch<'a>(records: &'a [u8], rules: &Rules<'_>) -> Result<(BatchHeader
     let no_batch = || error_without_log_start(ErrorCode::InvalidRecord, "there is no complete record batch".to_owned());
     let (batch, rest) = split_batch(records)?.ok_or_else(no_batch)?;
     let header = BatchHeader::parse(batch).map_err(|error| match error {
-        // The batch is complete, so `Truncated` means that its declared length is too small for a v2 header. That is
-        // corruption only in format v2, because older formats have shorter headers.
+        // The batch is complete, so `Truncated` means that its declared length is too small for a v2 header. Such a
+        // length is corrupt only if the magic is 2, because older formats have shorter headers.
         BatchError::Truncated if batch.get(MAGIC_AT) == Some(&2) => {
             error_without_log_start(ErrorCode::CorruptMessage, error.to_string())
         }
