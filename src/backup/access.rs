@@ -49,8 +49,9 @@ impl LocalAccess {
 
     fn write(&self, path: &Path) -> io::Result<()> {
         let text = serde_json::to_string(self)? + "\n";
-        // Overwriting needs no free space. A copied directory may have lost the file's permissions.
+        // Overwrite the file in place, which needs no free space.
         let mut file = private::options().write(true).create(true).truncate(false).open(path)?;
+        // In a copied data directory, the file may have lost its private permissions.
         private::restrict(path);
         file.write_all(text.as_bytes())?;
         file.set_len(text.len() as u64)

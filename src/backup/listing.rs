@@ -15,7 +15,7 @@ pub(crate) const READ_BYTES_MAX: u64 = 1 << 20;
 /// Maximum size of the range of one checksum.
 pub(crate) const CHECKSUM_BYTES_MAX: u64 = 4 << 20;
 
-/// The broker's description of a view.
+/// The broker's description of a [`BackupView`]: the files that a backup session can read.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Listing {
@@ -23,7 +23,7 @@ pub(crate) struct Listing {
     pub(super) origin: Origin,
     /// The size of file 0, the exported KV store.
     pub(super) state_bytes: u64,
-    /// The paths and sizes of the files from 1 on.
+    /// The paths and sizes of the segment files, which are numbered from 1.
     pub(super) segments: Vec<(String, u64)>,
     /// When the broker's last complete backup began. For a restored broker, the restored backup counts too. The time is
     /// 0 if there has been no backup, and `None` if the broker is too old to report it.

@@ -16,7 +16,7 @@ pub(super) struct CompletionsArguments {
 /// Prints the script that completes the commands and options of `root`.
 pub(super) fn run(root: Command, arguments: &CompletionsArguments) -> io::Result<()> {
     let mut command = without_colons(with_tools(root, Actions::AsSubcommands)).disable_help_subcommand(true);
-    // The generator panics on a write error, so it must not write to stdout itself.
+    // Generate into a buffer, because the generator would panic if a write to stdout failed.
     let mut script = Vec::new();
     clap_complete::generate(arguments.shell, &mut command, "streamkeeper", &mut script);
     super::print(String::from_utf8_lossy(&script))

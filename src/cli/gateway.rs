@@ -153,7 +153,8 @@ pub(super) fn run(arguments: GatewayArguments) -> Result<(), Box<dyn Error>> {
         return Err("a gateway has no schema registry: remove schema.registry.listen".into());
     }
 
-    // With `--tls`, declare a TLS listener so that the `ssl.*` settings are not reported as unused.
+    // Parse the settings again, only for the warnings. With `--tls`, declare a TLS listener first, so that the `ssl.*`
+    // settings are not reported as unused.
     if arguments.tls {
         overrides.push(("listeners".to_owned(), format!("SSL://{}", arguments.listen)));
     }

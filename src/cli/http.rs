@@ -47,7 +47,7 @@ impl FromStr for Endpoint {
             "https" => (true, 443),
             _ => return Err(EXPECTED),
         };
-        // A URL copied from the web UI has a fragment.
+        // Drop the fragment, which a URL copied from the web UI has.
         let authority = rest.split('#').next().unwrap_or(rest).trim_end_matches('/');
         if authority.is_empty() || authority.contains(['/', '?', '@']) {
             return Err("the URL must have a host, and no path, query or user name");
@@ -176,7 +176,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Does not connect yet.
+    /// Creates the client. It connects on the first request.
     pub(super) fn new(
         address: &Endpoint,
         credentials: Credentials,
@@ -193,8 +193,8 @@ impl Connection {
         })
     }
 
-    /// Sends a request without a body, and returns the response's status and body. The server may have closed a reused
-    /// connection, so the request may be sent twice.
+    /// Sends a request without a body, and returns the response's status and body. The request may be sent
+    /// twice, if the server has closed a reused connection.
     pub(super) fn request(
         &mut self,
         method: &Method,

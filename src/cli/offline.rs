@@ -132,7 +132,7 @@ pub(crate) fn run(command: &OfflineCommand) -> Result<(), OfflineError> {
     outcome
 }
 
-/// Runs `verify` or `restore` if its argument is a backup. Returns whether it has run the command.
+/// Runs `verify` or `restore` if the command's input is a backup. Returns whether the command has been run.
 fn run_on_backup(command: &OfflineCommand, dir: &Path) -> Result<bool, BackupError> {
     let rejected = |reason: String| Err(BackupError::Rejected(reason));
     match command {
@@ -210,12 +210,12 @@ fn execute(command: &OfflineCommand, dir: &Path) -> Result<(), OfflineError> {
         OfflineCommand::Compact { .. } => print(compact(dir)? + "\n")?,
         OfflineCommand::Repair { give_up: Some(partition), .. } => print(give_up(dir, partition)? + "\n")?,
         OfflineCommand::Repair { from, give_up: None, .. } => {
-            let (dump, lsn) = repair(dir, from.as_deref())?;
+            let (dump_path, lsn) = repair(dir, from.as_deref())?;
             print(format_args!(
                 "rebuilt the KV store of {} from {} (LSN {lsn}); the next startup replays later changes from the \
                  journal. The corrupt store is kept next to the new one\n",
                 dir.display(),
-                dump.display()
+                dump_path.display()
             ))?;
         }
     }

@@ -7,7 +7,8 @@ use crate::platform::signals::{Signal, SignalKind, is_hangup_ignored, signal};
 
 /// Listens for SIGTERM, SIGHUP, and either SIGINT or EOF on stdin.
 pub(super) struct StopSignals {
-    /// `None` if SIGHUP is ignored, as under `nohup`, or if it may be ignored. A handler would undo `nohup`.
+    /// `None` if the process ignores SIGHUP, as under `nohup`, because a handler would undo `nohup`. Also `None` if it
+    /// is unknown whether SIGHUP is ignored.
     hangup: Option<Signal>,
     terminate: Signal,
     interrupt: Signal,
@@ -33,7 +34,8 @@ impl StopSignals {
                 tracing::warn!("received SIGHUP, stopping (SIGHUP does not reload settings); use nohup to keep running after \
                  the terminal closes");
             }
-            // Ctrl-C also reaches the parent that holds stdin, and the parent may need the broker while it shuts down.
+            // Ignore Ctrl-C if a parent holds stdin. The parent gets Ctrl-C too, and may still use the broker during
+            // its own shutdown.
             _ = self.interrupt.recv(), if self.stdin.is_none() => {}
             Some(_) = OptionFuture::from(self.stdin.as_mut()) => {}
         }

@@ -13,7 +13,7 @@ const BYTES_PER_ARENA: usize = 256 * MIB;
 /// Up to this memory limit, the number of arenas is reduced. Above it, the default memory budget stops growing, so the
 /// remaining memory covers the allocator's overhead.
 const SMALL_LIMIT_BYTES: usize = 2048 * MIB;
-/// Below this limit, less fragmentation is worth the page faults of mapping each large buffer.
+/// Below this memory limit, each large buffer gets its own mapping. That costs page faults, but reduces fragmentation.
 const TIGHT_LIMIT_BYTES: usize = 256 * MIB;
 /// Tokio reads the number of worker threads from this variable.
 const WORKERS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
@@ -45,7 +45,8 @@ fn allocator_variables(limit: usize) -> Vec<(&'static str, String)> {
     if limit < TIGHT_LIMIT_BYTES {
         // sled's aligned buffers of 512 KiB fragment the heap to twice its contents, so they get their own mappings.
         variables.push(("MALLOC_MMAP_THRESHOLD_", (MIB / 2).to_string()));
-        // With a fixed threshold, glibc would otherwise shrink the heap whenever 128 KiB at its end are free.
+        // Raise the trim threshold too. With a fixed mmap threshold, glibc by default shrinks the heap whenever 128 KiB
+        // at its end are free.
         variables.push(("MALLOC_TRIM_THRESHOLD_", (4 * MIB).to_string()));
     }
     variables

@@ -98,6 +98,7 @@ pub(super) fn run(arguments: TortureArguments) -> Result<(), TortureFailed> {
 }
 
 fn plan(arguments: TortureArguments) -> Plan {
+    // The backup mode is not in `Mode::ALL`. Its fault is a kill.
     let mode = Mode::ALL.into_iter().find(|mode| mode.name() == arguments.mode);
     Plan {
         mode: mode.unwrap_or(Mode::Kill),

@@ -12,13 +12,13 @@ use super::{BackupError, Options, Progress, Summary, plan};
 use crate::backup::Listing;
 use crate::storage::disk::is_out_of_space;
 
-/// The disk space that a backup leaves free, capped at an eighth of the volume. This reserve is larger than the free
-/// space that a broker requires by default.
+/// The disk space that a backup leaves free. It is more than the free space that a broker requires by default. On a
+/// small volume, a backup leaves only an eighth of the volume free.
 const FREE_BYTES_MIN: u64 = 512 << 20;
 
 impl BackupDir {
-    /// Adds a backup, after [`BackupDir::scrub`] and before [`BackupDir::remove_oldest`]. The backups that are kept
-    /// stay intact if this fails or is interrupted.
+    /// Adds a backup. Call [`BackupDir::scrub`] before and [`BackupDir::remove_oldest`] afterwards. If the new backup
+    /// fails or is interrupted, the backups that are kept stay intact.
     pub(crate) fn add(
         &self,
         listing: &Listing,
@@ -58,7 +58,7 @@ impl BackupDir {
             Ok(manifest)
         });
         if let Err(error) = &written {
-            // Free the space of a failed backup now. If this fails too, the next backup does it.
+            // Free the space of a failed backup now. If the cleanup fails too, the next backup frees the space.
             let _ = clean_up_after(error, &mut history, keep, progress);
         }
         let manifest = written?;
@@ -84,8 +84,8 @@ impl BackupDir {
     ) -> Result<(), BackupError> {
         let Some(mut shortage) = self.shortage(bytes) else { return Ok(()) };
         if let Some(keep) = keep {
-            // The new backup will replace the oldest kept backup. Delete that one early only if this frees enough
-            // space, and never if it is the only backup left.
+            // The new backup will replace the oldest kept backup. Delete the oldest early only if that frees enough
+            // space. Never delete the only remaining backup.
             let fewer = keep.saturating_sub(1).max(1);
             let keep = if history.bytes_beyond(fewer) >= shortage { fewer } else { keep };
             history.remove_beyond(keep, "to make room for the new backup", progress)?;
@@ -101,7 +101,8 @@ impl BackupDir {
         )))
     }
 
-    /// How much space is missing to write `bytes` and leave the reserve free.
+    /// How much space is missing to write `bytes` and leave the reserve free. Returns `None` if there is enough space,
+    /// or if the free space is unknown.
     fn shortage(&self, bytes: u64) -> Option<u64> {
         let volume = self.disk.volume(self.path()).ok()?;
         // Some network file systems report no size.
@@ -132,7 +133,7 @@ impl BackupDir {
                 continue;
             }
             let file = self.write(&path)?;
-            // An interrupted backup may have appended to the file.
+            // Remove any bytes that an interrupted backup has appended to the file.
             file.truncate(transfer.stored.bytes)?;
             files.push(transfer.run(source, progress, |bytes, position| file.write_at(bytes, position))?);
             file.sync()?;
@@ -163,9 +164,10 @@ fn clean_up_after(
     keep: Option<usize>,
     progress: &mut dyn Progress,
 ) -> Result<(), BackupError> {
-    // The manifest may exist although the commit has failed.
+    // Reload, because a failed commit may still have written the new manifest.
     history.reload()?;
-    // A quota or a mount that reports no size is noticed only now. Make room for the next attempt.
+    // `make_room` cannot foresee a full disk under a quota, or on a mount that reports no size. So make room for the
+    // next attempt here.
     let is_full = matches!(error, BackupError::Io { source, .. } if is_out_of_space(source));
     match keep {
         Some(keep) if is_full => history.remove_beyond(keep, "to make room for the next backup", progress),

@@ -135,7 +135,7 @@ pub(super) fn read_archive(
     let mut archive = Archive::new(start.as_slice().chain(input));
     let mut found = BTreeMap::<String, StoredFile>::new();
     let mut manifest = None;
-    // Raw entries, because the extension headers of other archives would be read into memory.
+    // Without `raw`, the `tar` crate would read the extension headers of a foreign archive into memory.
     let entries = archive.entries().map_err(unreadable)?.raw(true);
 
     // The first entry is the marker.

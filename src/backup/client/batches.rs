@@ -21,7 +21,7 @@ struct Body {
 }
 
 impl BatchChecker {
-    /// Starts at the batch at `position`.
+    /// Starts checking at byte `position` of the segment, which must be the start of a batch.
     pub(super) fn new(segment: SegmentFile, position: u64) -> Self {
         let expected_offset = (position == 0).then_some(segment.base_offset().0);
         Self { has_failed: false, expected_offset, header_bytes: Vec::new(), body: None }
@@ -62,7 +62,8 @@ impl BatchChecker {
 
     fn parse_header(&self) -> Option<Body> {
         let header = BatchHeader::parse(&self.header_bytes).ok()?;
-        // The checksum covers neither the base offset nor the leader epoch, which is 0 in every stored batch.
+        // The checksum does not cover the base offset and the leader epoch, so check them here. Every stored batch has
+        // leader epoch 0.
         let has_expected_offset = self.expected_offset.is_none_or(|offset| offset == header.base_offset.0);
         if header.leader_epoch != 0 || !has_expected_offset {
             return None;

@@ -321,7 +321,7 @@ fn manifest_numbers(paths: impl Iterator<Item = String>) -> BTreeSet<u64> {
     numbers.collect()
 }
 
-/// Writes nothing if the marker is intact, because the disk may be full.
+/// Writes the marker's text. An intact marker is not rewritten, because the disk may be full.
 fn write_marker(file: &mut File) -> io::Result<()> {
     let mut text = [0; MARKER_TEXT.len()];
     if file.read_exact(&mut text).is_ok() && text == MARKER_TEXT.as_bytes() {
@@ -331,7 +331,7 @@ fn write_marker(file: &mut File) -> io::Result<()> {
     platform::fs::sync_as_supported(file)
 }
 
-/// Fails if another process holds the lock. A file system without locks is used without one.
+/// Fails if another process holds the lock. Other errors are ignored, so that a file system without locks works.
 fn check_lock(result: &Result<(), TryLockError>, path: &Path) -> Result<(), BackupError> {
     if let Err(TryLockError::WouldBlock) = result {
         let path = path.display();

@@ -44,7 +44,7 @@ impl<'a> History<'a> {
         self.backups.values().flatten()
     }
 
-    /// Why the other manifests are unreadable.
+    /// The error of each unreadable manifest.
     pub(super) fn errors(&self) -> impl Iterator<Item = &BackupError> {
         self.backups.values().filter_map(|manifest| manifest.as_ref().err())
     }
@@ -60,7 +60,7 @@ impl<'a> History<'a> {
         self.backups.keys().next_back().map_or(1, |newest| newest.saturating_add(1))
     }
 
-    /// Fails if the backups are from another broker, and warns if they seem to be missing.
+    /// Fails if the backups are from another broker, and warns if earlier backups seem to be missing.
     pub(super) fn check_origin(&self, listing: &Listing, progress: &mut dyn Progress) -> Result<(), BackupError> {
         let path = self.dir.path().display();
         if let Some(reason) = self.conflict(listing) {
@@ -82,23 +82,25 @@ impl<'a> History<'a> {
     /// If the backups are from a different broker, returns the evidence. Comparing cluster ids is not enough: an empty
     /// replacement broker may be configured with the same id, and must not displace its predecessor's backups.
     fn conflict(&self, listing: &Listing) -> Option<String> {
-        let ours = &listing.origin;
-        let theirs = &self.manifests().next_back()?.origin;
-        if ours.cluster_id != theirs.cluster_id {
-            return Some(format!("their cluster id is {}, and the broker's is {}", theirs.cluster_id, ours.cluster_id));
+        let broker = &listing.origin;
+        let backup = &self.manifests().next_back()?.origin;
+        if broker.cluster_id != backup.cluster_id {
+            return Some(format!(
+                "their cluster id is {}, and the broker's is {}",
+                backup.cluster_id, broker.cluster_id
+            ));
         }
 
         let stored = self.manifests().flat_map(Manifest::segments);
         let topics: BTreeSet<_> = stored.map(|(segment, _)| segment.partition().topic_id).collect();
         let mut segments = listing.segments.iter().filter_map(|(name, _)| SegmentFile::parse(name));
-        let has_their_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
-        let knows_their_backup =
-            self.manifests().any(|manifest| Some(manifest.origin.time_ms) == listing.last_backup_ms);
-        if topics.is_empty() || has_their_topic || knows_their_backup {
+        let shares_topic = segments.any(|segment| topics.contains(&segment.partition().topic_id));
+        let has_last_backup = self.manifests().any(|manifest| Some(manifest.origin.time_ms) == listing.last_backup_ms);
+        if topics.is_empty() || shares_topic || has_last_backup {
             None
         } else if listing.last_backup_ms == Some(TimestampMs(0)) {
             Some("the broker has never been backed up and has none of their records".to_owned())
-        } else if ours.lsn < theirs.lsn {
+        } else if broker.lsn < backup.lsn {
             Some("the broker has a shorter history and none of their records".to_owned())
         } else {
             None
@@ -153,7 +155,7 @@ impl<'a> History<'a> {
         manifest.corrupt.is_empty() && !has_corrupt_file
     }
 
-    /// The numbers of the backups that are older than the newest `keep`, except for the newest intact one.
+    /// The numbers of the backups to delete: all but the newest `keep` backups and the newest intact backup.
     fn beyond(&self, keep: usize) -> BTreeSet<u64> {
         let older = self.backups.keys().rev().skip(keep.max(1)).copied();
         let newest_intact = self.newest_intact();
@@ -165,6 +167,7 @@ impl<'a> History<'a> {
         let surplus = self.beyond(keep);
         let keeps_unreadable =
             self.backups.iter().any(|(number, manifest)| manifest.is_err() && !surplus.contains(number));
+        // A backup with an unreadable manifest may use any segment, so count no space as freed.
         if keeps_unreadable {
             return 0;
         }
@@ -225,7 +228,8 @@ impl<'a> History<'a> {
     /// Removes the files that no backup uses.
     pub(super) fn remove_unused_files(&self) -> Result<(), BackupError> {
         if let Some(number) = self.backups.keys().next() {
-            // A removed manifest must not reappear after a power loss, once its files are gone.
+            // Sync the manifests' directory first. Otherwise, a power loss could bring back a removed manifest whose
+            // files are gone.
             self.dir.sync_parents([manifest_path(*number).as_str()])?;
         }
 

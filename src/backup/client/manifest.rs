@@ -64,7 +64,7 @@ pub(super) enum FileKind {
 }
 
 impl FileKind {
-    /// Returns `None` for any path that a backup does not write, so a valid path cannot leave its directory.
+    /// Accepts only the forms of path that a backup writes, so an accepted path cannot leave the backup directory.
     pub(super) fn of(path: &str) -> Option<Self> {
         match path.split_once('/')? {
             (MANIFESTS_DIR, name) => parse_number(name.strip_suffix(".json")?).map(Self::Manifest),
@@ -159,7 +159,7 @@ impl Manifest {
         &self,
         partition: TopicPartition,
     ) -> impl Iterator<Item = (SegmentFile, &StoredFile)> {
-        // Comparing the paths first saves parsing those of all other partitions.
+        // Filter by prefix first, so that the paths of other partitions are not parsed.
         let prefix = format!("{LOGS_DIR}/{}/", partition_dir(Path::new(""), partition).display());
         self.files.iter().filter(move |file| file.path.starts_with(&prefix)).filter_map(StoredFile::as_segment)
     }

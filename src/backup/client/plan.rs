@@ -12,7 +12,7 @@ use super::{BackupError, Progress};
 use crate::backup::Listing;
 use crate::storage::log::SegmentFile;
 
-/// The transfers of a full backup with this number. `is_taken` tells whether another backup uses a path.
+/// The transfers of the full backup `number`. `is_taken` tells whether another backup uses a path.
 pub(super) fn full(
     listing: &Listing,
     number: u64,
@@ -54,7 +54,8 @@ pub(super) fn reuse(
     }
 
     let has_restarted = listing.origin.run != previous.origin.run;
-    // Compare a corrupt file too. If it was corrupted in transit, it differs from the broker's and is copied again.
+    // After a restart, compare every file with the broker's. Compare a corrupt file even without a restart: if it was
+    // corrupted in transit, it differs from the broker's file and is copied again.
     let is_in_doubt = |continued: &Transfer| has_restarted || continued.is_corrupt;
     let compared = candidates.iter().map(|(continued, _)| continued).filter(|continued| is_in_doubt(continued));
     progress.begin("comparing", Some(compared.map(|continued| continued.stored.bytes).sum()));

@@ -15,7 +15,7 @@ pub(super) trait Receiver {
 
 pub(super) type FileSink<'a> = Box<dyn FnMut(&[u8]) -> Result<(), BackupError> + 'a>;
 
-/// Passes the rest of `input` to `write`, and adds it to the size and checksum of `file`.
+/// Passes the rest of `input` to `write`, and updates the size and checksum of `file` with those bytes.
 pub(super) fn read_file(
     input: &mut dyn Read,
     file: &mut StoredFile,

@@ -111,6 +111,7 @@ impl<'a> CommittedRecords<'a> {
         Ok(Some(records))
     }
 
+    /// Records the unread offsets before `offset` as lost.
     fn skip_to(&mut self, offset: Offset) {
         if self.remaining.start < offset {
             self.lost.push(self.remaining.start..offset);

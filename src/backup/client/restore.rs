@@ -137,7 +137,7 @@ fn read_directory(
         return Err(unusable(path, "was already corrupt on the broker"));
     }
 
-    // The KV store is the first file.
+    // The KV store is the first file, so the first iteration takes `state`.
     let mut state = Some(backups.read_state(&manifest, progress)?);
     progress.begin("restoring", Some(manifest.bytes()));
     for file in &manifest.files {
@@ -201,7 +201,7 @@ impl RestoredFiles {
         Ok(())
     }
 
-    /// Builds the KV store, and syncs the partition directories. Also loads the topics into `contents`.
+    /// Builds the KV store, and syncs the partition directories. If `contents` is given, loads the topics into it.
     fn finish(
         mut self,
         dir: &DataDir,

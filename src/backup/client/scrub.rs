@@ -1,7 +1,7 @@
 //! Periodic verification. Each backup reads some of the files that earlier backups wrote, and repairs any corruption.
 //!
-//! Every file is due once a week, at a time that depends on its path. The reads are thereby spread evenly over the
-//! backups, however often they run. They happen before the broker is contacted, so they do not pause its compaction.
+//! Every file is due once a week, at a time that depends on its path. This spreads the reads evenly over the backups,
+//! however often backups run. The scrub runs before the broker is contacted, so it does not pause compaction.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
@@ -66,7 +66,8 @@ impl BackupDir {
         let time = if is_small { None } else { Some(now) };
         let scrub = Scrub { time, problems, unreadable_count: history.errors().count() };
 
-        // If the backup fails, its retry has to find the same problems, but need not read intact files again.
+        // Record a clean scrub at once, so that the retry of a failed backup does not read the files again. A scrub
+        // with problems is recorded only after the backup has succeeded, so that a retry finds the problems again.
         if scrub.problems.is_empty() {
             scrub.record(self);
         }
@@ -79,7 +80,7 @@ impl Scrub {
         self.problems.len() + self.unreadable_count
     }
 
-    /// Stores the time of this scrub. If the write fails or is lost, some files are only read again.
+    /// Stores the time of this scrub. A failed or lost write is harmless: the next scrub reads some files again.
     pub(super) fn record(&self, dir: &BackupDir) {
         let Some(TimestampMs(time)) = self.time else { return };
         let Ok(file) = dir.write(TIME_FILE) else { return };
@@ -110,6 +111,7 @@ impl Scrub {
                 _ => None,
             };
 
+            // `Ok(false)` means that no intact copy was found.
             let mut repaired = match (intact_twin, on_broker) {
                 (Some(twin), _) => dir.copy_file(&twin, path).map(|()| true),
                 (None, Some((transfer, file))) => copy_again(dir, file, transfer, source, progress),

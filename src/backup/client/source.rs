@@ -12,9 +12,9 @@ use crate::storage::log::SegmentFile;
 
 /// Reads the files of a [`Listing`], by their numbers.
 pub(crate) trait Source {
-    /// Returns the bytes in `range`, which has at most [`READ_BYTES_MAX`].
+    /// Returns the bytes in `range`. The range is at most [`READ_BYTES_MAX`] long.
     fn read(&mut self, file: usize, range: Range<u64>) -> Result<Bytes, BackupError>;
-    /// Returns the CRC-32C of the bytes in `range`, which has at most [`CHECKSUM_BYTES_MAX`].
+    /// Returns the CRC-32C of the bytes in `range`. The range is at most [`CHECKSUM_BYTES_MAX`] long.
     fn checksum(&mut self, file: usize, range: Range<u64>) -> Result<u32, BackupError>;
 }
 

@@ -38,7 +38,7 @@ impl StoredBackup {
         let mut file = File::open(path).map_err(BackupError::io("open", path))?;
         let mut start = Vec::new();
         file.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut start).map_err(BackupError::io("read", path))?;
-        // A dump must be a regular file, because it is read twice.
+        // A dump is read twice, so it must be a regular file. Any other input, such as a pipe, counts as an archive.
         let may_be_dump = metadata.is_file();
         let is_zeroed_archive = start.iter().all(|byte| *byte == 0) && path.extension() == Some("tar".as_ref());
         if may_be_dump && !is_archive(&start) && !is_zeroed_archive {

@@ -93,7 +93,8 @@ impl fmt::Display for Problem {
     }
 }
 
-/// Checks both files of each manifest. The caller has read one of the two, so a problem here affects no backup.
+/// Checks the original and the copy of each manifest. The caller has decoded each manifest from one of these files, so
+/// a problem with the other file affects no backup.
 pub(super) fn check_manifests(dir: &BackupDir, manifests: &[&Manifest]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for manifest in manifests {
@@ -124,7 +125,7 @@ pub(super) fn longest_prefixes<'a>(manifests: &[&'a Manifest]) -> BTreeMap<&'a s
     longest
 }
 
-/// Reads each selected file once, however many of the backups share it. The copy of a KV store is read with it.
+/// Reads each selected file once, however many of the backups share it. Also reads the copy of a KV store.
 pub(super) fn check_files(
     dir: &BackupDir,
     manifests: &[&Manifest],

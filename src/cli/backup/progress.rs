@@ -14,12 +14,12 @@ const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 const BAR_WIDTH: usize = 20;
 const MIB: u64 = 1 << 20;
 
-/// The bar is erased when this is dropped.
+/// A progress bar on stderr. Dropping it erases the bar.
 pub(super) struct ProgressBar {
     is_shown: bool,
     /// In bytes per second, or 0 for no limit.
     rate_max: u64,
-    /// Set at each step.
+    /// Set by each call of `advance`.
     pub(super) has_progressed: Arc<AtomicBool>,
     phase: &'static str,
     total_bytes: Option<u64>,

@@ -45,7 +45,7 @@ pub(super) struct Reader {
 }
 
 impl BackupSession {
-    /// The caller sets `has_progressed` to report progress, and the thread that renews the session clears it.
+    /// Begins a session. The caller sets `has_progressed` to report progress, and the renewing thread clears it.
     pub(super) fn begin(
         endpoint: &Endpoint,
         credentials: Credentials,

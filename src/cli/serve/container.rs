@@ -6,8 +6,8 @@ use std::process::{Command, Stdio};
 
 use crate::config::{Address, ConfigError, ImageSettings, Setting, Variables};
 
-/// The `wurstmeister/kafka` variables that hold a shell command. The command's output becomes the default value of the
-/// variable that the second element names.
+/// The `wurstmeister/kafka` variables that hold a shell command. Each is paired with the variable, if any, whose
+/// default value is the command's output.
 const COMMAND_VARIABLES: [(&str, Option<&str>); 4] = [
     ("HOSTNAME_COMMAND", Some("KAFKA_ADVERTISED_HOST_NAME")),
     ("PORT_COMMAND", None),

@@ -131,7 +131,7 @@ fn push_tasks(out: &mut Lines, group: &GroupView, streams: &StreamsView) {
     out.push_table(["TASK", "STORES", "ROLE", "PHASE", ">RESTORED", "CLIENT"], rows.into_iter());
 }
 
-/// Returns the store in the name of a changelog topic, or the whole name if it has another form.
+/// Extracts the store's name from a changelog topic's name. Returns the whole topic name if it has another form.
 fn store_name<'a>(changelog: &'a str, prefix: &str) -> &'a str {
     changelog.strip_prefix(prefix).and_then(|rest| rest.strip_suffix("-changelog")).unwrap_or(changelog)
 }

@@ -37,7 +37,7 @@ pub(super) struct Cluster {
     controller: i32,
     connections: BTreeMap<i32, BrokerConnection>,
     coordinators: BTreeMap<String, i32>,
-    /// The broker to try last for requests that any broker can handle.
+    /// The broker that failed most recently, or that `rotate_broker` has set aside. `send_to_any` tries it last.
     last_failed: Option<i32>,
     /// The broker that `send_to_any` tried most recently.
     last_chosen: Option<i32>,
@@ -284,7 +284,7 @@ impl Cluster {
         let mut last_error = AdminError::NoAddress;
         let others = self.nodes.keys().filter(|id| !self.connections.contains_key(id));
         let mut ids: Vec<i32> = self.connections.keys().chain(others).copied().collect();
-        // Move the broker that failed last to the end.
+        // Move `last_failed` to the end.
         ids.sort_by_key(|id| Some(*id) == self.last_failed);
         for id in ids {
             self.last_chosen = Some(id);
@@ -328,9 +328,9 @@ impl Cluster {
 
             let requests = |ids: Vec<String>, version| {
                 let groups_per_request = if version < versions.batched_from { 1 } else { GROUPS_PER_REQUEST_MAX };
-                let request = |ids: &[String]| {
-                    let names: Vec<StrBytes> = ids.iter().map(|id| id.as_str().into()).collect();
-                    (ids.to_vec(), build(&names, version))
+                let request = |batch: &[String]| {
+                    let names: Vec<StrBytes> = batch.iter().map(|id| id.as_str().into()).collect();
+                    (batch.to_vec(), build(&names, version))
                 };
                 Ok(ids.chunks(groups_per_request).map(request).collect())
             };

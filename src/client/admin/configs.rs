@@ -75,7 +75,7 @@ impl Admin {
             let resource = message!(AlterConfigsResource {
                 resource_type: TOPIC,
                 resource_name: name.into(),
-                configs: configs.iter().map(|(name, value)| alterable_config(name, *value)).collect(),
+                configs: configs.iter().map(|(key, value)| alterable_config(key, *value)).collect(),
             });
             message!(IncrementalAlterConfigsRequest { resources: vec![resource] })
         };

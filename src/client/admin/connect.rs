@@ -187,8 +187,8 @@ impl Retries {
         let cause = if was_cut_short { self.previous_error.take().or(last_error) } else { last_error };
         let next_attempt = from_now(self.backoff);
         if next_attempt >= self.deadline {
-            let last_error = cause.unwrap_or(AdminError::NotAnswered(Subject::Request("the last request")));
-            return Err(AdminError::TimedOut { after: self.timeout, last: Box::new(last_error) });
+            let reported = cause.unwrap_or(AdminError::NotAnswered(Subject::Request("the last request")));
+            return Err(AdminError::TimedOut { after: self.timeout, last: Box::new(reported) });
         }
         tokio::time::sleep_until(next_attempt).await;
         self.backoff = self.backoff.saturating_mul(2).min(self.backoff_max);

@@ -8,6 +8,7 @@ use crate::types::ErrorCode;
 
 /// The last `FindCoordinator` version that takes a single key.
 const SINGLE_KEY_VERSION: i16 = 3;
+// The key types of `FindCoordinator`.
 const GROUP: i8 = 0;
 const TRANSACTION: i8 = 1;
 

@@ -59,8 +59,8 @@ impl Admin {
         &mut self,
         user: Option<&str>,
     ) -> Result<BTreeMap<String, BTreeMap<ScramMechanism, i32>>, AdminError> {
-        let users = user.map(|name| vec![message!(UserName { name: name.into() })]);
-        let response = self.send_to_any(&message!(DescribeUserScramCredentialsRequest { users: users })).await?;
+        let filter = user.map(|name| vec![message!(UserName { name: name.into() })]);
+        let response = self.send_to_any(&message!(DescribeUserScramCredentialsRequest { users: filter })).await?;
         let subject = || Subject::Request("DescribeUserScramCredentials");
         check(response.error_code, response.error_message.as_deref(), subject)?;
         let mut users = BTreeMap::new();

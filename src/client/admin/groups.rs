@@ -8,8 +8,9 @@ use super::{AclOperation, Admin, AdminError, ByGroup, GroupState, GroupType, Nod
 use crate::protocol::messages::{DeleteGroupsRequest, DeleteGroupsResponse, ListGroupsRequest, ListGroupsResponse};
 use crate::protocol::{Exchange, message};
 
-/// The first `ListGroups` versions that report and filter by the group's state, and by its type.
+/// The first `ListGroups` version that reports the group state and filters by it.
 const STATES_FROM: i16 = 4;
+/// The first `ListGroups` version that reports the group type and filters by it.
 const TYPES_FROM: i16 = 5;
 
 /// Filters for listing groups. A group must match all three filters, and an empty filter matches every group.
@@ -79,7 +80,8 @@ impl Admin {
 
     async fn list_groups_once(&mut self, options: &ListGroupsOptions) -> Result<Vec<GroupListing>, AdminError> {
         self.cluster.refresh().await?;
-        // There are no items to send. Their place carries the negotiated version back, and 0 is only a placeholder.
+        // `send_to_all` returns each request's items with its response. `ListGroups` has no items, so `request` passes
+        // the negotiated version as the items instead. The initial 0 is only a placeholder.
         let brokers = self.cluster.nodes().keys().map(|id| (*id, 0)).collect();
         let request = |_, version| {
             let lacks_state_filter = version < STATES_FROM && !options.states.is_empty();

@@ -165,7 +165,7 @@ impl Admin {
         let mut fetched = self.send_to_leaders(offsets.clone(), FETCH_VERSION, Until::Any, build, read).await?;
         self.throttle(throttle_ms.into_inner());
         if self.throttled_until.is_some() {
-            // Kafka's response to a fetch that exceeds a quota has no partitions.
+            // Kafka's response to a fetch that exceeds a quota has no partitions, so missing partitions are not errors.
             fetched.retain(|_, result| !matches!(result, Err(AdminError::NotAnswered(_))));
         }
         Ok(fetched)
@@ -200,7 +200,8 @@ fn read_produce_response(response: ProduceResponse) -> Vec<(TopicPartition, Resu
             let code = match ErrorCode::from_code(entry.error_code) {
                 // The batch was already written, but the response was lost.
                 Some(ErrorCode::DuplicateSequenceNumber) => ErrorCode::None.code(),
-                // A new leader may not know the partition yet. The next leader lookup shows whether it was deleted.
+                // Retry, because a new leader may not know the partition yet. If the partition was deleted, the next
+                // leader lookup reports that.
                 Some(ErrorCode::UnknownTopicOrPartition) => ErrorCode::LeaderNotAvailable.code(),
                 _ => entry.error_code,
             };

@@ -101,10 +101,10 @@ impl Admin {
         let missing = |name: &String| (name.clone(), Err(AdminError::NotAnswered(resource_type.subject(name))));
         let mut described: ConfigsByResource = names.iter().map(missing).collect();
         let resources_per_request = if resource_type.is_per_broker() { 1 } else { RESOURCES_PER_REQUEST_MAX };
-        for names in names.chunks(resources_per_request) {
-            let resources = names.iter().map(resource).collect();
+        for batch in names.chunks(resources_per_request) {
+            let resources = batch.iter().map(resource).collect();
             let request = message!(DescribeConfigsRequest { resources: resources, include_synonyms: true });
-            let node_id = names.first().and_then(|name| resource_type.node_id(name));
+            let node_id = batch.first().and_then(|name| resource_type.node_id(name));
             for result in self.send_to_node(node_id, &request).await?.results {
                 let name = result.resource_name.to_string();
                 let checked =

@@ -27,15 +27,15 @@ pub(super) async fn restore_group(admin: &mut Admin, backup: &Backup, group_id: 
         match describe_topic(admin, name).await? {
             None => skip("which does not exist; restore it with --topic"),
             Some(target) if target.topic_id == topic.id => {
-                offsets.extend(translate(group, |topic, _, offset| (topic == name).then_some(offset)));
+                offsets.extend(translate(group, |topic_name, _, offset| (topic_name == name).then_some(offset)));
             }
             Some(target) => {
                 let survey = Survey::take(admin, backup, topic, Some(&target)).await?;
                 if survey.differs || !survey.is_complete() {
                     skip("which has been created again and does not have the backup's records");
                 } else {
-                    let new_offset = |topic: &str, index, offset| {
-                        if topic == name { survey.new_offset(index, offset) } else { None }
+                    let new_offset = |topic_name: &str, index, offset| {
+                        if topic_name == name { survey.new_offset(index, offset) } else { None }
                     };
                     offsets.extend(translate(group, new_offset));
                 }
@@ -135,7 +135,7 @@ async fn current_offsets(
     Ok(start_offsets)
 }
 
-/// Moves each offset into its log, because a consumer would otherwise fall back to `auto.offset.reset`.
+/// Clamps each offset to its partition's range. Outside that range, a consumer would fall back to `auto.offset.reset`.
 async fn clamp_to_logs(admin: &mut Admin, offsets: &mut Offsets) -> Result<(), AdminError> {
     let partitions: Vec<_> = offsets.keys().cloned().collect();
     let [starts, ends] = earliest_and_latest_offsets(admin, &partitions, Isolation::ReadUncommitted).await?;

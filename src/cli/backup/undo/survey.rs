@@ -33,7 +33,7 @@ pub(super) struct PartitionSurvey {
     pub(super) count: i64,
     /// The log end offset of the broker's partition.
     pub(super) written: i64,
-    /// For each offset that a group had committed, the number of records before it, which is the new offset.
+    /// Maps each offset that a group had committed to its new offset: the number of records before the old offset.
     pub(super) new_offsets: BTreeMap<i64, i64>,
 }
 
@@ -63,7 +63,7 @@ impl Survey {
             }
         }
 
-        // The broker's topic may have more records than the backup only if they follow a complete restore.
+        // Records beyond those of the backup count as a difference, unless they follow a complete restore.
         let has_newer = survey.partitions.values().any(|partition| partition.written > partition.count);
         let has_common = survey.partitions.values().any(|partition| partition.written.min(partition.count) > 0);
         let is_restored = has_common && survey.is_complete();
@@ -84,6 +84,7 @@ impl Survey {
         self.partitions.values().all(|partition| partition.written >= partition.count)
     }
 
+    /// Adds one partition of the backup to the survey. `written` is the log end offset of the broker's partition.
     /// Returns the last record that the broker's partition should have already, with its new offset.
     fn read_partition(
         &mut self,

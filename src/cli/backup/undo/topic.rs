@@ -84,6 +84,7 @@ pub(super) async fn restore(
     } else {
         print_text(format_args!("topic {name} already has the {records} of {source}\n"))?;
     }
+    // Under a new name, the groups stay unchanged.
     if name == &*topic.name { offsets::restore_in_topic(admin, backup, &survey).await } else { Ok(()) }
 }
 
@@ -101,7 +102,7 @@ async fn prepare(
         all(admin.create_topics(&[new_topic]).await?)?;
         return Ok(());
     };
-    // A config that the backup does not have, such as a low `retention.bytes`, could delete the restored records.
+    // Remove the topic's other configs. One of them, such as a low `retention.bytes`, could delete restored records.
     let present = all(admin.topic_configs(&[name]).await?)?;
     let overridden = present.values().flatten().filter(|entry| !entry.is_default);
     let mut changes: BTreeMap<_, _> = overridden.map(|entry| (entry.name.as_str(), None)).collect();

@@ -208,11 +208,11 @@ fn generic_description(
 fn merge_results<T>(described: impl Iterator<Item = (String, Result<T, AdminError>)>) -> ByGroup<T> {
     let mut results = ByGroup::new();
     for (group_id, result) in described {
-        let is_non_retriable = result.as_ref().is_err_and(|error| !error.is_retriable());
+        let is_description_or_retriable = result.as_ref().err().is_none_or(AdminError::is_retriable);
         let takes_precedence = match results.get(&group_id) {
             None => true,
             Some(Ok(_)) => false,
-            Some(Err(_)) => !is_non_retriable,
+            Some(Err(_)) => is_description_or_retriable,
         };
         if takes_precedence {
             results.insert(group_id, result);

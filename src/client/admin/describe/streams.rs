@@ -72,21 +72,21 @@ fn tasks(assignment: &wire::Assignment) -> Tasks {
 }
 
 fn topology(topology: &wire::Topology) -> TopologyDetails {
-    let topics = |topics: &[wire::TopicInfo]| {
-        let topic = |topic: &wire::TopicInfo| InternalTopic {
+    let internal_topics = |topics: &[wire::TopicInfo]| {
+        let internal_topic = |topic: &wire::TopicInfo| InternalTopic {
             name: topic.name.to_string(),
             partitions: topic.partitions,
             replication_factor: topic.replication_factor,
             configs: pairs(&topic.topic_configs),
         };
-        topics.iter().map(topic).collect()
+        topics.iter().map(internal_topic).collect()
     };
     let subtopology = |subtopology: &wire::Subtopology| SubtopologyDetails {
         id: subtopology.subtopology_id.to_string(),
         source_topics: strings(&subtopology.source_topics),
         repartition_sink_topics: strings(&subtopology.repartition_sink_topics),
-        repartition_source_topics: topics(&subtopology.repartition_source_topics),
-        changelog_topics: topics(&subtopology.state_changelog_topics),
+        repartition_source_topics: internal_topics(&subtopology.repartition_source_topics),
+        changelog_topics: internal_topics(&subtopology.state_changelog_topics),
     };
     TopologyDetails {
         epoch: topology.epoch,
@@ -111,13 +111,15 @@ fn topology_description(description: &wire::TopologyDescription) -> TopologyDesc
     let stores = description.global_stores.iter();
     TopologyDescription {
         subtopologies: subtopologies
-            .map(|subtopology| (subtopology.subtopology_id.to_string(), subtopology.nodes.iter().map(node).collect()))
+            .map(|subtopology| {
+                (subtopology.subtopology_id.to_string(), subtopology.nodes.iter().map(topology_node).collect())
+            })
             .collect(),
-        global_stores: stores.map(|store| (node(&store.source), node(&store.processor))).collect(),
+        global_stores: stores.map(|store| (topology_node(&store.source), topology_node(&store.processor))).collect(),
     }
 }
 
-fn node(described: &wire::TopologyDescriptionNode) -> TopologyNode {
+fn topology_node(described: &wire::TopologyDescriptionNode) -> TopologyNode {
     TopologyNode {
         name: described.name.to_string(),
         node_type: described.node_type,
