@@ -3,12 +3,11 @@
 //! The table in [`super`] generates an implementation for every API.
 
 use bytes::{Bytes, BytesMut};
-use kafka_wire::{RequestHeader, ResponseHeader};
+use kafka_wire::ResponseHeader;
 use kafka_wire_core::{ApiVersion, KafkaDecode, KafkaEncode};
 
-use super::frame::{append_frame, decoder};
+use super::frame::{append_frame, decoder, request_header};
 use super::{ApiKey, WireError};
-use crate::protocol::message;
 
 /// A request type with its corresponding response type.
 pub trait Exchange: KafkaEncode {
@@ -36,13 +35,8 @@ pub trait Exchange: KafkaEncode {
         correlation_id: i32,
         client_id: Option<&str>,
     ) -> Result<Bytes, WireError> {
-        let header = message!(RequestHeader {
-            request_api_key: api_key,
-            request_api_version: version,
-            correlation_id: correlation_id,
-            client_id: client_id.map(Into::into),
-        });
-        let header_version = ApiVersion::new(if Self::has_tags(version) { 2 } else { 1 });
+        let (header, header_version) =
+            request_header(api_key, version, Self::has_tags(version), correlation_id, client_id);
         let mut bytes = BytesMut::new();
         append_frame(&header, header_version, self, version, &mut bytes)?;
         Ok(bytes.freeze())
@@ -65,6 +59,7 @@ pub trait Exchange: KafkaEncode {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::protocol::message;
     use crate::protocol::messages::consumer_group_describe_response::{DescribedGroup, Member};
     use crate::protocol::messages::{ApiVersionsRequest, ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse};
 

@@ -1,9 +1,11 @@
 //! Writes the frames of messages (length prefix, header and body), and creates the decoders for them.
 
 use bytes::{Bytes, BytesMut};
+use kafka_wire::RequestHeader;
 use kafka_wire_core::{ApiVersion, DecodeLimits, Decoder, Encoder, KafkaEncode};
 
 use super::{ApiKey, WireError};
+use crate::protocol::message;
 
 /// The size of a frame's length prefix.
 const PREFIX_BYTES: usize = 4;
@@ -22,6 +24,23 @@ pub(in crate::protocol) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
     limits.max_total_tag_bytes = bytes.len();
     limits.max_array_elements = bytes.len();
     Ok(Decoder::new(bytes, limits)?)
+}
+
+/// Builds a request's header, and returns it with its version. `is_flexible` says whether the request has tagged fields.
+pub(super) fn request_header(
+    api_key: i16,
+    version: i16,
+    is_flexible: bool,
+    correlation_id: i32,
+    client_id: Option<&str>,
+) -> (RequestHeader, ApiVersion) {
+    let header = message!(RequestHeader {
+        request_api_key: api_key,
+        request_api_version: version,
+        correlation_id: correlation_id,
+        client_id: client_id.map(Into::into),
+    });
+    (header, ApiVersion::new(if is_flexible { 2 } else { 1 }))
 }
 
 pub(super) fn response_header_version(api: ApiKey, version: i16) -> ApiVersion {

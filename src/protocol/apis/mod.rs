@@ -14,7 +14,7 @@ mod header;
 mod specs;
 
 use bytes::{Bytes, BytesMut};
-use kafka_wire::{KafkaMessage, RequestHeader, ResponseHeader, RetainedFootprint, RetainedSize};
+use kafka_wire::{KafkaMessage, ResponseHeader, RetainedFootprint, RetainedSize};
 use kafka_wire_core::{ApiVersion, KafkaDecode};
 
 pub(crate) use self::columns::{CoordinatorType, Membership, Outage, Payload, Traffic};
@@ -22,7 +22,7 @@ use self::columns::{RecordsField, for_each_field, optional};
 pub use self::error::WireError;
 use self::exchange::Exchange;
 pub(super) use self::frame::decoder;
-use self::frame::{append_frame, encode_frame, response_header_version};
+use self::frame::{append_frame, encode_frame, request_header, response_header_version};
 pub(crate) use self::header::produce_acks;
 pub use self::header::{Header, Numbering};
 pub(super) use self::specs::Specified;
@@ -221,13 +221,7 @@ macro_rules! apis {
                 client_id: Option<&str>,
             ) -> Result<Bytes, WireError> {
                 let flexible = self.api().is_flexible(version);
-                let header = message!(RequestHeader {
-                    request_api_key: api_key,
-                    request_api_version: version,
-                    correlation_id: correlation_id,
-                    client_id: client_id.map(Into::into),
-                });
-                let header_version = ApiVersion::new(if flexible { 2 } else { 1 });
+                let (header, header_version) = request_header(api_key, version, flexible, correlation_id, client_id);
                 match self { $(Self::$name(body) => encode_frame(&header, header_version, body.as_ref(), version),)+ }
             }
         }
