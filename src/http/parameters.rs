@@ -20,12 +20,21 @@ pub(super) struct Parameter<T> {
     description: &'static str,
     default: Option<&'static str>,
     missing_message: Option<&'static str>,
+    minimum: Option<u64>,
     value: PhantomData<fn() -> T>,
 }
 
 impl<T: ParameterValue> Parameter<T> {
     pub(super) const fn new(name: &'static str) -> Self {
-        Self { name, label: name, description: "", default: None, missing_message: None, value: PhantomData }
+        Self {
+            name,
+            label: name,
+            description: "",
+            default: None,
+            missing_message: None,
+            minimum: None,
+            value: PhantomData,
+        }
     }
 
     pub(super) const fn description(self, description: &'static str) -> Self {
@@ -35,6 +44,11 @@ impl<T: ParameterValue> Parameter<T> {
     /// Sets the text that is parsed if the parameter is absent.
     pub(super) const fn default(self, text: &'static str) -> Self {
         Self { default: Some(text), ..self }
+    }
+
+    /// Describes the lowest value that the handler accepts, if the type has lower ones.
+    pub(super) const fn documented_minimum(self, minimum: u64) -> Self {
+        Self { minimum: Some(minimum), ..self }
     }
 
     /// Replaces the name in the error for an invalid value.
@@ -74,11 +88,13 @@ impl<T: ParameterValue> AnyParameter for Parameter<T> {
 
     fn to_openapi(&self, location: &str) -> Value {
         let mut schema = T::schema();
-        if let Some(text) = self.default
-            && let Some(keywords) = schema.as_object_mut()
-        {
+        let keywords = schema.as_object_mut().expect("the schema of every parameter type is an object");
+        if let Some(text) = self.default {
             let default = text.parse::<u64>().map_or_else(|_| text.into(), Value::from);
             keywords.insert("default".to_owned(), default);
+        }
+        if let Some(minimum) = self.minimum {
+            keywords.insert("minimum".to_owned(), minimum.into());
         }
         json!({
             "name": self.name,

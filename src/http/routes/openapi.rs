@@ -18,6 +18,7 @@ const INTRODUCTION: &str = "The API on the broker's HTTP address, which `--http`
     Request bodies are JSON, whatever their `Content-Type`. An empty body counts as `{}`, and unknown fields are \
     rejected. A body may have 64 KiB unless the operation says otherwise. Clients should ignore unknown fields in \
     responses.\n\n\
+    Under `/test/v1`, an unknown path or a wrong method returns 404 with an `Error`.\n\n\
     No credentials are needed by default. If `http.token` is set, send it as a bearer token, or as the password of any \
     user. If `http.ssl.client.auth` is `required`, a client certificate is needed, in addition to any token.";
 

@@ -165,13 +165,24 @@ pub(super) static ROUTES: &[Route] = &[
         .description("The body may have 4 MiB. A missing topic is created if `auto.create.topics.enable` is set.")
         .parameters(&[&TOPIC, &fixtures::ENCODING])
         .body("ProduceRequest")
-        .responses(&[DONE, error(400, "A record is invalid, or the topic is internal."), NO_TOPIC]),
+        .responses(&[
+            DONE,
+            error(400, "A record is invalid, its partition does not exist, or the topic is internal."),
+            error(400, "A batch exceeds `max.message.bytes`."),
+            NO_TOPIC,
+        ]),
     Route::get("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::records(call).boxed()))
         .summary("readRecords", "Returns the records that a `read_committed` consumer would receive.")
         .parameters(&[&TOPIC, &fixtures::ENCODING])
         .responses(&[
             json(200, "Records", "The records, by partition and offset."),
-            error(400, "The topic has more than 100,000 records, 16 MiB or a tenth of the memory budget."),
+            error(400, "The topic has more than 100,000 records."),
+            error(400, "The records exceed 16 MiB."),
+            error(
+                400,
+                "The read needs more than 2 MiB and more than a tenth of `memory.budget.bytes`. A record needs \
+                 three times its size while it is converted.",
+            ),
             error(400, "The encoding is `text`, and a record is not UTF-8."),
             error(403, "Records are hidden, by the same rules as in the web UI."),
             NO_TOPIC,
@@ -233,9 +244,10 @@ pub(super) static ROUTES: &[Route] = &[
     Route::delete("/test/v1/faults/{id}", EXCLUSIVE, Plain(faults::remove))
         .summary("removeFault", "Removes a pending fault.")
         .parameters(&[&faults::ID])
-        .responses(&[DONE, NO_FAULT]),
+        .responses(&[DONE, error(404, "The fault does not exist, or is used up.")]),
     Route::get("/test/v1/faults/{id}/wait", EXCLUSIVE, Async(|call| faults::wait(call).boxed()))
         .summary("waitForFault", "Waits until a fault has affected a number of requests.")
+        .description("This also works for a fault that is used up.")
         .parameters(&[&faults::ID, &faults::HITS, &waits::TIMEOUT])
         .responses(&[
             json(200, "FaultReached", "The fault has the hits."),
@@ -250,11 +262,12 @@ pub(super) static ROUTES: &[Route] = &[
         .responses(&[json(200, "ChaosReport", "The report.")]),
     Route::post("/test/v1/chaos", EXCLUSIVE, Plain(chaos::start))
         .summary("startChaos", "Starts chaos mode, which keeps injecting the faults of a real cluster.")
-        .description("A reset returns to the `--chaos` flags, or turns chaos off.")
+        .description("`pauseChaos` stops it. A reset returns to the `--chaos` flags, or turns chaos off.")
         .body("ChaosRequest")
         .responses(&[CHAOS_REPORT]),
     Route::post("/test/v1/chaos/pause", EXCLUSIVE, Async(|call| chaos::pause(call).boxed()))
         .summary("pauseChaos", "Pauses the schedule of chaos mode.")
+        .description("Does nothing if chaos is off.")
         .body("Empty")
         .responses(&[CHAOS_REPORT]),
     Route::post("/test/v1/chaos/resume", EXCLUSIVE, Plain(chaos::resume))

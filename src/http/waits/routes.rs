@@ -30,9 +30,9 @@ pub(in crate::http) const GOAL: Parameter<GroupWait> = Parameter::new("for")
          offset.",
     )
     .if_missing("missing parameter 'for': expected one of stable, consuming, empty, caught-up");
-pub(in crate::http) const MEMBERS: Parameter<Option<usize>> = Parameter::new("members").description(
-    "Also requires exactly this many members, and a finished rebalance. At least 1, and not with `empty`.",
-);
+pub(in crate::http) const MEMBERS: Parameter<Option<usize>> = Parameter::new("members")
+    .documented_minimum(1)
+    .description("Also requires exactly this many members, and a finished rebalance. Not with `empty`.");
 pub(in crate::http) const RECORDS: Parameter<u64> = Parameter::new("records")
     .description("The least number of records that a `read_committed` consumer must be able to read.")
     .if_missing("missing parameter 'records': the number of records to wait for");
