@@ -1,7 +1,7 @@
 //! Writes JSON strings straight into an output buffer, for all schema languages.
 //!
-//! `serde_json` cannot write a string in pieces, which the decoders need to stop at their limit, and it has only one of
-//! the two spellings of `\u001f`.
+//! The decoders write a string in pieces, so that they can stop at their size limit. `serde_json` cannot do that. It
+//! also writes escapes such as `\u001f` only in lower case, but Avro needs upper case.
 
 /// The case of the hex digits in an escape such as `\u001f`.
 #[derive(Clone, Copy, PartialEq, Eq)]

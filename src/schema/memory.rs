@@ -33,7 +33,8 @@ fn count_values(json: &[u8]) -> usize {
     let mut count = 1;
     let mut is_in_string = false;
     let mut bytes = json.iter();
-    // Avro allows comments, in which a quote starts no string. A comment can only begin outside a string.
+    // Avro allows comments, and a quote in a comment starts no string. So after the first comment, `is_in_string` is
+    // unreliable and every separator is counted.
     let mut has_comments = false;
     while let Some(byte) = bytes.next() {
         match byte {

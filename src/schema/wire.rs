@@ -41,8 +41,8 @@ pub(crate) fn split<'a>(data: &'a [u8], header: Option<&[u8]>) -> Option<(Schema
     }
 }
 
-/// Whether data of `len` bytes that looks framed may be a big-endian long instead. A long usually starts with zeros, so
-/// it reads as a schema id followed by three bytes. `header` is the same as for [`split`].
+/// Whether `len` bytes that look framed could instead be a big-endian long. A long usually starts with a zero byte, so
+/// it reads as `ID_MAGIC`, a schema id and three bytes of payload. `header` is the same as for [`split`].
 pub(crate) fn may_be_long(len: usize, header: Option<&[u8]>) -> bool {
     len == size_of::<i64>() && header.is_none()
 }

@@ -33,7 +33,8 @@ pub(crate) fn client_options(settings: &Settings) -> Result<Options, ConfigError
         Some(entries) => Some(entries),
         None => section(settings, &["KafkaClient"])?,
     };
-    Ok(options(entries.unwrap_or_default(), ""))
+    let any_module = "";
+    Ok(options(entries.unwrap_or_default(), any_module))
 }
 
 /// The `user_NAME` options of a listener's `PlainLoginModule`, by name. `None` if the listener has no JAAS configuration.

@@ -122,7 +122,7 @@ impl Translator<'_> {
                 if self.eat("?") {
                     self.out.push('?');
                 } else {
-                    // Drop the mark of a possessive quantifier, which makes the quantifier greedy.
+                    // Treat a possessive quantifier as greedy, by dropping its `+`.
                     self.eat("+");
                 }
             }

@@ -69,8 +69,8 @@ impl Rules {
 }
 
 impl Replace {
-    /// Mirrors Java's `replaceAll`, which, unlike the `regex` crate, also replaces an empty match right after another
-    /// match.
+    /// Mirrors Java's `replaceAll`, which also replaces an empty match right after another match. The `regex` crate
+    /// would skip that empty match.
     fn replace_all(&self, subject: &str) -> String {
         let mut name = String::new();
         let mut copied = 0;

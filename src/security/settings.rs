@@ -76,7 +76,7 @@ impl Settings {
 
     /// The full name under which a key was set, and its value.
     fn find(&self, key: &str) -> Option<(&String, &String)> {
-        let is_dynamic = security_key(key).is_some_and(|key| key.is_dynamic);
+        let is_dynamic = security_key(key).is_some_and(|definition| definition.is_dynamic);
         let prefixed_names = self.prefixes.iter().map(|prefix| format!("{prefix}{key}"));
         for name in prefixed_names.chain([key.to_owned()]) {
             if is_dynamic && let Some(found) = self.dynamic.get_key_value(&name) {

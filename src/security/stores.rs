@@ -57,9 +57,9 @@ fn password(settings: &Settings, prefix: &str) -> Result<Option<String>, ConfigE
     if let Some(password) = settings.text(&format!("{prefix}.password")) {
         return Ok(Some(password.to_owned()));
     }
-    let key = format!("{prefix}.credentials");
-    let Some(name) = settings.text(&key) else { return Ok(None) };
-    settings.read_text(&key, Path::new(SECRETS_DIR).join(name)).map(Some)
+    let file_setting = format!("{prefix}.credentials");
+    let Some(name) = settings.text(&file_setting) else { return Ok(None) };
+    settings.read_text(&file_setting, Path::new(SECRETS_DIR).join(name)).map(Some)
 }
 
 /// Loads a store from the inline PEM settings in `inline_keys`, or from its file.

@@ -192,7 +192,8 @@ impl ClientVerifier {
         let store = TrustStore::new(certificates);
         let standard = WebPkiClientVerifier::builder_with_provider(Arc::clone(&store.roots), crypto::provider().into());
 
-        // Java and Go clients send a certificate only if the server names its issuer.
+        // Java and Go clients send a certificate only if the server names its issuer. So name each CA, and the issuer
+        // of each pinned certificate.
         let mut hints = BTreeSet::new();
         for der in &store.certificates {
             let Some(parsed) = x509::parse(der) else { continue };

@@ -4,8 +4,8 @@
 //! the bytes that have arrived. Each growth step copies the buffer. To avoid these copies, a Produce frame reserves its
 //! whole length at once if the receive pool is mostly free.
 //!
-//! If the receive pool is full, a frame waits for all the memory that it could need from the produce or request pool.
-//! It then never waits on that pool again, so partial frames cannot deadlock.
+//! If the receive pool is full, a frame turns to the produce or request pool, and waits there for all the memory that
+//! it could need. The frame never waits on the same pool again, so partial frames cannot deadlock.
 //!
 //! Small requests such as heartbeats reserve nothing, so they never queue for memory.
 
@@ -245,8 +245,8 @@ impl Admission {
         self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
     }
 
-    /// The produce and request pools, if the next request holds memory in them. Other connections may be waiting for
-    /// that memory.
+    /// Each of the produce and request pools in which the next request holds memory. Other connections may be waiting
+    /// for that memory.
     pub(super) fn pools(&self) -> impl Iterator<Item = &Pool> {
         self.produce.iter().chain(&self.request).map(Reservation::pool)
     }

@@ -104,7 +104,8 @@ pub(super) struct Bound {
 
 #[derive(Debug)]
 pub(super) struct NumberRules {
-    /// Whether `type` is present. Without it, values of other types are valid. The same holds for the other rules.
+    /// Whether the schema has the keyword `type`. If not, values of other types are valid. `typed` means the same in
+    /// the rules for strings, arrays and objects.
     pub(super) typed: bool,
     pub(super) integer: bool,
     pub(super) min: Bound,

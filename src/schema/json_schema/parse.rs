@@ -87,7 +87,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// Points each reference in the chain that starts at `id` to the end of the chain, unless it is a cycle.
+    /// Points each reference in the chain that starts at `id` to the end of the chain. Returns `None` for a cycle.
     fn shorten(&mut self, mut id: NodeId) -> Option<()> {
         let mut chain = Vec::new();
         while let Node::Ref(target) = self.nodes.get(id)? {
@@ -176,7 +176,8 @@ impl<'a> Parser<'a> {
         let mut node = self.combine(parts, Node::AllOf);
         let mut properties = self.subschema(schema, "unevaluatedProperties")?;
         let mut items = self.subschema(schema, "unevaluatedItems")?;
-        // If no other subschema evaluates anything, these keywords mean `additionalProperties` and `additionalItems`.
+        // If no other subschema evaluates anything, `unevaluatedProperties` is the same as `additionalProperties`, and
+        // `unevaluatedItems` is the same as `additionalItems`.
         match &mut node {
             Node::Object(rules) if rules.dependent_schemas.is_empty() => {
                 rules.additional = rules.additional.or(properties.take());
@@ -277,7 +278,7 @@ impl<'a> Parser<'a> {
     }
 
     fn array_rules(&mut self, schema: Located<'a>, typed: bool) -> Result<ArrayRules> {
-        let (tuple, rest) = match (schema.array("prefixItems")?, schema.get("items")) {
+        let (tuple, rest_keyword) = match (schema.array("prefixItems")?, schema.get("items")) {
             (None, Some(Value::Array(tuple))) => (tuple.as_slice(), "additionalItems"),
             (tuple, _) => (tuple.unwrap_or_default(), "items"),
         };
@@ -289,8 +290,8 @@ impl<'a> Parser<'a> {
             size: schema.size("minItems", "maxItems")?,
             unique: schema.read("uniqueItems", "a boolean", flag)?.unwrap_or(false),
             tuple: self.children(schema, tuple)?,
-            rest: self.subschema(schema, rest)?,
-            contains: self.subschema(schema, "contains")?.map(|schema| Contains { schema, matches, evaluates }),
+            rest: self.subschema(schema, rest_keyword)?,
+            contains: self.subschema(schema, "contains")?.map(|id| Contains { schema: id, matches, evaluates }),
         })
     }
 
@@ -359,8 +360,9 @@ impl<'a> Located<'a> {
     }
 
     fn read<T>(&self, keyword: &str, expected: &str, convert: impl Fn(&'a Value) -> Option<T>) -> Result<Option<T>> {
-        let convert = |value| convert(value).ok_or_else(|| self.error(value, &format!("must be {expected}")));
-        self.get(keyword).map(convert).transpose()
+        let Some(value) = self.get(keyword) else { return Ok(None) };
+        let converted = convert(value).ok_or_else(|| self.error(value, &format!("must be {expected}")))?;
+        Ok(Some(converted))
     }
 
     fn string(&self, keyword: &str) -> Result<Option<&'a str>> {

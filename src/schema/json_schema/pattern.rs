@@ -25,7 +25,7 @@ pub(super) struct Patterns(Mutex<Cache>);
 
 #[derive(Debug, Default)]
 struct Cache {
-    /// Each pattern with the size limit that it fits in.
+    /// Each pattern's regex and the size limit that it fits in. `None` if the pattern cannot be compiled.
     compiled: HashMap<Box<str>, Option<(Regex, usize)>>,
     bytes: usize,
 }
@@ -80,7 +80,7 @@ fn compile(pattern: &str, budget: &mut Budget) -> Option<(Regex, usize)> {
 
 /// The syntax error in `pattern`, if it is an error in every dialect.
 pub(super) fn syntax_error(pattern: &str) -> Option<String> {
-    // In ECMAScript, `[]` and `[^]` are complete classes.
+    // In ECMAScript, `[]` and `[^]` are complete classes. The parser below would report them as unclosed.
     if pattern.len() > PATTERN_BYTES_MAX || pattern.contains("[]") || pattern.contains("[^]") {
         return None;
     }

@@ -85,10 +85,10 @@ pub(super) struct Resolver<'a> {
     resources: Vec<(String, Located<'a>)>,
     by_address: HashMap<*const Value, Located<'a>>,
     by_uri: HashMap<String, Located<'a>>,
-    /// The dependencies, each by its name as given and as resolved against the schema's `$id`.
+    /// Each dependency has two keys: its name, and that name resolved against the schema's `$id`.
     by_name: HashMap<String, Located<'a>>,
     anchors: HashMap<(usize, &'a str), Located<'a>>,
-    /// The members of the objects that pointers have passed through, because `Value::get` takes linear time.
+    /// An index of each object that a JSON pointer has passed through. `Value::get` would take linear time.
     members: HashMap<*const Value, HashMap<&'a str, &'a Value>>,
 }
 
@@ -191,12 +191,14 @@ impl<'a> Resolver<'a> {
     pub(super) fn resolve(&mut self, from: Located<'a>, reference: &str) -> Result<Located<'a>, String> {
         let (address, fragment) = split_fragment(reference);
         let target = if address.is_empty() {
-            // Generators put an `$id` on every subschema and still expect `#` to be the document.
+            // Search the enclosing resource, and then the whole document. Schema generators put an `$id` on every
+            // subschema and still expect `#` to be the document.
             let resource = self.resources.get(from.resource).map_or(from, |(_, resource)| *resource);
             self.find(resource, fragment).or_else(|| self.find(self.child(from, from.document), fragment))
         } else if let Some(resource) = self.resource(from, address) {
             self.find(resource, fragment)
         } else if Draft::from_uri(address).is_some() {
+            // A reference to a meta-schema accepts any value.
             Some(Located { value: &Value::Bool(true), ..from })
         } else {
             let address = excerpt(address);

@@ -126,7 +126,8 @@ struct Validator<'a> {
     budget: Budget,
     /// The positions of the items or properties of the current value that a keyword has covered.
     evaluated: Vec<usize>,
-    /// How many constraints were skipped. A match that skipped one cannot make `not` or `oneOf` fail.
+    /// How many constraints were skipped. A match that skips a constraint is uncertain, so it never makes `not` or
+    /// `oneOf` fail.
     unchecked: usize,
 }
 
@@ -353,7 +354,7 @@ impl Validator<'_> {
         }
 
         let min = contains.matches.min.unwrap_or(1);
-        // An item that skipped a constraint may not really match, so it cannot exceed the maximum.
+        // If a constraint was skipped, `found` may be too high, so the maximum is not checked.
         let max = if self.unchecked == unchecked { contains.matches.max } else { None };
         let size = Size { min: Some(min), max };
         check_size(size, found, "items that match \"contains\"", "Contains")
@@ -418,6 +419,7 @@ impl Validator<'_> {
                 Some(true) => schemas.push(*schema),
                 Some(false) => {}
                 None if self.budget.is_exceeded() => break,
+                // The pattern may match, so `additionalProperties` must not apply.
                 None => schemas.push(ANY),
             }
         }

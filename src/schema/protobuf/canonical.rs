@@ -169,6 +169,7 @@ fn move_implicit_messages(message: &mut DescriptorProto) {
     let groups: BTreeSet<_> = groups.filter_map(|field| field.type_name().rsplit('.').next()).collect();
     message.nested_type.sort_by_cached_key(|nested| {
         let is_implicit = options::is_map_entry(nested.options.as_ref()) || groups.contains(nested.name());
+        // `None` sorts first, so the explicit messages stay in front and keep their order.
         is_implicit.then(|| nested.name().to_owned())
     });
 }
@@ -178,7 +179,7 @@ fn sort_fields(fields: &mut [FieldDescriptorProto]) {
 }
 
 fn sort_enum(enumeration: &mut EnumDescriptorProto) {
-    // The first value is the default.
+    // The first value is the default, so it must stay first.
     if let Some((_, others)) = enumeration.value.split_first_mut() {
         others.sort_by_key(EnumValueDescriptorProto::number);
     }

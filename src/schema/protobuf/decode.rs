@@ -153,14 +153,14 @@ impl<'a> Fields<'a> {
 #[derive(Default)]
 struct Decoder {
     json: String,
-    /// The memory of the [`Fields`] and maps around the current value. An error leaves it in place.
+    /// The memory of the [`Fields`] and maps around the current value. It is not reset after an error.
     held_bytes: usize,
     /// The limit on `json` and `held_bytes` together.
     bytes_max: usize,
-    /// The numbers of the fields around the current value. An error leaves them in place.
+    /// The numbers of the fields around the current value. After an error, they locate that error.
     path: Vec<u32>,
     depth: usize,
-    /// Absent fields take time even if they produce no output.
+    /// Counted to limit the decoding time, because an absent field takes time but may produce no output.
     fields_visited: usize,
 }
 
@@ -328,7 +328,8 @@ impl Decoder {
         for (position, &value) in values.iter().enumerate() {
             let start = self.json.len();
             let written = self.entry_field(entry, MAP_KEY, value);
-            // The key is not in its final place yet, so it must not remain even after an error.
+            // `entry_field` appended the key to `json`, but entries are written only in the second loop. Take the key
+            // out again, even after an error.
             let key = self.json.split_off(start);
             self.hold(key.len())?;
             written?;

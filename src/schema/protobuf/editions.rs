@@ -101,15 +101,15 @@ pub(super) fn lower(file: &mut FileDescriptorProto, encoded: &[u8], pool: &Descr
         for (message, encoded) in scope.messages {
             needs_proto2 |= !message.extension_range.is_empty();
             let name = join(&scope.name, message.name());
-            let mut fields = beside(&mut message.field, encoded, MESSAGE_FIELDS)?;
-            fields.extend(beside(&mut message.extension, encoded, NESTED_EXTENSIONS)?);
+            let mut message_fields = beside(&mut message.field, encoded, MESSAGE_FIELDS)?;
+            message_fields.extend(beside(&mut message.extension, encoded, NESTED_EXTENSIONS)?);
             scopes.push(Scope {
                 name,
                 features: scope.features.with(encoded, MESSAGE_FEATURES)?,
                 is_map_entry: is_map_entry(message.options.as_ref()),
                 messages: beside(&mut message.nested_type, encoded, NESTED_MESSAGES)?,
                 enums: beside(&mut message.enum_type, encoded, NESTED_ENUMS)?,
-                fields,
+                fields: message_fields,
             });
         }
     }
@@ -162,7 +162,8 @@ fn spell_out_defaults(field: &mut FieldDescriptorProto, features: Features, is_p
         return;
     }
     let is_packable = !is_message && !matches!(field.r#type(), Type::String | Type::Bytes);
-    if is_packable && features.is_expanded != is_proto2 {
+    let is_expanded_by_default = is_proto2;
+    if is_packable && features.is_expanded != is_expanded_by_default {
         field.options.get_or_insert_default().uninterpreted_option.push(UninterpretedOption {
             name: vec![NamePart { name_part: "packed".to_owned(), is_extension: false }],
             identifier_value: Some((!features.is_expanded).to_string()),

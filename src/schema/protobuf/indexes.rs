@@ -21,7 +21,8 @@ pub(super) fn read(file: &FileDescriptor, payload: &mut &[u8]) -> Result<Message
     };
     for _ in 1..count {
         let index = next()?;
-        // Clients that work from a descriptor count map entries, but those that work from the text do not.
+        // Clients that work from a descriptor count map entries, but those that work from the text do not. Try the two
+        // ways of counting in that order.
         let counting_entries = message.child_messages().nth(index).filter(|nested| !nested.is_map_entry());
         let skipping_entries = || message.child_messages().filter(|nested| !nested.is_map_entry()).nth(index);
         let nested = counting_entries.or_else(skipping_entries);

@@ -1,5 +1,6 @@
-//! Reads the JSON forms that the decoder prints but `prost-reflect` rejects: an `Any` that is empty or of an unknown type,
-//! and a timestamp or duration that is out of range. Each message is built from its parts to find these.
+//! Reads the JSON forms that the decoder prints but `prost-reflect` rejects: an `Any` that is empty or of an unknown
+//! type, and a timestamp or duration that is out of range. These forms can be nested at any depth, so each message is
+//! built field by field.
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;

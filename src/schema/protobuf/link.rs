@@ -52,7 +52,7 @@ struct Linker<'a> {
     texts: BTreeMap<&'a str, &'a str>,
     pool: DescriptorPool,
     /// For each loaded file, the files that importing it makes visible. `prost-reflect` mishandles chains of public
-    /// imports, so it gets these as direct imports.
+    /// imports, so it is given all visible files as direct imports.
     exports: BTreeMap<String, BTreeSet<String>>,
     /// The imports that are neither referenced nor built in.
     missing: Vec<String>,
@@ -209,7 +209,7 @@ fn located(positions: Option<&SourceCodeInfo>, path: &[i32], message: &str) -> S
 /// Checks the declarations of a file, and removes the options that do not affect linking or the wire format.
 struct Checker<'a> {
     cost: &'a mut usize,
-    /// The location of the current message or enum. An error leaves it in place.
+    /// The location of the current message or enum. After an error, it locates that error.
     path: Vec<i32>,
     is_proto3: bool,
 }
@@ -326,7 +326,8 @@ impl Checker<'_> {
 }
 
 /// `prost-reflect` rejects fields that `protoc` accepts: `user_name` beside `username` in proto3, and equal JSON names
-/// in proto2. This appends the number to the name or JSON name of the later field.
+/// in proto2. To avoid that, this function appends the field number to the later field's name (proto3) or JSON name
+/// (proto2).
 fn separate_similar_names(fields: &mut [FieldDescriptorProto], is_proto3: bool) {
     let mut names = BTreeSet::new();
     let mut similar_names = BTreeSet::new();

@@ -29,7 +29,7 @@ struct Size {
 pub(in crate::schema) fn memory(text: &str, dependencies: &[Dependency<'_>]) -> usize {
     let texts = dependencies.iter().map(|dependency| dependency.text).chain([text]);
     let sizes: Vec<_> = texts.map(Size::of).collect();
-    // The files are parsed one after the other, and each passes through all forms.
+    // Each file passes through all forms, but only one file at a time. So only the largest file costs `ITEM_BYTES`.
     let largest = sizes.iter().map(|size| size.items).max().unwrap_or(0);
     let linked = sizes.iter().map(|size| size.items * (IMPORTED_ITEM_BYTES + SCOPE_COPIES * size.name_bytes));
     let built_in = sizes.iter().map(|size| size.built_in_imports).sum::<usize>().min(super::builtin::FILES.len());
@@ -79,8 +79,9 @@ impl Size {
         size
     }
 
-    /// Estimates the size without decoding. Each declaration starts with the tag of its name, or has a length of zero,
-    /// so those two bytes are counted. Its other parts are counted by their tags or lengths, which are unprintable.
+    /// Estimates the size without decoding. A declaration either starts with the tag of its name or has the length 0,
+    /// so each `NAME_TAG` or zero byte counts as an item. The other parts of a declaration have an unprintable tag or
+    /// length, so each unprintable byte counts as a part.
     fn of_descriptor(descriptor: &[u8]) -> Self {
         const NAME_TAG: u8 = 0x0a;
         const PARTS_PER_ITEM: usize = 8;

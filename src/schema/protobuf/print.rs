@@ -44,7 +44,7 @@ pub(super) fn file(file: &FileDescriptorProto) -> Result<String> {
 }
 
 /// The messages of one scope. Records name a message by its index, and map fields and groups declare messages too, so
-/// each message must be printed after the same number of others as in the source.
+/// each message must have the same index in the printed text as in the source.
 struct Messages<'a> {
     /// The messages that fields declare, by the name of the field.
     implicit: BTreeMap<&'a str, &'a DescriptorProto>,
@@ -144,7 +144,7 @@ impl Printer {
         self.due_messages(messages)?;
         enums.iter().try_for_each(|enumeration| self.enumeration(enumeration))?;
         self.new_section = true;
-        // A block ends after a group, because a message can be due there.
+        // End the `extend` block after each group. A group declares a message, so the next message may be due.
         for fields in
             extensions.chunk_by(|field, next| field.extendee == next.extendee && field.r#type() != Type::Group)
         {

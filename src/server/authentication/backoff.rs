@@ -1,7 +1,7 @@
 //! Slows down password guessing without locking out clients that have the right password.
 //!
-//! Two delays apply. Both are tracked per address and user, so that one user's failures never delay another user's
-//! successful authentication:
+//! Two delays apply. Both are tracked per pair of address and user, so that one user's failures never delay another
+//! user's successful authentication:
 //!
 //! - The response to a failed attempt is delayed, with exponential backoff. This slows every client that waits for its
 //!   response, such as an application that retries an old password.
@@ -29,8 +29,8 @@ const FAILURE_EXPIRY: Duration = Duration::from_mins(1);
 /// The maximum size of each of the two tables.
 const ENTRIES_MAX: usize = 10_000;
 
-/// The first failures of an address are all logged, up to this many. A later failure is logged only if the failure
-/// count is a power of two.
+/// Up to this many failures of an address are all logged. A later failure is logged only if the failure count is a
+/// power of two.
 const LOGGED_FAILURES: u32 = 8;
 /// The maximum length of a user name in the log.
 const LOGGED_USER_CHARS_MAX: usize = 100;

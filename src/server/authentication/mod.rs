@@ -62,8 +62,8 @@ pub(super) async fn authenticate(
     }
     let shared = Arc::clone(&context.shared);
     let stop = context.stop.clone();
-    // At the connection limit, the next client can be accepted only if a connection closes. A maximum of 0 makes `add`
-    // evict an unauthenticated one.
+    // At the connection limit, the next client can be accepted only if a connection closes. So pass a maximum of 0,
+    // which makes `add` evict an unauthenticated connection.
     let unauthenticated_max = if took_last_slot { 0 } else { security.unauthenticated_max };
     let slot = shared.auth.unauthenticated.add(ip, unauthenticated_max);
 

@@ -83,7 +83,8 @@ impl SaslSession {
         Ok(self.handle(context, request))
     }
 
-    /// Advances the SASL exchange. Any request that does not advance it fails the session.
+    /// Advances the SASL exchange. `request` is `None` for a request that is not a SASL request. Any request that does
+    /// not advance the exchange fails the session.
     pub(super) fn handle(&mut self, context: &Context, request: Option<Request>) -> Work {
         let illegal_state = ErrorCode::IllegalSaslState;
         // The step stays `Failed` unless a successful handler sets the next one.

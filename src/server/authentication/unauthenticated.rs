@@ -67,13 +67,13 @@ impl Table {
             connections.last_key_value().map(|(oldest, _)| (connections.len(), *oldest, network))
         };
         let mut connections = self.by_network.remove(&network).unwrap_or_default();
-        if let Some(rank) = rank(&connections) {
-            self.ranks.remove(&rank);
+        if let Some(old_rank) = rank(&connections) {
+            self.ranks.remove(&old_rank);
             self.count -= connections.len();
         }
         let result = change(&mut connections);
-        if let Some(rank) = rank(&connections) {
-            self.ranks.insert(rank);
+        if let Some(new_rank) = rank(&connections) {
+            self.ranks.insert(new_rank);
             self.count += connections.len();
             self.by_network.insert(network, connections);
         }

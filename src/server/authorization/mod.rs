@@ -1,9 +1,9 @@
 //! ACL authorization. Every request passes through [`authorize`] before it reaches its handler.
 //!
 //! Kafka makes these checks in `KafkaApis` and `ControllerApis`. [`rules`] lists the permissions that each API
-//! requires. It removes unauthorized items from the request, and removes from the response whatever the client may not
-//! see. Checks that depend on group state (regex subscriptions, internal topics) are made by the coordinator, with the
-//! same [`AuthorizerConfig`].
+//! requires. Unauthorized items are removed from the request, and whatever the client may not see is removed from the
+//! response. Checks that depend on group state (regex subscriptions, internal topics) are made by the coordinator, with
+//! the same [`AuthorizerConfig`].
 
 mod denial_log;
 mod errors;

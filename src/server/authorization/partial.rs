@@ -66,8 +66,8 @@ pub(super) fn append_errors<T: Send + 'static>(
         return Verdict::Serve;
     }
     Verdict::Amend(Box::new(move |_, response| {
-        if let Some(list) = list(response) {
-            list.extend(errors);
+        if let Some(entries) = list(response) {
+            entries.extend(errors);
         }
     }))
 }

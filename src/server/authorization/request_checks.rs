@@ -57,7 +57,7 @@ impl RequestAuthorizer {
             return authorize_each!(self, DeleteTopics, request.topic_names => responses, |name| by_name(name));
         }
         authorize_each!(self, DeleteTopics, request.topics => responses, |topic| match &topic.name {
-            // The metadata state machine rejects an entry that has both a name and an id.
+            // Checking the name is enough, because the metadata state machine rejects an entry that also has an id.
             Some(name) => by_name(name),
             None => self.topic_by_id(Delete, topic_id(topic.topic_id)),
         })

@@ -63,7 +63,7 @@ impl RequestAuthorizer {
             Request::Fetch(_) | Request::Metadata(_) | Request::DescribeTopicPartitions(_) => Ok(Verdict::Serve),
 
             Request::Produce(request) => {
-                // The handler rejects a transactional batch in a request without a transactional id.
+                // Omitting the id does not bypass this check, because the handler then rejects transactional batches.
                 if let Some(id) = &request.transactional_id {
                     self.transaction(Write, id)?;
                 }

@@ -299,9 +299,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             (0, 0)
         };
         let cost = MemoryCost::of(api, frame.len(), decoded_bytes, elements);
-        let max = self.context.handle().memory().operation_bytes_max();
-        if cost.largest() > max {
-            return Err(CloseReason::OutOfMemory { api, max });
+        let bytes_max = self.context.handle().memory().operation_bytes_max();
+        if cost.largest() > bytes_max {
+            return Err(CloseReason::OutOfMemory { api, max: bytes_max });
         }
         Ok(Received { api, header, body, frame_bytes: frame.len(), elements, cost })
     }
@@ -323,7 +323,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     }
 
     fn may_start(&self, next: &FramePrefix) -> bool {
-        // A partial frame that already holds memory is not throttled.
+        // A partial frame that already holds memory is not throttled. Such a frame has a progress deadline.
         if self.throttle.is_paused() && self.admission.deadline().is_none() {
             return false;
         }
@@ -442,7 +442,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                         .map(Work::Done);
                 }
             };
-            // A task that had to wait for the slot is back on the worker.
+            // Waiting for the slot puts the task back on the worker, so a long request must leave the worker again.
             if request.cost > LONG_COST {
                 offload::leave_worker().await;
             }
