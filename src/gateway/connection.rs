@@ -94,7 +94,7 @@ async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: 
         let Some(intercepted) = closed.run_until_cancelled(forwarding).await else { return Ok(()) };
         let (frame, memory) = intercepted?;
 
-        // This never completes, so it reports a disconnect to the handler without cancelling the handler.
+        // Reports a disconnect to the handler. This future never completes, so `select!` never cancels the handler.
         let watch_client_eof = async {
             client.wait_for_eof().await;
             client_closed.cancel();
@@ -119,7 +119,7 @@ async fn request_loop(gateway: &ActiveGateway, mut client: Reader, mut session: 
     }
 }
 
-/// Forwards requests until one needs a handler, and returns that one.
+/// Forwards requests until one needs a handler, and returns that request's frame with its reserved memory.
 async fn forward_until_intercepted<'a>(
     gateway: &'a ActiveGateway,
     client: &mut Reader,

@@ -84,6 +84,7 @@ impl Journal {
         Ok((Self { keys, ..journal }, runtime))
     }
 
+    /// Writes `changes` in one transaction. A value of `None` is a tombstone.
     async fn write(&mut self, changes: &BTreeMap<Bytes, Option<Bytes>>) -> Result<i64, GatewayError> {
         let format = format!("{FORMAT_KEY_PREFIX}{OLDEST_GATEWAY_READER}");
         let records = changes.iter().map(|(key, value)| (&**key, value.as_deref()));
@@ -114,7 +115,7 @@ impl RemoteJournal for Journal {
         for item in entries.iter().flat_map(|entry| &entry.items) {
             let deleted = match item {
                 Item::Put { key, value } => {
-                    // Copy the key, which shares its buffer with the value.
+                    // Copy the key. It shares its buffer with the value, so a clone would keep the value in memory.
                     self.keys.insert(Bytes::copy_from_slice(key));
                     changes.insert(key.clone(), Some(value.clone()));
                     continue;
@@ -250,10 +251,10 @@ async fn load(
 ) -> Result<(BTreeSet<Bytes>, RemoteRuntime), GatewayError> {
     let topic = topic_name(options);
     let mut records = read(admin, &topic, end).await?;
-    for (key, version) in records.extract_if(.., |key, _| key.starts_with(FORMAT_KEY_PREFIX.as_bytes())) {
+    for (key, writer_version) in records.extract_if(.., |key, _| key.starts_with(FORMAT_KEY_PREFIX.as_bytes())) {
         let format = String::from_utf8_lossy(&key).trim_start_matches(FORMAT_KEY_PREFIX).parse();
         if !format.is_ok_and(is_readable) {
-            let version = String::from_utf8_lossy(&version);
+            let version = String::from_utf8_lossy(&writer_version);
             let reason = format!("version {version:?} wrote it in a newer format; run that version or a later one");
             return Err(invalid_journal(&topic, reason));
         }

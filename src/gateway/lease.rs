@@ -121,8 +121,8 @@ impl Lease {
         Ok(self.holder().await?.is_some())
     }
 
-    /// Returns the holder's member metadata, or `None` if the lease is free. A group used by clients other than
-    /// gateways counts as free, so that the caller tries to join it and reports the resulting error.
+    /// Returns the holder's member metadata, or `None` if the lease is free. The lease also counts as free if
+    /// clients other than gateways use its group. The caller then tries to join and reports the resulting error.
     async fn holder(&mut self) -> Result<Option<Bytes>, AdminError> {
         let request = message!(DescribeGroupsRequest { groups: vec![self.group.as_str().into()] });
         let code_of = |response: &DescribeGroupsResponse| response.groups.first().map_or(-1, |group| group.error_code);

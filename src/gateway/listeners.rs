@@ -54,9 +54,9 @@ async fn open(gateway: &Arc<ActiveGateway>, port: u16, broker: Option<i32>) -> R
     let address = Address { port, ..gateway.options.listen.clone() };
     let purpose = broker.map_or_else(|| "clients".to_owned(), |id| format!("broker {id}"));
     let listening = gateway.options.host.listen(address.clone()).await;
-    let (port, incoming) = listening.map_err(|error| GatewayError::Listen { address, purpose, error })?;
+    let (bound_port, incoming) = listening.map_err(|error| GatewayError::Listen { address, purpose, error })?;
     gateway.spawn(accept(Arc::clone(gateway), incoming, broker));
-    Ok(port)
+    Ok(bound_port)
 }
 
 /// The accept loop. Boxed because it is recursive: a connection may open another port.

@@ -63,8 +63,8 @@ async fn reconcile_memberships(gateway: Arc<ActiveGateway>) {
     }
 }
 
-/// Keeps the static memberships alive. Uses a dedicated connection per broker and no retries. Otherwise one failing
-/// broker could delay the heartbeats to the other brokers for so long that the memberships there expire.
+/// Keeps the static memberships alive. Uses a dedicated connection per broker and no retries, so that one failing
+/// broker cannot delay the heartbeats to the other brokers until their memberships expire.
 async fn heartbeat_memberships(gateway: Arc<ActiveGateway>) {
     let template = gateway.pool.get().await.admin.fork_without_retries();
     let mut admins = BTreeMap::new();
@@ -105,9 +105,9 @@ async fn expire_groups(gateway: Arc<ActiveGateway>) {
             let groups: Vec<&str> = groups.iter().map(GroupId::as_str).collect();
             // Fork the client, because a pooled one would cache every group's coordinator.
             let mut admin = gateway.pool.get().await.admin.fork();
-            let Ok(offsets) = admin.committed_offsets(&groups, None).await else { break };
+            let Ok(offsets_by_group) = admin.committed_offsets(&groups, None).await else { break };
             let mut request = DeleteGroupsRequest::default();
-            for (group, offsets) in offsets {
+            for (group, offsets) in offsets_by_group {
                 if offsets.is_ok_and(|offsets| offsets.is_empty()) {
                     request.groups_names.push(group.into());
                 }

@@ -47,7 +47,7 @@ struct Slot {
     current: Option<Arc<HeldMembership>>,
 }
 
-/// The result of one join. The gateway does not leave the group while a caller holds a reference to this.
+/// The result of one join. The gateway stays in the group while a caller holds an `Arc<HeldMembership>`.
 pub(super) struct HeldMembership {
     pub(super) member: StaticMembership,
     /// Read-locked by every in-flight commit.
@@ -110,8 +110,8 @@ impl Memberships {
         self.acquire_for_join(group).await.map_err(|_| ErrorCode::CoordinatorLoadInProgress.into())
     }
 
-    /// Returns the membership on behalf of a member that is joining the streams group. Unlike `acquire`, this returns
-    /// the real error if the upstream cluster rejects the gateway's join.
+    /// Returns the static membership, joining the classic group if necessary. Used for a member that is joining the
+    /// streams group. If the upstream cluster rejects the gateway's join, the error tells that member why.
     pub(super) async fn acquire_for_join(&self, group: &str) -> Result<Arc<HeldMembership>, RequestError> {
         let acquiring = tokio::time::timeout(ACQUIRE_TIMEOUT, self.get_or_join(group));
         acquiring.await.unwrap_or_else(|_| Err(ErrorCode::CoordinatorLoadInProgress.into()))
@@ -223,6 +223,7 @@ impl Memberships {
             let mut error_code = None;
             if !is_unreachable && let Err(error) = admin.heartbeat_static(&mut route, &member).await {
                 error_code = error.code();
+                // An error without a code means that the broker did not respond.
                 is_unreachable = error_code.is_none();
             }
 

@@ -29,7 +29,7 @@ pub(super) fn max_version(api: ApiKey) -> i16 {
         // Later versions identify topics by id, and the gateway only knows the ids of topics that appear in a topology.
         ApiKey::OffsetCommit => 9,
         ApiKey::TxnOffsetCommit => 5,
-        // The gateway decodes the messages of these APIs, so it accepts only the versions that it implements.
+        // The gateway must decode the messages that it rewrites or handles, so it accepts only versions it implements.
         _ if applies(api, i16::MAX) || handlers::has_handler(api) => api.served().1,
         _ => i16::MAX,
     }
@@ -63,7 +63,7 @@ pub(super) async fn rewrite_response(
     frame: Bytes,
 ) -> io::Result<Bytes> {
     let body = frame.slice(PREFIX_BYTES..);
-    // An error response may use a different version than the request.
+    // Forward an `ApiVersions` error without decoding it, because its version may differ from the request's.
     if api == ApiKey::ApiVersions && !starts_without_error(&body) {
         return Ok(frame);
     }

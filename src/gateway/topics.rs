@@ -44,8 +44,8 @@ impl TopicCache {
         }
 
         let mut results = Vec::new();
-        for (name, described) in described {
-            let metadata = match described {
+        for (name, description) in described {
+            let metadata = match description {
                 Ok(topic) => Ok((id_of(&topic), topic.partitions.len().try_into().unwrap_or(i32::MAX))),
                 Err(AdminError::Refused { code, .. }) => Err(code),
                 Err(error) => return Err(error),

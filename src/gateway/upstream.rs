@@ -110,8 +110,8 @@ async fn check_versions(admin: &mut Admin) -> Result<Versions, GatewayError> {
 async fn has_streams_groups(admin: &mut Admin, options: &Options) -> Result<bool, GatewayError> {
     let request = message!(StreamsGroupDescribeRequest { group_ids: vec![lease::group_id(&options.name).into()] });
     let described = admin.send_to_any(&request).await.map_err(unreachable)?.groups;
-    // Any code but these two shows that streams groups are enabled. A missing permission shows nothing, and is reported
-    // later, when the lease is acquired.
+    // `UNSUPPORTED_VERSION` means that streams groups are disabled. A missing permission is inconclusive, and is
+    // reported later, when the lease is acquired. Any other code means that streams groups are enabled.
     let tolerated = [ErrorCode::UnsupportedVersion, ErrorCode::GroupAuthorizationFailed].map(ErrorCode::code);
     Ok(described.iter().any(|group| !tolerated.contains(&group.error_code)))
 }

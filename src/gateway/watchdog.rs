@@ -117,7 +117,8 @@ fn exit_on_request(mut requests: File) -> io::Result<()> {
 
 /// The watchdog process. Returns when the gateway has exited or was killed.
 pub(crate) fn run() -> io::Result<()> {
-    // The watchdog normally exits when the pipe closes. This makes it exit with the gateway even while it is stopped.
+    // The watchdog normally exits when the pipe closes. A stopped watchdog cannot notice that, so also tie its life to
+    // the gateway's.
     exit_with_parent();
     let gateway = Parent::find();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
@@ -187,7 +188,7 @@ fn kill(gateway: &Parent, instructions: Instructions) -> io::Result<()> {
         drop(finished);
     });
     let _ = wait.recv_timeout(RELEASE_TIMEOUT);
-    // If the gateway exited before this process looked for its parent, `gateway` is some other process.
+    // Compare the ids: if the gateway exited before `Parent::find` ran, `gateway` is another process.
     if gateway.id() != pid || gateway.has_exited() {
         return Ok(());
     }

@@ -65,7 +65,7 @@ impl HttpAuth {
         Ok(Self { tls, token, needs_certificate, allows_remote_backups, local_secret: None })
     }
 
-    /// Generates a secret that permits backups, and returns it with the way to reach the server at `address`.
+    /// Generates a secret that permits backups. Returns the secret and the details for connecting to `address`.
     pub(crate) fn grant_local_access(&mut self, address: std::net::SocketAddr) -> Option<LocalAccess> {
         let access = LocalAccess::generate(address, self.tls.is_some())?;
         self.local_secret = Some(access.secret.clone());
@@ -82,7 +82,8 @@ impl HttpAuth {
         base_url(address, self.tls.is_some())
     }
 
-    /// Logs a warning if `address` is reachable from other hosts without authentication. `exposed` is what it serves.
+    /// Logs a warning if `address` is reachable from other hosts without authentication. `exposed` describes the data
+    /// that the listener serves.
     pub(crate) fn warn_if_open(&self, address: std::net::SocketAddr, exposed: &str) {
         if !address.ip().to_canonical().is_loopback() && !self.requires_auth() {
             tracing::warn!(

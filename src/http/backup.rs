@@ -21,7 +21,7 @@ use crate::runtime::{BackupView, ViewError, random_seed};
 
 /// A session without requests ends after this time, so that a killed client does not pause compaction for long.
 const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
-/// Maximum number of sessions. One more replaces the session that has been idle the longest.
+/// Maximum number of sessions. At the limit, a new session replaces the one that has been idle the longest.
 const SESSIONS_MAX: usize = 4;
 
 pub(super) const SESSION: Parameter<SessionId> = Parameter::new("session").description("The session's id.");

@@ -214,7 +214,7 @@ async fn serve_connection<S: Service>(
     let context = &context;
     let holds_memory = &Notify::new();
     let service = service_fn(|request: Request<Incoming>| {
-        // Near the limit, idle keep-alive connections would make new clients wait.
+        // Near the connection limit, close after the response: idle keep-alive connections would make new clients wait.
         let is_crowded = permits.available_permits() < crowded_below;
         // Only probes stay on the tokio worker. Nearly every other route does work that grows with the broker's state
         // or with the request's body.

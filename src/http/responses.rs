@@ -70,8 +70,8 @@ fn with_status(status: StatusCode, mut response: HttpResponse) -> HttpResponse {
     response
 }
 
-/// Closes the connection after the response. Keep-alive connections from open browser tabs could use up the connection
-/// limit and lock out scrapes and health checks.
+/// Closes the connection after the response. Otherwise keep-alive connections from open browser tabs could use up the
+/// connection limit and lock out scrapes and health checks.
 pub(super) fn closing(mut response: HttpResponse) -> HttpResponse {
     response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     response

@@ -60,8 +60,8 @@ impl Session<'_> {
         let mut upstream = response.results.pop().ok_or(UNEXPECTED_REPLY)?;
         if check_code(upstream.error_code) == Err(ErrorCode::InvalidRequest) {
             // The upstream cluster has no group configs, so the permission on its broker configs decides.
-            let brokers = message!(DescribeConfigsResource { resource_type: BROKER_RESOURCE });
-            let probe = message!(DescribeConfigsRequest { resources: vec![brokers] });
+            let broker_configs = message!(DescribeConfigsResource { resource_type: BROKER_RESOURCE });
+            let probe = message!(DescribeConfigsRequest { resources: vec![broker_configs] });
             let mut probe_response = self.call_broker(&probe, self.version).await?;
             let result = probe_response.results.pop().ok_or(UNEXPECTED_REPLY)?;
             upstream.error_code = result.error_code;

@@ -16,8 +16,8 @@ impl Session<'_> {
         self.check_fits_journal()?;
 
         let mut membership = None;
-        // Only a well-formed join needs a static membership. The coordinator rejects a join without a topology or group
-        // id.
+        // A join needs a static membership. Skip a join that lacks a topology or a group id, because the coordinator
+        // will reject it.
         if let Some(topology) = &request.topology
             && request.member_epoch == JOIN_EPOCH
             && !group.trim().is_empty()
@@ -39,7 +39,7 @@ impl Session<'_> {
             self.create_internal_topics(group, &to_create).await;
         }
         // The member will fetch the offsets of its new tasks next, possibly through another gateway. No commit by a
-        // previous owner may take effect after that fetch.
+        // previous owner may take effect after that fetch, so drain or fence the commits in flight first.
         if response.active_tasks.as_ref().is_some_and(|tasks| !tasks.is_empty()) {
             gateway.memberships.drain_or_fence_commits(group).await?;
         }

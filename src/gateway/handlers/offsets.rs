@@ -149,8 +149,9 @@ impl Session<'_> {
         Ok(Some(response.into()))
     }
 
-    /// Rejects the deletion while the group has members. The upstream cluster cannot check their subscriptions. It sees
-    /// only the gateway's static member, which counts as subscribed to every topic.
+    /// Rejects the deletion while the group has members. The upstream cluster cannot check the members'
+    /// subscriptions, because it sees only the gateway's static member. That member counts as subscribed to every
+    /// topic.
     pub(super) async fn delete_offsets(&mut self, request: &OffsetDeleteRequest) -> HandlerResult {
         if !self.is_live(&request.group_id).await? {
             return Ok(None);

@@ -114,12 +114,12 @@ pub(in crate::http) fn add(call: &Call<'_>) -> HttpResult {
 
 /// Waits until a fault has been hit.
 pub(in crate::http) async fn wait(call: &Call<'_>) -> HttpResult {
-    let hits = call.get(&HITS)?;
+    let required_hits = call.get(&HITS)?;
     let id = call.get(&ID)?;
     let Timeout(timeout) = call.get(&TIMEOUT)?;
 
     let _permit = acquire_permit(call.context)?;
-    let waiting = enabled(call.context)?.faults.wait(id, hits, timeout);
+    let waiting = enabled(call.context)?.faults.wait(id, required_hits, timeout);
     match call.context.stop.run_until_cancelled(waiting).await {
         Some(Ok(hits)) => Ok(ok(&HitResponse { reached: true, hits })),
         Some(Err(FaultError::TimedOut(reason))) => Ok(not_reached(&WaitError::TimeIsOver(reason))),
@@ -187,7 +187,8 @@ impl ActiveFault {
 }
 
 impl FaultRequest {
-    /// Returns `None` if the fault only delays requests, or its coordinator state chooses the error.
+    /// Returns `None` if the request names no effect. The fault then only delays requests, or its coordinator state
+    /// determines the error.
     fn effect(&self) -> Result<Option<FaultEffect>, HttpError> {
         let effect_count =
             usize::from(self.error.is_some()) + usize::from(self.disconnect) + usize::from(self.lost_answer);

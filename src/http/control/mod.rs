@@ -84,13 +84,13 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
         ControlRule::Records => receive_records(&call, body).await?,
         ControlRule::Exclusive | ControlRule::Shared | ControlRule::Fixture => JsonBody::receive(body).await?,
     };
-    // Most routes need a running broker.
+    // Most routes need a running broker, so wait until it has recovered from any chaos fault.
     control.faults.chaos.recovered().await;
     if matches!(rule, ControlRule::Exclusive | ControlRule::Shared) {
         return handler.run(&call).await;
     }
 
-    // Wait for a restart in progress, and keep the next one from leaving the operation half done.
+    // Wait for any restart in progress, and block further restarts until the handler has finished.
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
     let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());

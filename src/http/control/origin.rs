@@ -1,8 +1,8 @@
-//! Protects test control from cross-site requests. Without this check, any web page open in a developer's browser could
-//! control a broker on the same host.
+//! Protects test control from cross-site requests, with which any web page open in a developer's browser could control
+//! a broker on the same host.
 //!
-//! Browsers send `Origin` with cross-site requests. The `Host` check stops DNS rebinding, where a page's own domain
-//! name resolves to this host.
+//! Two headers are checked. `Origin` reveals a cross-site request, because browsers add it to such requests. `Host`
+//! reveals DNS rebinding, where a page's own domain name resolves to the broker's host.
 
 use std::net::IpAddr;
 
@@ -25,7 +25,8 @@ pub(super) fn check(headers: &HeaderMap, requires_auth: bool) -> Result<(), Http
 /// type, and checks `Host` as [`check`] does.
 pub(super) fn check_same_origin(headers: &HeaderMap, requires_auth: bool) -> Result<(), HttpError> {
     let text = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-    // Browsers send `Sec-Fetch-Site` only to HTTPS and loopback addresses. Unlike `Host`, it survives a reverse proxy.
+    // Prefer `Sec-Fetch-Site`, because a reverse proxy may rewrite `Host`. Browsers send `Sec-Fetch-Site` only to HTTPS
+    // and loopback addresses, so fall back to comparing `Origin` with `Host`.
     let is_same_origin = match (text("sec-fetch-site"), text(ORIGIN.as_str())) {
         (Some(site), _) => site == "same-origin",
         (None, Some(origin)) => origin.split_once("://").is_some_and(|(_, host)| Some(host) == text(HOST.as_str())),
@@ -34,7 +35,8 @@ pub(super) fn check_same_origin(headers: &HeaderMap, requires_auth: bool) -> Res
     if !is_same_origin {
         return Err(HttpError::new(StatusCode::FORBIDDEN, "actions do not accept requests from other sites"));
     }
-    // Another site can send this type only after a CORS preflight request, which this server never approves.
+    // Require `application/json`. Another site can send that content type only after a CORS preflight request, which
+    // this server never approves.
     let media_type = text(CONTENT_TYPE.as_str()).and_then(|value| value.split(';').next());
     if media_type != Some("application/json") {
         return Err(HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "the Content-Type must be application/json"));

@@ -210,7 +210,8 @@ fn nearest_name<'a>(target: &str, names: impl Iterator<Item = &'a str>, name_cou
         return None;
     }
     let names = names.filter(|name| name.len() <= NEAREST_NAME_BYTES_MAX).take(NEAREST_CANDIDATES_MAX);
-    in_place(name_count > 100, || nearest(target, names).map(str::to_owned))
+    let is_long_search = name_count > 100;
+    in_place(is_long_search, || nearest(target, names).map(str::to_owned))
 }
 
 /// Returns the group id most similar to `target`.

@@ -59,7 +59,7 @@ pub(super) struct Candidate<'a> {
     pub(super) settings: Settings,
     /// The schema as it was sent.
     pub(super) sent: SchemaValue,
-    /// The contract in the request. A part that is absent is inherited, and one that is an empty text is cleared.
+    /// The contract in the request. An absent part is inherited. An empty text clears the part.
     requested: Contract,
     /// Whether the request has no schema, and so changes the contract of the latest version.
     changes_only_contract: bool,
@@ -98,6 +98,7 @@ impl<'a> Candidate<'a> {
             Some((_, latest)) => latest.clone(),
             None => body.take_schema(image, referable)?,
         };
+        // Merging with an empty contract turns each empty text into an absent part.
         sent.contract = requested.or(&Contract::default());
         sent.former_versions = Vec::new();
         sent.imported_guid = if is_import { body.guid.filter(|guid| !guid.is_empty()) } else { None };
@@ -276,7 +277,7 @@ fn resolve(
         |reason: String| RegistryError::invalid_schema(format!("the reference '{name}' is invalid: {reason}"));
     let subject = parse_subject(&subject).map_err(|error| invalid(error.message))?;
     let version = version.as_str().map_or_else(|| version.to_string(), str::to_owned);
-    let Some((version, id)) = find_referenced(image, &subject, &version, referable) else {
+    let Some((number, id)) = find_referenced(image, &subject, &version, referable) else {
         let reason =
             format!("No schema reference found for subject \"{subject}\" and version {version}; register it first");
         return Err(invalid(reason));
@@ -286,7 +287,7 @@ fn resolve(
     if found.schema_type != schema_type {
         return Err(invalid(format!("its schemaType is {}, not {}", found.schema_type.name(), schema_type.name())));
     }
-    Ok(Reference { name, subject, version, id })
+    Ok(Reference { name, subject, version: number, id })
 }
 
 /// The number and the schema id of the version that a reference names.

@@ -43,8 +43,9 @@ struct ModeBody {
     mode: Option<String>,
 }
 
-/// The response to PUT calls the level `compatibility`, and all others call it `compatibilityLevel`.
+/// The name of the compatibility level's field in the response to PUT.
 const LEVEL_IN_UPDATE: &str = "compatibility";
+/// The name of that field in all other responses.
 const LEVEL: &str = "compatibilityLevel";
 
 /// A field of a config in a response.
@@ -102,6 +103,7 @@ pub(super) async fn set_config(registry: &Registry<'_>, mut call: Call, subject:
     let settings = checked_config(registry, call.clone(), subject.clone()).await?;
     registry.change(Change::SetConfig { subject, settings: Box::new(settings.clone()) }).await?;
     call.release_body();
+    // Merging with empty settings omits the removed settings, which are empty texts.
     respond(registry, LEVEL_IN_UPDATE, &settings.or(&Settings::default())).await
 }
 

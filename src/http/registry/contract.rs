@@ -130,7 +130,7 @@ impl Part for RuleSet {
         self.other.retain(|_, value| !is_empty(value));
         for rule in self.lists().into_iter().flatten() {
             rule.retain(|name, value| {
-                // A parameter counts even if its value is empty.
+                // Keep `params` if it has any entry. `is_empty` alone would drop an object whose values are all empty.
                 let has_params = name == "params" && value.as_object().is_some_and(|params| !params.is_empty());
                 has_params || !is_empty(value)
             });
@@ -188,7 +188,8 @@ pub(crate) fn has_rules(contract: &Contract) -> bool {
     !rules.domain_rules.is_empty() || !rules.encoding_rules.is_empty()
 }
 
-/// Reads the field `name` of a request. An absent field is `None`, and an empty one is an empty text.
+/// Reads the field `name` of a request as canonical JSON. Returns `None` if the field is absent, and an empty text if
+/// the field has no content.
 pub(super) fn read<T: Part>(name: &str, field: Option<Value>) -> Result<Option<String>, RegistryError> {
     let Some(value) = field else { return Ok(None) };
     let mut part: T = serde_json::from_value(value).map_err(|error| invalid_field(name, error))?;

@@ -61,7 +61,7 @@ impl Fingerprints {
         let wanted = [schema.identity(Spelling::Reprinted), schema.text()];
         let wanted = wanted.map(|text| fingerprint(&text, &value.references, value));
 
-        // Parsing is slow, so the lock is released for it.
+        // Search, parse the schemas that the index lacks, and search again. Parsing is slow, so it runs unlocked.
         loop {
             let searched = self.0.lock().search(&context.image, subject, lineage, wanted);
             let unparsed = match searched {

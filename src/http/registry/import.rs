@@ -37,8 +37,8 @@ pub(super) fn check(candidate: &Candidate<'_>, id: i32) -> Result<Checked, Regis
     let schema = value_to_store(candidate, id)?;
     let requested = candidate.version.filter(|version| *version > 0);
 
-    let has_guid = schema.imported_guid.is_none() || schema.parsed_imported_guid() == image.guid(id);
-    if image.has_value(id, &schema) && has_guid {
+    let guid_matches = schema.imported_guid.is_none() || schema.parsed_imported_guid() == image.guid(id);
+    if image.has_value(id, &schema) && guid_matches {
         let accepts = |(number, value): Version| {
             value.deleted == deleted && requested.is_none_or(|requested| requested == number)
         };
@@ -78,7 +78,8 @@ fn value_to_store(candidate: &Candidate<'_>, id: i32) -> Result<SchemaValue, Reg
         Err(error) => return Err(error),
     };
 
-    // The id may have the same schema in another spelling, for example from an import by an earlier release.
+    // If the id already has the same schema in another spelling, keep the stored text. An import by an earlier release
+    // can leave such a spelling.
     if let Ok((_, stored)) = image.schema(SchemaKey::Id(id))
         && image.is_in_use(id)
         && stored.contract == sent.contract

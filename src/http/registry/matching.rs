@@ -20,9 +20,9 @@ impl Candidate<'_> {
         let latest = latest(self.image(), self.subject).map(|((version, _), _)| version);
         let required = if self.targets_latest() { latest } else { self.version };
         let accepts = |(version, value): Version| {
-            let has_id = self.id.is_none_or(|id| id == value.id);
-            let has_number = required.is_none_or(|required| required == version);
-            !value.deleted && has_id && has_number
+            let id_matches = self.id.is_none_or(|id| id == value.id);
+            let number_matches = required.is_none_or(|required| required == version);
+            !value.deleted && id_matches && number_matches
         };
 
         let mut contracts = self.contracts()?;
@@ -55,6 +55,7 @@ impl Candidate<'_> {
             spellings.extend([Spelling::Normalized, Spelling::Reprinted]);
         }
 
+        // Search the live versions first, even if the request includes deleted ones.
         let selections: &[Deleted] =
             if deleted == Deleted::Excluded { &[Deleted::Excluded] } else { &[Deleted::Excluded, deleted] };
         for selection in selections {
@@ -166,26 +167,26 @@ impl Candidate<'_> {
     /// Whether the stored schema `id` is equivalent to `sent`. `identity` is the identity of `sent` in `spelling`.
     pub(super) fn is_equivalent(&self, sent: &SchemaValue, spelling: Spelling, identity: &str, id: i32) -> bool {
         let Ok((_, stored)) = self.image().schema(SchemaKey::Id(id)) else { return false };
-        let has_contract = stored.contract == sent.contract || without_version(&stored.contract) == sent.contract;
-        if stored.schema_type != sent.schema_type || !has_contract {
+        let same_contract = stored.contract == sent.contract || without_version(&stored.contract) == sent.contract;
+        if stored.schema_type != sent.schema_type || !same_contract {
             return false;
         }
 
-        let has_references = match spelling {
+        let same_references = match spelling {
             Spelling::Stored => stored.references == sent.references,
             _ => sorted(&stored.references) == sorted(&sent.references),
         };
         // An Avro schema can be sent with its references written out.
         let may_be_resolved = spelling == Spelling::Stored && sent.references.is_empty();
-        if !has_references && !may_be_resolved {
+        if !same_references && !may_be_resolved {
             return false;
         }
 
         let Ok(parsed) = self.context.parsed(id) else { return false };
-        // Printing is work too, also if the schema was in the cache.
+        // Count the printing below as work, even if the parsed schema came from the cache.
         self.context.work.add_parsing(parsed.bytes);
         let schema = &parsed.schema;
-        if has_references {
+        if same_references {
             schema.identity(spelling) == identity
         } else {
             schema.formatted("resolved").is_some_and(|text| text == identity)

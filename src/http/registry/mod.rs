@@ -80,15 +80,16 @@ impl RegistryApi {
     }
 
     async fn handle(&self, request: Request<Incoming>) -> Handled {
-        // Browsers send `Origin` with every request that can change something, also after DNS rebinding.
+        // Reject changes from web pages. Browsers send `Origin` with every request that can change something, even
+        // after DNS rebinding.
         if request.headers().contains_key(ORIGIN) && ![Method::GET, Method::HEAD].contains(request.method()) {
             return Err(RegistryError::new(
                 errors::FORBIDDEN,
                 "The schema registry does not accept changes from web pages",
             ));
         }
-        // Take the lock before reserving memory, to avoid a deadlock: this request would hold memory and wait for a
-        // reset, while the reset waits for another request that needs the memory.
+        // Take the lock before reserving memory. The opposite order could deadlock: this request would hold memory and
+        // wait for a reset, while the reset waits for another request that needs the memory.
         let _no_replacement = self.replacement.read().await;
         let registry = self.running().await?;
         let call = Call::receive(request, registry.memory()).await?;

@@ -138,8 +138,9 @@ impl<'a> SchemaView<'a> {
     }
 }
 
-/// `GET /schemas/ids/ID` and `GET /schemas/guids/GUID`. The `subject` parameter only selects a context.
+/// `GET /schemas/ids/ID` and `GET /schemas/guids/GUID`
 pub(super) async fn schema(registry: &Registry<'_>, call: &Call, key: SchemaKey, form: Form) -> Handled {
+    // The `subject` parameter only selects a context. This call rejects any context but the default one.
     call.subject_parameter("subject")?;
     let image = registry.image();
     let (_, value) = image.schema(key)?;

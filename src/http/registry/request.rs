@@ -33,7 +33,7 @@ pub(super) struct Call {
     pub(super) method: Method,
     /// The decoded segments of the path. A subject can contain an encoded slash.
     pub(super) segments: Vec<String>,
-    /// Unknown parameters are ignored, because clients send those of newer registries unconditionally.
+    /// Unknown parameters are ignored, because clients always send the parameters of newer registries.
     query: BTreeMap<String, String>,
     /// The query as it was sent, for the parameters that can be repeated.
     raw_query: String,
@@ -74,7 +74,7 @@ impl Call {
 
     /// All values of a query parameter, in order.
     pub(super) fn parameters(&self, name: &str) -> Vec<String> {
-        // `receive` has checked that the query is valid UTF-8, so nothing is replaced.
+        // `form_urlencoded` would replace invalid UTF-8, but `receive` has rejected such a query.
         let pairs = form_urlencoded::parse(self.raw_query.as_bytes());
         pairs.filter(|(key, _)| key == name).map(|(_, value)| value.into_owned()).collect()
     }
@@ -98,8 +98,8 @@ impl Call {
         }
     }
 
-    /// Whether the schema in the body may refer to soft-deleted versions. This holds with `deleted=true`, except on the
-    /// paths that end in `versions`, such as that of a registration.
+    /// Whether the schema in the body may refer to soft-deleted versions. That requires `deleted=true`. Paths that end
+    /// in `versions`, such as the registration path, ignore the flag.
     pub(super) fn includes_deleted_references(&self) -> bool {
         self.flag("deleted") && self.segments.last().is_some_and(|segment| segment != "versions")
     }

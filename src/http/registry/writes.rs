@@ -44,8 +44,8 @@ async fn find_existing(
     Ok(version.map(|version| (image, version)))
 }
 
-/// Checks and stores a new schema. It is parsed again once the writer lock is held, because only a request that occupies
-/// a worker may hold the memory of a parsed schema.
+/// Checks and stores a new schema under the writer lock. The schema that `find_existing` parsed is not reused, because
+/// a request may hold the memory of a parsed schema only while it occupies a worker.
 async fn add_version(registry: &Registry<'_>, call: &Call, subject: &Subject) -> Result<StoredVersion, RegistryError> {
     let _writer = registry.api.writer.lock().await;
     loop {
@@ -77,11 +77,11 @@ async fn with_candidate<T: Send + 'static>(
 ) -> Result<(Arc<RegistryImage>, T), RegistryError> {
     let call = call.clone();
     let subject = Arc::clone(subject);
-    let work = registry.offload(move |context| {
+    let offloaded = registry.offload(move |context| {
         let candidate = Candidate::parse(context, &subject, &call)?;
         Ok((Arc::clone(&context.image), work(candidate)?))
     });
-    work.await
+    offloaded.await
 }
 
 fn check_registration(candidate: &Candidate<'_>) -> Result<Checked, RegistryError> {
@@ -130,6 +130,7 @@ pub(super) async fn look_up(registry: &Registry<'_>, mut call: Call, subject: Su
     let image = registry.image();
     let deleted = call.deleted();
     let latest = image.version(&subject, VersionSelector::Latest, deleted);
+    // Fail early if the subject has no version, unless the lookup can find a version that a test reset has removed.
     let includes_former = deleted != Deleted::Excluded && image.former_versions(&subject).next().is_some();
     if !includes_former && let Err(error) = latest {
         return Err(error);

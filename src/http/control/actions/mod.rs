@@ -26,7 +26,7 @@ pub(in crate::http) async fn serve(mut call: Call<'_>, body: Incoming, handler: 
 
     call.body = receive_records(&call, body).await?;
     control.faults.chaos.recovered().await;
-    // Wait for a restart in progress, and keep the next one from leaving the operation half done.
+    // Wait for any restart in progress, and block further restarts until the handler has finished.
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
     handler.run(&call).await

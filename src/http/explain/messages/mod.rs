@@ -154,6 +154,7 @@ fn member_wait(member: &str, wait: &MemberWait, now: TimestampMs) -> String {
             let holders: Vec<&str> = holders.iter().map(|holder| &**holder).collect();
             format!("{} to revoke {} for reassignment to {member}", holders.join(", "), list(tasks))
         }
+        // -1 marks a member that has no topology epoch, and whose topology id differs from the group's.
         MemberWait::StaleTopology { own: -1, .. } => {
             format!("{member} to be restarted: its topology differs from the group's")
         }
