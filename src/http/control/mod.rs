@@ -84,7 +84,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
         ControlRule::Records => receive_records(&call, body).await?,
         ControlRule::Exclusive | ControlRule::Shared | ControlRule::Fixture => JsonBody::receive(body).await?,
     };
-    // Most routes need a running broker, so wait until it has recovered from any chaos fault.
+    // Most routes need a running broker, so wait until chaos mode has no crash due or in progress.
     control.faults.chaos.recovered().await;
     if matches!(rule, ControlRule::Exclusive | ControlRule::Shared) {
         return handler.run(&call).await;
