@@ -1,8 +1,8 @@
 //! Brings `__consumer_offsets` up to date before it is read.
 //!
 //! The engine reports which changes the topic lacks (`engine/offsets_topic.rs`). To catch up, this task first reads the
-//! keys in the topic, so that the deleted ones get their tombstones, and then has the current state appended. It
-//! submits one page at a time, so that other requests are served in between.
+//! keys in the topic, so that the deleted ones get their tombstones, and then asks the engine to append the current
+//! state. The task submits one page at a time, so that other requests are served in between.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -123,8 +123,11 @@ fn read_keys(log: &PartitionLog, mut next: Offset, end: Offset) -> Result<(SeenK
             }
             ErrorCode::KafkaStorageError
         })?;
-        for (header, batch) in batch::split(&read.bytes).map_while(Result::ok) {
-            // Only a batch from an administrator's producer can be compressed, or have other keys.
+        for parsed in batch::split(&read.bytes) {
+            // `READ_LIMIT` allows no partial batch, so an error means corruption.
+            let (header, batch) = parsed.map_err(|_| ErrorCode::KafkaStorageError)?;
+            // Skip the records that cannot be read. The broker's own batches are uncompressed and well-formed, so such
+            // records can only come from an administrator's producer.
             let records = batch::records(&header, batch, batch.len()).unwrap_or_default();
             for record in RecordIter::new(&header, &records).map_while(Result::ok) {
                 keys.add(record.key.unwrap_or_default(), record.value.is_none());
