@@ -347,8 +347,8 @@ pub(crate) struct Pending<T> {
 }
 
 impl<T> Pending<T> {
-    /// Awaits the outcomes in order. `join_all` would poll every future again whenever the task yields, which takes
-    /// quadratic time.
+    /// Awaits the outcomes in order. This avoids `join_all`, which takes quadratic time because it polls every future
+    /// again whenever the task yields.
     pub(crate) async fn all(pending: Vec<Self>) -> Vec<Result<T, Unavailable>> {
         let mut outcomes = Vec::with_capacity(pending.len());
         for reply in pending {

@@ -38,7 +38,7 @@ impl Recovered {
                 }
             }
             // There is no sign of a loss. Two kinds of loss leave no sign, though: restoring an old dump, and a disk
-            // that drops writes without a reboot. Skip the ids anyway, because that disturbs no client.
+            // that drops writes without a reboot. So skip the ids that may be in use, which disturbs no client.
             LastRun::Synced | LastRun::Killed => {
                 self.step(Input::Transactions(transactions::Input::SkipProducerIds))?;
                 if is_journal_new {
@@ -46,7 +46,8 @@ impl Recovered {
                 }
             }
             LastRun::MayHaveLostWrites => {
-                // No journal reaches this LSN, so the next startup repeats the precautions if this one is interrupted.
+                // Mark an LSN that no journal reaches. If this startup is interrupted, the next startup then sees a
+                // loss too and repeats the precautions.
                 LossMarker::create(&self.disk, &options.data_dir, Lsn(u64::MAX))?;
                 let origin = if is_journal_new { DataOrigin::Restored } else { DataOrigin::PreviousRun };
                 let aborted_transactions = self.guard_against_lost_writes(origin)?;

@@ -383,7 +383,7 @@ impl Runtime {
 
     /// Simulates a crash: drops unwritten changes, sends no more replies and writes no checkpoint.
     pub(crate) async fn crash(self) {
-        // This also interrupts the log cleaner.
+        // Cancel the maintenance tasks and interrupt the log cleaner.
         drop(self.maintenance_guard);
         let _ = self.maintenance.await;
         drop(self.crash_guard);
@@ -394,7 +394,7 @@ impl Runtime {
 
 /// The volume that holds `data_dir`. The directory may not exist yet, so its ancestors are tried too.
 fn volume_of(disk: &dyn Disk, data_dir: &Path) -> Option<Volume> {
-    // The last ancestor of a relative path is empty, hence the ".".
+    // The last ancestor of a relative path is empty. Joining it to "." turns it into the current directory.
     data_dir.ancestors().find_map(|dir| disk.volume(&Path::new(".").join(dir)).ok())
 }
 

@@ -82,7 +82,7 @@ impl Options {
 pub(crate) struct PredecessorState {
     /// The last leader epoch.
     pub(crate) leader_epoch: i32,
-    /// All producer ids that the predecessor assigned are below this one.
+    /// All producer ids that the predecessor assigned are below this id.
     pub(crate) producer_ids_below: ProducerId,
     /// The schemas, whose ids serializers have cached.
     pub(crate) registry: Arc<RegistryImage>,

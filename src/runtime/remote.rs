@@ -54,8 +54,8 @@ impl RemoteRuntime {
         seed: u64,
     ) -> Result<Self, PersistError> {
         let mut config = config.clone();
-        // Disable offset expiration. Offsets are stored in the other cluster, so the sweep would delete every empty
-        // group.
+        // Disable offset expiration. Its sweep deletes empty groups that have no offsets. No group has offsets here,
+        // because they are stored in the other cluster.
         config.offsets_retention_check_interval_ms = i64::MAX;
 
         let mut engine = Engine::new(Env {

@@ -33,7 +33,7 @@ impl SpaceWait {
     }
 
     /// Enables retries until `stop` is cancelled. Calls are retried only while the free-space minimum (the floor) is
-    /// enabled. Without a floor, the broker may have filled the disk itself, and nothing would free the space.
+    /// above 0. Without a floor, the broker may have filled the disk itself, and nothing would free the space.
     pub(crate) fn enable(&self, space: Arc<DiskMonitor>, stop: CancellationToken) {
         let _ = self.enabled.set((space, stop));
     }
@@ -48,6 +48,7 @@ impl SpaceWait {
         loop {
             let error = match call() {
                 Ok(value) => {
+                    // The first failure is retried at once, without waiting.
                     let has_waited = failures > 1;
                     if has_waited {
                         tracing::info!("disk space is available again; the waiting write has completed");

@@ -3,7 +3,7 @@
 //!
 //! Clients of the predecessor may keep running. The successor reuses no producer id, schema id or leader epoch that
 //! they may have seen, and returns errors that make them rejoin instead of fail. `engine/successor.rs` has the
-//! part that applies while it serves requests.
+//! part that applies while the successor serves requests.
 
 use super::recovery::loader::Recovered;
 use super::{Input, OpenError, Options};
@@ -19,8 +19,8 @@ impl Recovered {
         let predecessor = options.predecessor.take();
         let previous_epoch = predecessor.as_ref().map_or(0, |predecessor| predecessor.leader_epoch);
         if let Some(predecessor) = predecessor {
-            // Producers that are still running have higher sequence numbers than the restored state. If that state were
-            // kept, their batches would be rejected forever.
+            // Remove the restored producer state. Producers that are still running have higher sequence numbers, so
+            // that state would make the broker reject their batches forever.
             loop {
                 let has_removed = self.step(Input::Partitions(partitions::Input::RemoveProducers))?;
                 if !has_removed {

@@ -263,6 +263,7 @@ impl Engine {
             Input::CatchUp { to } if self.has_due_timer() => step.later.push(Input::CatchUp { to }),
             Input::CatchUp { to } => self.finish(Vec::new(), self.last_lsn, vec![(to, true)], Reply::Done, &mut step),
             Input::ExpireNow { to, timer } => self.expire_now(to, &timer, &mut step),
+            // The sequencer handles these inputs itself.
             Input::Checkpoint(_) | Input::Backup(_) => {}
             Input::Pause(pause) => step.pause = Some(pause),
             Input::Remote(input) => self.step_remote(input, &mut step),
@@ -310,23 +311,24 @@ impl Engine {
             }
         }
 
-        if step.next.is_empty() {
-            self.finish(Vec::new(), self.last_lsn, vec![(to, false)], Reply::Done, step);
-        } else {
+        let has_timer = !step.next.is_empty();
+        if has_timer {
             step.later.push(Input::CatchUp { to });
+        } else {
+            self.finish(Vec::new(), self.last_lsn, vec![(to, false)], Reply::Done, step);
         }
     }
 
     pub(super) fn step_coordinator(&mut self, input: coordinator::Input, caller: Option<ReplyTo>, step: &mut Step) {
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);
-        let needs_records = input.changes_only_by_records();
+        let changes_only_by_records = input.changes_only_by_records();
         let decision =
             catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, |machine, soft, env| {
                 machine.decide(soft, env, input)
             });
         if let Some(decision) = decision {
-            step.is_inert = needs_records && decision.records.is_empty();
+            step.is_inert = changes_only_by_records && decision.records.is_empty();
             if origin.is_routine(&decision.records) {
                 self.apply_coordinator(decision, Vec::new(), step);
             } else {
@@ -591,7 +593,8 @@ pub(super) fn catch_panic<C: StateMachine, T>(
 ) -> Option<T> {
     match catch_unwind(AssertUnwindSafe(|| call(&state.hard, &mut state.soft, env))) {
         Ok(value) => Some(value),
-        // Make the panic visible to tests. A test could overlook a failed request, and a timer has no request to fail.
+        // Pass the panic on, so that tests see it. Recovery only fails the request, which a test could overlook, and
+        // a timer has no request to fail.
         Err(panic) if IS_CHECKED_BUILD => resume_unwind(panic),
         Err(_) => {
             recover_from_panic(state, env, scope, caller, step);

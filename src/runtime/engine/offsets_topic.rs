@@ -41,7 +41,7 @@ pub(crate) enum Output {
 /// The changes that the topic may lack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Gap {
-    /// The LSN of the first change.
+    /// The LSN of the first skipped change.
     pub(crate) since: Lsn,
     pub(crate) has_deletions: bool,
 }
@@ -57,8 +57,8 @@ impl Gap {
 /// Exists once the topic has been read since startup.
 #[derive(Debug)]
 pub(crate) struct Subscription {
-    /// The topic's id and partition count when the subscription began. A new subscription replaces this one if they
-    /// change.
+    /// The topic's id and partition count when the subscription began. If either has changed at the next read, a
+    /// new subscription begins.
     topic: (TopicId, i32),
     expires: TimestampMs,
     gap: Option<Gap>,
@@ -119,7 +119,7 @@ impl Engine {
         let is_subscribed = self.offsets_subscription.as_ref().is_some_and(|current| self.env.now < current.expires);
         let mut page = if is_subscribed { self.offsets_topic_page() } else { None };
 
-        // A record is added to the page before it is replayed. Once one does not fit, the whole page is dropped.
+        // A record is added to the page before it is replayed. If a record does not fit, the whole page is dropped.
         let mut rest = records;
         while let Some(current) = &mut page
             && let Some(record) = rest.split_off_first()

@@ -24,8 +24,8 @@ pub(crate) enum Input {
     /// A streams group heartbeat. The reply lists the internal topics to create. The caller must create them and report
     /// the result.
     Heartbeat(RequestContext<StreamsGroupHeartbeatRequest>),
-    /// Restarts the timeouts of a group's members, whose heartbeats cannot arrive while the cluster has no coordinator
-    /// for the group.
+    /// Restarts the timeouts of a group's members. Needed while the cluster has no coordinator for the group, because
+    /// their heartbeats cannot arrive then.
     ResetSessions(GroupId),
     /// A read-only query about groups.
     Query(ReplyTo, GatewayQuery),

@@ -123,8 +123,10 @@ impl Engine {
             });
         let Some(share_decision) = completion else { return };
 
+        // The letters are no longer pending if the group was deleted or its offsets were reset. Skip the append then.
+        let are_pending = share_decision.is_some();
         let mut items = Vec::new();
-        if share_decision.is_some() {
+        if are_pending {
             self.replay_partitions(append_records, &mut items, step);
         }
         let mut decision = share_decision.unwrap_or_else(Decision::empty);

@@ -14,8 +14,8 @@ impl Engine {
     }
 }
 
-/// Wraps a coordinator response in a successor. In heartbeat responses it replaces `GROUP_ID_NOT_FOUND`, which clients
-/// treat as fatal, with `UNKNOWN_MEMBER_ID`, which makes them rejoin.
+/// Converts a successor's coordinator response to a reply. Clients treat `GROUP_ID_NOT_FOUND` as fatal but rejoin on
+/// `UNKNOWN_MEMBER_ID`, so a heartbeat response gets the latter instead.
 pub(super) fn successor_reply(response: CheckedResponse) -> Reply {
     let mut response = response.into_inner();
     let is_heartbeat = match response.api().membership() {

@@ -118,7 +118,8 @@ impl Outcome {
     fn should_retry(self, now: TimestampMs, free_now: u64, log_bytes_now: u64) -> bool {
         match self {
             Self::Done => false,
-            // New records may have made whole segments obsolete, and removing those takes almost no space.
+            // Retry when enough space is free. Also retry periodically if the log has changed: new records may have
+            // made whole segments obsolete, and removing those takes almost no space.
             Self::NoSpace { needed_bytes, log_bytes, retry_at } => {
                 let has_changed = log_bytes_now != log_bytes;
                 free_now >= needed_bytes || (now >= retry_at && has_changed)

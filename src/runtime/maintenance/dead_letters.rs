@@ -162,7 +162,7 @@ struct DeadLetterBuilder {
 
 impl DeadLetterBuilder {
     /// Builds a batch of as many dead letters as fit. If a source record is deleted or too large, its dead letter has
-    /// headers only.
+    /// headers only. Returns `None` only on an internal error.
     fn build_batch(&self, mut letters: DeadLetters) -> Option<DeadLetterBatch> {
         let overhead_bytes = LETTER_OVERHEAD_BYTES + self.source_topic.len() + letters.group.len();
         let mut builder = BatchBuilder::new();
@@ -213,7 +213,8 @@ impl DeadLetterBuilder {
     }
 
     /// Reads the source batch that contains `offset`. Returns the keys and values of the records in `letters` from
-    /// `offset` on, and the offset at which to continue reading.
+    /// `offset` on, and the offset at which to continue reading. Returns `None` if there is nothing to copy: copying is
+    /// disabled, the batch cannot be read, or it is a control batch.
     fn read_source_batch(&self, offset: i64, letters: &DeadLetters) -> Option<(BTreeMap<i64, KeyValue>, i64)> {
         let one_batch = ReadLimit { max_bytes: 0, at_least_one: true, allow_partial: false };
         let log = self.log.as_ref()?;

@@ -33,7 +33,7 @@ const READ_BUFFER_PERIOD: Duration = Duration::from_secs(10);
 pub(super) struct Schedule {
     requests: mpsc::Receiver<PassRequest>,
     /// The request that started the current pass.
-    requester: Option<PassRequest>,
+    current_request: Option<PassRequest>,
     near_floor: watch::Receiver<()>,
     pass_began: Instant,
 }
@@ -49,26 +49,26 @@ impl Schedule {
     pub(super) fn channel(space: &DiskMonitor) -> (Self, Trigger) {
         let (trigger, requests) = mpsc::channel(1);
         let schedule =
-            Self { requests, requester: None, near_floor: space.near_floor_polls(), pass_began: Instant::now() };
+            Self { requests, current_request: None, near_floor: space.near_floor_polls(), pass_began: Instant::now() };
         (schedule, trigger)
     }
 
     /// Whether the current pass was started by a trigger for all topics.
     pub(super) fn is_requested(&self) -> bool {
-        self.requester.as_ref().is_some_and(|request| request.forced_topic.is_none())
+        self.current_request.as_ref().is_some_and(|request| request.forced_topic.is_none())
     }
 
     /// The topic that the current pass must process even if it is not due.
     pub(super) fn forced_topic(&self) -> Option<TopicId> {
-        let request = self.requester.as_ref()?;
+        let request = self.current_request.as_ref()?;
         request.forced_topic
     }
 
     /// Completes the current pass, then waits until `due`, until a pass is requested, or until free space is near the
     /// floor.
     pub(super) async fn wait_until(&mut self, handle: &Handle, due: TimestampMs) {
-        if let Some(requester) = self.requester.take() {
-            let _ = requester.done.send(());
+        if let Some(request) = self.current_request.take() {
+            let _ = request.done.send(());
         }
 
         let backoff_end = Instant::now() + self.pass_began.elapsed().clamp(BACKOFF_MIN, BACKOFF_MAX);
@@ -79,7 +79,7 @@ impl Schedule {
         };
         tokio::select! {
             biased;
-            Some(requester) = self.requests.recv() => self.requester = Some(requester),
+            Some(request) = self.requests.recv() => self.current_request = Some(request),
             () = handle.sleep_until(due) => {}
             Ok(()) = near_floor_backoff => {}
         }

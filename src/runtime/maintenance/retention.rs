@@ -45,7 +45,7 @@ pub(crate) struct RetentionTask {
     hold: Option<Hold>,
 }
 
-/// Suspends retention after a restore. The hold covers only the limits that topics had at startup. Changed limits and
+/// Suspends retention after a restore. Only the limits that topics had at startup are suspended. Changed limits and
 /// the limits of new topics are enforced.
 pub(crate) struct Hold {
     pub(crate) end: TimestampMs,
@@ -239,7 +239,7 @@ impl RetentionTask {
             if retention.ms == held.ms {
                 retention.ms = None;
             }
-            // A size limit protects the disk, so the hold stops suspending it once the disk is nearly full.
+            // A size limit protects the disk, so it is enforced despite the hold once the disk is nearly full.
             if retention.bytes == held.bytes && !self.trimmer.space.is_below_floor() {
                 retention.bytes = None;
             }
@@ -254,7 +254,8 @@ impl RetentionTask {
             let inputs = log_starts.into_iter().map(|(partition, offset)| {
                 move |to: ReplyTo| Call::completion(Input::Retention { to, partition, offset })
             });
-            // Ignore the replies: a partition that has since been deleted returns an error, but needs no retention.
+            // Check only that each input got a reply. A reply may hold an error if the partition has since been
+            // deleted, but such a partition needs no retention.
             for outcome in Pending::all(slot.call_all(inputs)).await {
                 outcome?;
             }
@@ -287,7 +288,7 @@ fn limits_of(config: &TopicConfig) -> Retention {
 impl Trimmer {
     fn run(&self, candidates: Vec<TrimCandidate>, wall: TimestampMs) -> TrimResults {
         let mut results = TrimResults::default();
-        let Some(_lock) = self.dir.upgrade() else { return results };
+        let Some(_dir_lock) = self.dir.upgrade() else { return results };
         for candidate in candidates {
             if self.stop.is_cancelled() {
                 break;

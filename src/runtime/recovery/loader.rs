@@ -3,8 +3,8 @@
 //! 1. Read the journal entries after the KV store's checkpoint, keeping the latest value of each key and skipping
 //!    record batches.
 //! 2. Replay the store in key order, with those values applied on top. The state machines accept records in any order.
-//! 3. Truncate each partition log to its end offset at the checkpoint, or to the last batch that the journal refers to.
-//!    Then re-append the later record batches from the journal.
+//! 3. Truncate each partition log to its end offset at the checkpoint, or after the last batch that the journal refers
+//!    to if that is later. Then re-append the later record batches from the journal.
 //!
 //! Nothing on disk is modified until the directory is known to be a Streamkeeper data directory in a supported format.
 //! Corrupt data is reported as an error and left in place.
@@ -402,8 +402,8 @@ impl AppendBuffer {
         let mut settings_cache = SegmentSettingsCache::new(image, &options.config);
         for (partition, batches) in std::mem::take(&mut self.batches) {
             let settings = settings_cache.get(partition.topic_id);
-            // Skip the batches that the log already holds. It holds every batch before a referenced batch. If the KV
-            // store was restored to an older checkpoint, the log may also hold these offsets in compacted segments.
+            // Skip the batches that the log already holds. The log holds every batch that precedes a referenced batch.
+            // If the KV store was restored to an older checkpoint, compacted segments may cover further batches.
             let log_end = log_writer.next_offset(partition);
             for (base_offset, batch) in batches.into_iter().filter(|(base_offset, _)| *base_offset >= log_end) {
                 log_writer.append(partition, base_offset, &batch, &settings, now)?;

@@ -211,8 +211,8 @@ impl ReadOnlyDataDir {
             return Ok(SalvageSummary::default());
         };
         if self.suffix.has_unsynced_references {
-            // The repair moves batches within their segment. Recover the journal first, or the next startup would not
-            // find them at their referenced positions and would discard the later entries.
+            // Recover the journal first, because the repair moves batches within their segment. Otherwise the next
+            // startup would not find the batches where the journal refers to them, and would discard the later entries.
             Journal::open(&journal_options(&self.dir, &self.disk), self.checkpoint, &mut |_| Ok(()))?;
         }
 

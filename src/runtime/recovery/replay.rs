@@ -36,7 +36,9 @@ impl Chunk {
         for (key_len, value_len) in self.lengths.drain(..) {
             let key_bytes = rest.split_off(..key_len).expect("the chunk holds each key");
             let value = rest.split_off(..value_len).expect("the chunk holds each value");
-            let sibling = previous.as_ref().and_then(|(bytes, key)| key.sibling(bytes, key_bytes));
+            // The offset commits of one group and topic share their strings, which saves allocations.
+            let sibling =
+                previous.as_ref().and_then(|(encoding, previous_key)| previous_key.sibling(encoding, key_bytes));
             let key = if let Some(key) = sibling {
                 key
             } else {
@@ -72,7 +74,7 @@ pub(super) fn replay(
     thread::scope(|scope| {
         let replayer = scope.spawn(|| chunks.into_iter().try_for_each(|chunk| chunk.replay(engine)));
         let keys = scan(store, journal, &mut |chunk| {
-            // If the queue is closed, the other thread has failed and returns its error.
+            // Ignore a closed queue. It means that the replayer has failed, and `join` below returns the error.
             let sent = queue.try_send(chunk);
             if let Err(TrySendError::Full(mut chunk)) = sent {
                 chunk.decode()?;

@@ -84,7 +84,7 @@ pub(crate) struct Batcher {
     registry_lsn: Lsn,
     /// The counts last published to the metrics.
     counts: GroupCounts,
-    /// Whether an input may have changed the counts since then.
+    /// Whether an input may have changed the counts since they were last published.
     may_have_new_counts: bool,
 }
 
@@ -447,8 +447,8 @@ impl Batcher {
         }
     }
 
-    /// Postpones the checkpoint by another interval if there is little to store. Such a checkpoint would barely shorten
-    /// the next startup, and would cost more device writes than the changes themselves.
+    /// Postpones the checkpoint by another interval if there is little to store. A small checkpoint barely shortens
+    /// the next startup, and costs more device writes than the changes themselves.
     fn postpone_quiet_checkpoint(&mut self, now: TimestampMs) {
         let Some(since) = self.dirty_since else { return };
         let elapsed_ms = now.0.saturating_sub(since.0);

@@ -48,6 +48,7 @@ impl Sequencer {
         // This set holds at most one future, the wait for the next signal. Requests far outnumber signals, and
         // `FuturesUnordered` avoids polling that future for every request: it polls only futures that have been woken.
         let mut signal_wait = FuturesUnordered::new();
+        // The deadline at which that future completes.
         let mut wakes_at = None;
         loop {
             let deadline = self.batcher.next_deadline();

@@ -19,7 +19,7 @@ const BYTES_PER_STEP: usize = 3;
 const RECURSION_MAX: usize = 4 * DEPTH_MAX;
 
 pub(super) fn incompatibilities(reader: &AvroSchema, writer: &AvroSchema, comparison: &mut Comparison) -> Vec<String> {
-    // With little memory, the check starts closer to its limit.
+    // With little memory, fewer steps are allowed: the step counter starts above 0, closer to `STEPS_MAX`.
     let first_step = STEPS_MAX.saturating_sub(comparison.memory_bytes / BYTES_PER_STEP);
     let mut checker = Checker {
         reader,
@@ -42,7 +42,7 @@ pub(super) fn incompatibilities(reader: &AvroSchema, writer: &AvroSchema, compar
 
 #[derive(Clone, Copy)]
 enum Verdict {
-    /// A pair also has this verdict while it is being checked, so that the check of a recursive type ends.
+    /// A pair also has this verdict while it is being checked, so that the check of a recursive type terminates.
     Compatible,
     Incompatible {
         is_reported: bool,
@@ -133,8 +133,8 @@ impl<'a> Checker<'a> {
         self.names_match(self.reader.definition(*reader), self.writer.definition(*writer))
     }
 
-    /// Names match if their simple names are equal, or if the writer's full name is an alias of the reader. If the
-    /// reader has a namespace, Java ignores any alias that has no namespace.
+    /// Names match if their simple names are equal, or if the writer's full name is an alias of the reader. As in Java,
+    /// a reader with a namespace cannot use an alias to match a writer without a namespace.
     fn names_match(&mut self, reader: &Definition, writer: &Definition) -> bool {
         let names = [&reader.name, &writer.name].into_iter().chain(&reader.aliases);
         self.steps += comparison_steps(names.map(Name::full));
@@ -176,9 +176,9 @@ impl<'a> Checker<'a> {
         let bodies_match = match (&reader.body, &writer.body) {
             (Body::Record { fields: reader, .. }, Body::Record { fields: writer, .. }) => {
                 self.steps += comparison_steps(reader.iter().chain(writer).map(|field| &field.name));
-                let writer = writer.iter().map(|field| (&*field.name, field)).collect();
+                let writer_fields = writer.iter().map(|field| (&*field.name, field)).collect();
                 self.all(reader, |checker, field| {
-                    checker.at(Step::Field(&field.name), |checker| checker.field(field, &writer))
+                    checker.at(Step::Field(&field.name), |checker| checker.field(field, &writer_fields))
                 })
             }
             (Body::Enum { symbols: reader, default: None }, Body::Enum { symbols: writer, .. }) => {

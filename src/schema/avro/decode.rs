@@ -107,14 +107,15 @@ struct Decoder<'a> {
     schema: &'a AvroSchema,
     input: Input<'a>,
     out: String,
-    /// Decoding stops once `out` is longer.
+    /// Decoding stops once `out` exceeds this length.
     bytes_max: usize,
     /// The nesting depth of the JSON.
     depth: usize,
 }
 
 impl Decoder<'_> {
-    /// Some values take no input bytes. Every value adds to the output, though, so the output limit bounds the time.
+    /// Decodes one value. The size of the input does not bound the time, because some values take no input bytes. The
+    /// output limit does, because every value adds to the output.
     fn value(&mut self, of: &Type) -> Result<()> {
         self.check_size()?;
         match of {

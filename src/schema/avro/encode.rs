@@ -13,8 +13,8 @@ use super::primitive::Primitive;
 use super::{AvroSchema, union};
 use crate::schema::{DECODED_BYTES_MAX, DEPTH_MAX, Value};
 
-/// Maximum work for a record, apart from the work per byte. Both the expansion of defaults and the search for the
-/// branches of nested unions can take exponential time.
+/// A record may take `STEPS_BASE` steps, plus `STEPS_PER_BYTE` for each byte of its JSON. Without this limit, the
+/// expansion of defaults and the search for the branches of nested unions could take exponential time.
 const STEPS_BASE: usize = 1_000_000;
 const STEPS_PER_BYTE: usize = 100;
 
@@ -43,6 +43,7 @@ struct Encoder<'a> {
 /// Where a value comes from.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Origin {
+    /// The JSON that is being encoded.
     Record,
     /// A field's default, which follows the specification's rules for defaults.
     Default,

@@ -147,7 +147,7 @@ fn same_properties(a: &Properties, b: &Properties) -> bool {
     a.len() == b.len() && Value::Object(a.to_vec()).sorted() == Value::Object(b.to_vec()).sorted()
 }
 
-/// The work that comparing these names counts as, toward the limit of an operation.
+/// The cost of comparing these names, in steps. Each operation has a limit on its steps.
 pub(super) fn comparison_steps(names: impl IntoIterator<Item = impl AsRef<str>>) -> usize {
     names.into_iter().map(|name| 1 + name.as_ref().len() / 64).sum()
 }

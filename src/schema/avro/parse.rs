@@ -10,8 +10,8 @@ use super::model::{Body, Definition, DefinitionId, Field, Name, Properties, Type
 use super::primitive::Primitive;
 use crate::schema::{Dependency, SchemaError, Value};
 
-/// Maximum total size of the full names in a schema and its dependencies. Each use of a name repeats its namespace, so
-/// the size of the text does not bound this.
+/// Maximum total size of the full names in a schema and its dependencies. The size of the text does not bound that
+/// total, because each full name repeats a namespace that the text may state only once.
 const NAME_BYTES_MAX: usize = 16 << 20;
 /// The size of the largest array in Java.
 const FIXED_SIZE_MAX: usize = (1 << 31) - 9;
@@ -148,7 +148,7 @@ impl Parser {
         }
 
         let namespace = name.namespace();
-        let forward_uses = self.forward_uses;
+        let forward_uses_before = self.forward_uses;
         let body = match keyword {
             "enum" => enum_body(json)?,
             "fixed" => fixed_body(json)?,
@@ -159,7 +159,7 @@ impl Parser {
         let is_reserved = |key: &str| TYPE_ATTRIBUTES.contains(&key) || (keyword == "enum" && key == "default");
         let properties = properties(json, is_reserved);
         let definition = Definition { name, doc: optional_string(json, "doc"), aliases, properties, body };
-        self.define(definition, self.forward_uses > forward_uses)
+        self.define(definition, self.forward_uses > forward_uses_before)
     }
 
     fn define(&mut self, definition: Definition, has_forward_use: bool) -> Result<Type> {

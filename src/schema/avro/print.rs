@@ -42,7 +42,7 @@ pub(super) fn check(schema: &AvroSchema) -> Result<(), SchemaError> {
 struct Printer<'a> {
     schema: &'a AvroSchema,
     style: Style,
-    /// The full names of the types whose definitions have begun, and whether they have ended.
+    /// Has an entry for each type whose definition has begun, by full name. The value is true after the definition.
     is_complete: BTreeMap<&'a str, bool>,
     out: String,
     depth: usize,
@@ -98,9 +98,9 @@ impl<'a> Printer<'a> {
     fn reference(&mut self, name: &'a Name, namespace: &str) {
         let relative = relative_name(name, namespace);
         let qualified = Name::new(relative, namespace);
-        let is_complete = |name: &&str| self.is_complete.get(name) == Some(&true);
-        let meaning = [qualified.full(), relative].into_iter().find(is_complete).unwrap_or(qualified.full());
-        if meaning == name.full() {
+        let is_defined = |candidate: &&str| self.is_complete.get(candidate) == Some(&true);
+        let parsed_as = [qualified.full(), relative].into_iter().find(is_defined).unwrap_or(qualified.full());
+        if parsed_as == name.full() {
             return self.string(relative);
         }
         if name.namespace().is_empty() {

@@ -8,8 +8,8 @@ use super::model::{Body, Definition, Field, Type, comparison_steps};
 use super::primitive::Primitive;
 use crate::schema::{DEPTH_MAX, SchemaError, Value};
 
-/// Maximum work for all defaults of a schema. Defaults of records include those of their fields, so the work can be
-/// exponential or endless.
+/// Maximum work for all defaults of a schema. A record's default includes the defaults of its fields, so without a
+/// limit the work could be exponential or endless.
 const STEPS_MAX: usize = 2_000_000;
 
 pub(super) fn validate(schema: &AvroSchema) -> Result<(), SchemaError> {

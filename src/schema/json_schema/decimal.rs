@@ -52,7 +52,7 @@ impl Decimal {
         Some(self.to_string().parse().unwrap_or(usize::MAX))
     }
 
-    /// `divisor` is positive and has at most `DIVISOR_DIGITS_MAX` digits.
+    /// `divisor` must be positive and have at most `DIVISOR_DIGITS_MAX` digits.
     pub(super) fn is_multiple_of(&self, divisor: &Self) -> bool {
         let Ok(modulus) = divisor.digits.parse::<u128>() else { return self.digits.is_empty() };
         // The digits never end in 0, so a number with a smaller exponent than the divisor's is a multiple only if it
@@ -63,7 +63,8 @@ impl Decimal {
         digits.fold(0, |remainder, digit| (remainder * 10 + u128::from(digit)) % modulus) == 0
     }
 
-    /// Orders numbers by their absolute value.
+    /// A key that orders numbers by absolute value: whether the number is nonzero, the position of its first digit, and
+    /// its digits.
     fn magnitude(&self) -> (bool, i64, &str) {
         (!self.digits.is_empty(), self.exponent + length(&self.digits), &self.digits)
     }

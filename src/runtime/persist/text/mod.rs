@@ -35,7 +35,7 @@ struct Line<V> {
     /// The name of the record type.
     record: String,
     #[serde(flatten)]
-    place: KeyFields,
+    key_fields: KeyFields,
     /// The LSN at which the record was written.
     lsn: Lsn,
     /// The version of the value's struct.
@@ -82,7 +82,7 @@ struct KeyFields {
     default: Option<bool>,
 }
 
-/// Converts a parsed dump line to the bytes of its stored value. The other arguments are the key and its encoding.
+/// Takes a key, the key's encoding and its parsed dump line. Returns the bytes of the stored value.
 type ReadValue = fn(&Key, &[u8], Line<Value>) -> Result<Bytes, String>;
 
 /// Converts values of one type to and from JSON.
@@ -149,7 +149,7 @@ pub(crate) fn to_line(key_bytes: &[u8], value: &[u8]) -> Result<String, PersistE
 fn write<T: Versioned>(key: &Key, envelope: &Envelope<'_>) -> Result<String, PersistError> {
     let value: T = envelope.value()?;
     let record = key.kind().name.to_owned();
-    let line = Line { record, place: KeyFields::of(key), lsn: envelope.lsn, version: T::VERSION, value };
+    let line = Line { record, key_fields: KeyFields::of(key), lsn: envelope.lsn, version: T::VERSION, value };
     serde_json::to_string(&line).map_err(|_| super::unexpected(key))
 }
 
@@ -159,7 +159,7 @@ fn write<T: Versioned>(key: &Key, envelope: &Envelope<'_>) -> Result<String, Per
 /// A message that describes the problem, for a user who has edited the dump.
 pub(crate) fn from_line(line: &str) -> Result<(Bytes, Bytes), String> {
     let mut line: Line<Value> = serde_json::from_str(line).map_err(|error| error.to_string())?;
-    let key_fields = std::mem::take(&mut line.place);
+    let key_fields = std::mem::take(&mut line.key_fields);
     let Some(key) = key_fields.key(&line.record) else {
         return Err(format!("unknown record type or missing key fields: {}", line.record));
     };
@@ -203,7 +203,7 @@ impl KeyFields {
             partition: Some(partition.partition),
             ..Self::default()
         };
-        let group = |group: &GroupId| Self { group: Some(group.clone()), ..Self::default() };
+        let group_fields = |id: &GroupId| Self { group: Some(id.clone()), ..Self::default() };
         match key {
             Key::Checkpoint | Key::Cluster | Key::ProducerIds | Key::SchemaIds => empty,
             Key::Schema(id) => Self { id: Some(i64::from(*id)), ..empty },
@@ -223,20 +223,20 @@ impl KeyFields {
                 Self { producer_id: Some(*producer_id), ..partition_fields(partition) }
             }
             Key::SharePartition(id, partition) => Self { group: Some(id.clone()), ..partition_fields(partition) },
-            Key::GroupConfig(id) => group(id),
+            Key::GroupConfig(id) => group_fields(id),
             Key::Group(kind, id, part) => match kind.scope {
-                Scope::Group => group(id),
-                Scope::Member => Self { member: Some(MemberId::from(&**part)), ..group(id) },
-                Scope::Regex => Self { pattern: Some(part.to_string()), ..group(id) },
+                Scope::Group => group_fields(id),
+                Scope::Member => Self { member: Some(MemberId::from(&**part)), ..group_fields(id) },
+                Scope::Regex => Self { pattern: Some(part.to_string()), ..group_fields(id) },
             },
             Key::OffsetCommit(id, topic, partition) => {
-                Self { topic: Some(topic.clone()), partition: Some(*partition), ..group(id) }
+                Self { topic: Some(topic.clone()), partition: Some(*partition), ..group_fields(id) }
             }
             Key::PendingOffset(id, topic, partition, producer_id) => Self {
                 topic: Some(topic.clone()),
                 partition: Some(*partition),
                 producer_id: Some(*producer_id),
-                ..group(id)
+                ..group_fields(id)
             },
         }
     }

@@ -41,8 +41,8 @@ impl Decimal {
         })
     }
 
-    /// Appends `bytes` as a JSON number. Appends nothing and returns `None` unless `to_bytes` would convert that number
-    /// back to the same bytes.
+    /// Appends `bytes` as a JSON number. If `to_bytes` could not convert that number back to the same bytes, appends
+    /// nothing and returns `None`.
     pub(in crate::schema::avro) fn push(self, out: &mut String, bytes: &[u8], storage: Storage) -> Option<()> {
         let is_too_long = storage == Storage::Bytes && has_redundant_sign(bytes);
         if bytes.len() > BYTES_MAX || is_too_long {
@@ -104,9 +104,11 @@ impl Decimal {
             return Some(Vec::new());
         }
 
-        let zeros = all_digits.len() - without_trailing_zeros.len() + usize::from(self.scale);
+        // Count the zeros that follow the significant digits in the product. A negative count means a fraction.
+        let trailing_zeros = all_digits.len() - without_trailing_zeros.len();
+        let scaled = trailing_zeros + usize::from(self.scale);
         let exponent: isize = exponent.parse().ok()?;
-        let shifted = zeros.checked_add_signed(exponent)?;
+        let shifted = scaled.checked_add_signed(exponent)?;
         let zeros = shifted.checked_sub(fraction.len())?;
         if zeros.checked_add(significant.len())? > self.precision.into() {
             return None;

@@ -8,7 +8,7 @@ use time::{Date, Month};
 const EPOCH_DAY: i32 = 2_440_588;
 const SECONDS_PER_DAY: i64 = 86_400;
 
-/// `digits` is the number of decimal places of a second that the unit has.
+/// `digits` gives the unit as decimal places of a second: 3 for milliseconds, 6 for microseconds, 9 for nanoseconds.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::schema::avro) enum Temporal {
     Date,
@@ -140,7 +140,7 @@ fn parse_time(text: &str, digits: u8) -> Option<i64> {
     Some(seconds * units_per_second(digits) + fraction)
 }
 
-/// Splits off `Z`, `+HH:MM` or `-HH:MM`, and returns it in seconds.
+/// Splits off the UTC offset: `Z`, `+HH:MM` or `-HH:MM`. Returns the text before it, and the offset in seconds.
 fn split_offset(text: &str) -> Option<(&str, i64)> {
     if let Some(time) = text.strip_suffix(['Z', 'z']) {
         return Some((time, 0));

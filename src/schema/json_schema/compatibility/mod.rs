@@ -101,7 +101,7 @@ struct Checker<'a> {
     budget: Budget,
     patterns: Patterns,
     verdicts: HashMap<Pair, Verdict>,
-    /// The pairs that were found compatible, in order, so that those based on a wrong assumption can be forgotten.
+    /// The pairs that were found compatible, in order. Used to forget the verdicts that rest on a wrong assumption.
     accepted: Vec<Pair>,
 }
 
@@ -142,7 +142,8 @@ impl<'a> Checker<'a> {
         self.remember(pair, findings, accepted_before)
     }
 
-    /// Returns the verdict if it is known, and otherwise starts the comparison.
+    /// Returns whether the pair is compatible, if that is known or the budget is exceeded. Otherwise marks the pair as
+    /// pending and returns `None`.
     fn recall(&mut self, pair: Pair) -> Option<bool> {
         if !self.budget.spend(1) {
             return Some(true);
@@ -251,8 +252,8 @@ impl<'a> Checker<'a> {
         let nested_union = matches!(writer, Node::AnyOf(_) | Node::OneOf(_)).then_some((pair.reader, pair.writer));
 
         let mut closest = None;
-        for (tried, (reader, writer)) in candidates.chain(nested_union).enumerate() {
-            let candidate = self.pair(reader, writer);
+        for (tried, (reader_id, writer_id)) in candidates.chain(nested_union).enumerate() {
+            let candidate = self.pair(reader_id, writer_id);
             if self.accepts(candidate) {
                 return;
             }
@@ -321,9 +322,9 @@ impl<'a> Checker<'a> {
         let mut reported = HashSet::new();
         let mut stack: Vec<_> = findings.iter().map(|finding| (path.len(), finding)).collect();
         while messages.len() < INCOMPATIBILITIES_MAX
-            && let Some((parent, finding)) = stack.pop()
+            && let Some((parent_path_len, finding)) = stack.pop()
         {
-            path.truncate(parent);
+            path.truncate(parent_path_len);
             path.push_str(&finding.path);
             match &finding.cause {
                 Cause::Rule { kind, detail } => {

@@ -114,7 +114,7 @@ impl Checker<'_> {
             let path = || format!("/items/{position}");
             match (reader.tuple.get(position), writer.tuple.get(position)) {
                 (Some(read), Some(written)) => self.descend(*read, *written, path, out),
-                // An array that is not a tuple counts as an open tuple, whatever its `items`.
+                // An array that is not a tuple counts as an open tuple, unless its `items` allows nothing.
                 (Some(read), None) if writer.tuple.is_empty() && written_rest != NEVER => {
                     self.undeclared(&ITEMS, Change::Added, (*read, ANY), &path, out);
                 }
