@@ -110,7 +110,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> DraftMember<S> {
             request.standby_tasks.clone_from(&self.full_request.standby_tasks);
             request.warmup_tasks.clone_from(&self.full_request.warmup_tasks);
         }
-        // Unless this heartbeat succeeds, the next one must be a full request.
+        // After a failure, the next heartbeat must be a full request. On success, `apply_response` updates these flags.
         self.sends_full = true;
         self.sends_tasks = true;
         let response = match self.client.send(request, VERSION).await? {

@@ -57,8 +57,8 @@ impl Connection {
         Self { address, tls, response_bytes_max, sender: None }
     }
 
-    /// Sends a request and returns the response's status and body. The server may have closed a reused connection, so
-    /// the request may be sent twice.
+    /// Sends a request and returns the response's status and body. If the request fails on a reused connection, it is
+    /// sent again on a new one, because the server may have closed the old one.
     pub(crate) async fn request(&mut self, request: Request<Bytes>) -> Result<(StatusCode, Bytes), AnyError> {
         let is_reused = self.sender.is_some();
         match self.request_once(request.clone()).await {
@@ -83,7 +83,7 @@ impl Connection {
                 self.sender = Some(sender);
                 Ok(response)
             }
-            // If a new connection failed before the request was sent, only the task that drives it reports the cause.
+            // A new connection can fail before the request is sent. In that case only the driver task has the cause.
             (Err(error), Some(driver)) if driver.is_finished() => match driver.await? {
                 Ok(()) => Err(error),
                 Err(cause) => Err(cause.into()),

@@ -32,8 +32,8 @@ use crate::types::ErrorCode;
 
 /// The default timeout. See [`Client::set_timeout`].
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
-/// The maximum response size. It is well above both the 100 MiB that Kafka's clients accept and the size of a 50 MiB
-/// fetch response.
+/// The maximum response size. It is well above the 100 MiB that Kafka's clients accept, and leaves ample space for a
+/// 50 MiB fetch response.
 const RESPONSE_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The minimum free space in the input buffer before each read.
 const READ_BYTES: usize = 4096;
@@ -252,8 +252,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         }
 
         let (min, max) = api.served();
-        let code = self.numbering.code(api);
-        let Some(broker_api) = response.api_keys.iter().find(|entry| Some(entry.api_key) == code) else {
+        let api_key = self.numbering.code(api);
+        let Some(broker_api) = response.api_keys.iter().find(|entry| Some(entry.api_key) == api_key) else {
             return Err(ClientError::NoCommonVersion(api));
         };
         let newest = broker_api.max_version.min(max);
@@ -280,10 +280,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     pub async fn read_frame(&mut self) -> Result<Bytes, ClientError> {
         let timeout = self.timeout;
         with_timeout(timeout, self.fill_input(SIZE_PREFIX_BYTES)).await?;
-        let length = i64::from(self.input.get_i32());
-        let len = match usize::try_from(length) {
+        let size_prefix = i64::from(self.input.get_i32());
+        let len = match usize::try_from(size_prefix) {
             Ok(len) if len <= RESPONSE_BYTES_MAX => len,
-            _ => return Err(ClientError::Length(length)),
+            _ => return Err(ClientError::Length(size_prefix)),
         };
         with_timeout(timeout, self.fill_input(len)).await?;
         Ok(self.input.split_to(len).freeze())

@@ -19,6 +19,7 @@ pub(crate) async fn open(address: &str, tls: Option<&Arc<ClientConfig>>) -> io::
     let name = ServerName::try_from(host).map_err(io::Error::other)?;
     match TlsConnector::from(Arc::clone(tls)).connect(name, stream).await {
         Ok(stream) => Ok(Box::new(stream)),
+        // rustls reports its own errors as `InvalidData`. They already name the cause.
         Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
         Err(error) => {
             Err(io::Error::new(error.kind(), "closed during the TLS handshake; the listener may not use TLS"))

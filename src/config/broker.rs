@@ -433,7 +433,8 @@ const ROLL: [&str; 2] = ["log.roll.ms", "log.roll.hours"];
 const ROLL_JITTER: [&str; 2] = ["log.roll.jitter.ms", "log.roll.jitter.hours"];
 const FLUSH: [&str; 2] = ["log.flush.interval.ms", "log.flush.scheduler.interval.ms"];
 
-/// The registry's share of the memory limit. The KV store and a checkpoint hold further copies of each schema.
+/// The registry's default size is at most the memory limit divided by this. The share is small because the KV store and
+/// a checkpoint hold further copies of each schema.
 const REGISTRY_MEMORY_DIVISOR: i64 = 32;
 
 const HOUR_MS: i64 = 3_600_000;
@@ -506,6 +507,7 @@ impl Config {
             if Self::key(name).is_some_and(|key| key.is_dynamic) {
                 let _ = config.assign(name, value);
             } else if name == IP_OVERRIDES {
+                // This key has no field, so only its text is stored.
                 config.explicit.insert(name.clone(), value.clone());
             }
         }

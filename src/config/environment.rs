@@ -55,8 +55,10 @@ pub(crate) fn jaas_file(options: &str) -> Option<String> {
     Some(path.trim_matches(['"', '\'']).to_owned())
 }
 
-/// A container's defaults for `listeners`, `advertised.listeners` and `http.listen`, where `settings` does not set
-/// them. By default, the broker listens on the advertised ports on all interfaces.
+/// A container's defaults for the listeners and the HTTP address, where `settings` does not set them.
+///
+/// If `listeners` is not set, the broker listens on the advertised ports on all interfaces. If `advertised.listeners`
+/// is not set either, it advertises `localhost:9092`.
 #[must_use]
 pub fn container_listeners(settings: &[Setting]) -> Vec<Setting> {
     let mut defaults = Vec::new();

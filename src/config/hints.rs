@@ -44,7 +44,7 @@ pub(super) fn suggestion(key: &Key, value: &str) -> String {
         _ => return String::new(),
     };
     if plain.parse().is_ok_and(|number: i64| number <= max) {
-        // The value is a valid number, so the error already names the violated bound.
+        // The value is already a plain number, so the error names the bound that it violates.
         return String::new();
     }
 
@@ -53,7 +53,7 @@ pub(super) fn suggestion(key: &Key, value: &str) -> String {
         return format!("; that is {number}, but the maximum is {max}");
     }
     let Err(error) = key.check(&number.to_string()) else { return format!("; write {number}") };
-    // For a valid number, the error message ends with the violated bound.
+    // The converted number is out of bounds. The error message ends with the violated bound.
     let bound = error.message.rsplit_once(": ").map_or("", |(_, bound)| bound);
     format!("; that is {number}. {bound}")
 }

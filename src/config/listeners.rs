@@ -129,8 +129,8 @@ impl Config {
         Ok(client_listeners)
     }
 
-    /// Finds a listener's advertised address by name. A listener that is alone in using its security protocol falls
-    /// back to the advertised address with that protocol.
+    /// Finds a listener's advertised address by name. If no name matches and no other listener has the same security
+    /// protocol, falls back to the first advertised address with that protocol.
     fn advertised_address<'a>(
         &self,
         name: &str,

@@ -1,6 +1,6 @@
 //! Broker, topic and group settings, under Kafka's names.
 //!
-//! Each of the three is defined by a table with one row per key: name, type, default, bounds, whether it is dynamic,
+//! Each of the three kinds has a table with one row per key: name, type, default, bounds, whether it is dynamic,
 //! and a description. Parsing, `DescribeConfigs`, `AlterConfigs`, `IncrementalAlterConfigs` and `--help` all use these
 //! rows, and no key is defined anywhere else. `known.rs` lists the Kafka keys that are accepted but have no effect on a
 //! single node.

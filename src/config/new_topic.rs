@@ -137,7 +137,8 @@ impl Config {
         let invalid = |error: ConfigError| ConfigError::new(key, format!("{key}: {}", error.message));
         let mut topics = Vec::new();
         for part in self.create_topics.split([';', '\n']) {
-            // Commas separate a topic's configs. In a part without configs, they separate topics.
+            // A part that has configs is a single topic, and its commas separate the configs. In any other part, commas
+            // separate topics.
             let texts = if part.contains('=') { vec![part] } else { part.split(',').collect() };
             for text in texts.into_iter().map(str::trim).filter(|text| !text.is_empty()) {
                 topics.push(text.parse().map_err(invalid)?);

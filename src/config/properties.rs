@@ -56,13 +56,13 @@ fn logical_lines(text: &str) -> Vec<(usize, String)> {
             continue;
         }
         let backslashes = line.bytes().rev().take_while(|byte| *byte == b'\\').count();
-        let continues = backslashes % 2 == 1;
-        let kept = if continues { line.strip_suffix('\\').unwrap_or(line) } else { line };
+        let continues_on_next_line = backslashes % 2 == 1;
+        let kept = if continues_on_next_line { line.strip_suffix('\\').unwrap_or(line) } else { line };
         match lines.last_mut() {
             Some((_, previous)) if is_continuation => previous.push_str(kept),
             _ => lines.push((index + 1, kept.to_owned())),
         }
-        is_continuation = continues;
+        is_continuation = continues_on_next_line;
     }
     lines.retain(|(_, line)| !line.is_empty());
     lines

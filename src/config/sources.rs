@@ -85,7 +85,8 @@ impl Config {
         match Self::key(name) {
             Some(key) => key.doc.trim_start().starts_with("Accepted, no effect"),
             None if is_security(name) => false,
-            // If nothing uses TLS or SASL, a separate warning already reports these keys.
+            // These keys never have an effect. If nothing uses TLS or SASL, `unused_security_warning` already reports
+            // them, so they are left out here.
             None if known::implies_security(name) => self.uses_security(),
             None => !ALIASES.iter().any(|(alias, _)| *alias == name),
         }
@@ -97,6 +98,7 @@ impl Config {
 
     /// Adds the values and a source location to an error about conflicting settings.
     fn with_values(&self, mut error: ConfigError, settings: &[Setting]) -> ConfigError {
+        // The message names the conflicting keys.
         let words = error.message.split(' ').map(|word| word.trim_end_matches('.'));
         let keys: Vec<&str> = words.filter(|word| Self::key(word).is_some()).collect();
         let explicit = settings.iter().rfind(|setting| keys.contains(&setting.key.as_str()));
@@ -182,7 +184,8 @@ fn with_hint(mut error: ConfigError, setting: &Setting) -> ConfigError {
 
 fn unknown_key_warning(setting: &Setting) -> Warning {
     let is_base64 = setting.key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
-    // A line of a multi-line PEM value is parsed as a key if the previous line lacks its backslash.
+    // The "key" may be a line of a PEM private key, so do not show it. Such a line is parsed as a key if the previous
+    // line lacks its trailing backslash.
     if is_base64 && setting.key.len() >= 16 {
         let message = "unknown key, not shown because it may be part of a secret; is a \\ missing at the end of the previous \
          line?";

@@ -20,7 +20,7 @@ const SEGMENT_KEY: &str = "log.segment.bytes";
 impl Config {
     /// Lowers the default journal and segment sizes to fit a volume of `total_bytes`. Explicit settings are kept.
     pub(crate) fn fit_to_volume(&mut self, total_bytes: u64) {
-        // Some file systems report no size.
+        // A size of 0 means that the file system does not report one.
         if !(1..SMALL_VOLUME_BYTES).contains(&total_bytes) {
             return;
         }
@@ -29,8 +29,8 @@ impl Config {
             segment_bytes: fraction_of(total_bytes, SEGMENT_DIVISOR),
         };
 
-        // Also compare each field with its default, because an embedding application may have set the public field
-        // directly.
+        // An embedding application may have set a public field directly, which `explicit_text` does not show. So also
+        // compare each field with its default.
         let defaults = Self::default();
         if self.explicit_text(JOURNAL_KEY).is_none() && self.journal_max_bytes == defaults.journal_max_bytes {
             self.journal_max_bytes = fitted.journal_bytes.into();
@@ -55,7 +55,8 @@ impl Config {
     /// topic's size limit, if it has one.
     pub(super) fn fitted_segment_bytes(&self, retention_bytes: Option<i64>, max_message_bytes: i32) -> Option<i32> {
         let mut bytes = self.volume_default(SEGMENT_KEY)?;
-        if bytes != self.log_segment_bytes || self.explicit_text(SEGMENT_KEY).is_some() {
+        let is_field_overridden = self.log_segment_bytes != bytes;
+        if is_field_overridden || self.explicit_text(SEGMENT_KEY).is_some() {
             return None;
         }
         if let Some(retention_bytes) = retention_bytes {

@@ -15,7 +15,8 @@ use crate::server::Faults;
 /// The capacity of the command queue. Commands run one at a time, and senders wait while the queue is full.
 const QUEUED_COMMANDS_MAX: usize = 16;
 
-/// Creates the channel from the HTTP listener to the host. Fails if other hosts could use it without authentication.
+/// Creates the channel from the HTTP listener to the [`Host`]. Fails if there is no HTTP listener, or if remote clients
+/// could use the listener without authentication.
 pub(super) fn channel(
     http: Option<SocketAddr>,
     requires_auth: bool,

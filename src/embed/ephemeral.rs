@@ -1,4 +1,5 @@
-//! Temporary data directories. Each is deleted when its server stops, or by a later start if the process was killed.
+//! Temporary data directories. Each is deleted when its server stops. If the process is killed, the next server that
+//! creates a temporary directory deletes the abandoned one.
 
 use std::fs;
 use std::path::Path;

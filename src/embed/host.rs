@@ -188,7 +188,8 @@ impl Host {
         drop(active.listeners);
         active.connections.shut_down(Shutdown::Graceful).await;
         let (dir, outcome) = active.instance.shut_down(Shutdown::Graceful).await;
-        // This closes the segments that readers have opened. Windows may not delete a directory that has open files.
+        // Replacing the state closes the segments that readers have opened. It must happen before `dir` is dropped,
+        // because Windows may fail to delete a directory that has open files.
         self.state.send_replace(ServerState::Loading);
         drop(dir);
         // Wait for the old runtimes, so that their temporary directories are deleted.
@@ -251,26 +252,26 @@ impl Host {
     /// Replaces the runtime with one that starts from `snapshot`, or from no data if `snapshot` is `None`.
     async fn replace_data(&self, snapshot: Option<Arc<Snapshot>>) -> Result<(), StartError> {
         let shift = snapshot.as_ref().map(|snapshot| snapshot.shift).unwrap_or_default();
-        let dir = self.active.lock().await.as_ref().map(|active| Arc::clone(&active.instance.dir));
-        let location = dir.ok_or_else(stopped_error)?;
-        let is_temporary = location.is_temporary();
+        let old_dir = self.active.lock().await.as_ref().map(|active| Arc::clone(&active.instance.dir));
+        let old_dir = old_dir.ok_or_else(stopped_error)?;
+        let is_temporary = old_dir.is_temporary();
         let is_reset = snapshot.is_none();
-        let recreate = move || location.recreate(snapshot.as_ref().map(|snapshot| snapshot.path()));
+        let recreate = move || old_dir.recreate(snapshot.as_ref().map(|snapshot| snapshot.path()));
         // A temporary directory is re-created before the shutdown, so that the server keeps running if the disk is
         // full. A persistent directory is replaced in place, which has to wait until after the shutdown.
-        let new_dir = if is_temporary { Some(blocking(recreate.clone()).await?) } else { None };
+        let new_temporary_dir = if is_temporary { Some(blocking(recreate.clone()).await?) } else { None };
         self.replace_runtime(Shutdown::Crash, async |instance, _, stopping| {
             let state = self.predecessor_state(instance.runtime.handle()).await;
             let image = instance.runtime.handle().image();
             let topic_ids = if is_reset { self.remember_topic_ids(&image).await } else { TopicIds::new() };
             let shutdown = instance.shut_down(Shutdown::Crash);
-            let dir = if let Some(location) = new_dir {
+            let dir = if let Some(temporary_dir) = new_temporary_dir {
                 // Shut down the old runtime in the background.
                 while stopping.len() >= STOPPING_MAX {
                     stopping.join_next().await;
                 }
                 stopping.spawn(async { drop(shutdown.await) });
-                location
+                temporary_dir
             } else {
                 drop(shutdown.await);
                 blocking(recreate).await?
@@ -307,9 +308,9 @@ impl Host {
         let start_count = i64::try_from(self.start_count.load(Ordering::Relaxed)).unwrap_or(0);
         let fallback = start_count.saturating_mul(PRODUCER_IDS_MAX);
         let producer_ids_below = ProducerId(next_id.unwrap_or(fallback));
-        // A reset invalidates consumers' positions. Topic ids stay the same, so consumers can detect this only from a
-        // new leader epoch. A successor without data starts a new epoch only if the previous one is above 0, so report
-        // at least 1.
+        // Report a leader epoch of at least 1, because a successor without data starts a new epoch only if the previous
+        // epoch is above 0. Topic ids survive a reset, so only a new epoch shows consumers that their positions are
+        // invalid.
         PredecessorState {
             leader_epoch: handle.image().leader_epoch.max(1),
             producer_ids_below,
@@ -358,8 +359,8 @@ impl Host {
     ) -> Result<ActiveServer, StartError> {
         let started = now();
         let metrics = Arc::new(Metrics::new().map_err(|error| StartError::Internal(error.to_string()))?);
-        // Use a different seed for each runtime, so that a new topic never gets an id that clients know under another
-        // name.
+        // Use a different seed for each runtime, so that a new topic never gets an id that clients know from another
+        // topic.
         let seed = self.options.seed.wrapping_add(self.start_count.fetch_add(1, Ordering::Relaxed));
         let data_dir = dir.path().to_owned();
         let options = Options {

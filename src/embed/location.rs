@@ -49,7 +49,8 @@ impl DataLocation {
         Ok(match self {
             Self::Temporary(dir) => Self::Temporary(dir.create_sibling(data)?),
             Self::Persistent(path) => {
-                DataDir::replace(path, data, true).map_err(OpenError::from)?;
+                let should_sync = true;
+                DataDir::replace(path, data, should_sync).map_err(OpenError::from)?;
                 Self::Persistent(path.clone())
             }
         })

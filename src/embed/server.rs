@@ -287,14 +287,14 @@ impl ServerBuilder {
         builder.assignors.check(&builder.config).map_err(StartError::Assignor)?;
         let (listeners, addresses) = builder.bind_listeners().await?;
         let mut http = HttpListener::bind(builder.http.as_deref(), &builder.config, "HTTP listener").await?;
-        let schema_registry = builder.bind_schema_registry().await?;
+        let registry_listener = builder.bind_schema_registry().await?;
         let http_address = http.as_ref().map(|http| http.address);
-        let schema_registry_url =
-            schema_registry.as_ref().map(|listener| (listener.address, listener.auth.url(listener.address)));
+        let schema_registry =
+            registry_listener.as_ref().map(|listener| (listener.address, listener.auth.url(listener.address)));
         let requires_auth = http.as_ref().is_some_and(|http| http.auth.requires_auth());
 
         let faults = Arc::<Faults>::default();
-        let registry = Arc::<ConnectionRegistry>::default();
+        let connections = Arc::<ConnectionRegistry>::default();
         let replacement = Arc::default();
         let mut control = None;
         let mut command_receiver = None;
@@ -305,7 +305,7 @@ impl ServerBuilder {
                 bootstrap: addresses.first().cloned().unwrap_or_default(),
                 commands: sender,
                 faults: Arc::clone(&faults),
-                connections: Arc::clone(&registry),
+                connections: Arc::clone(&connections),
                 replacement: Arc::clone(&replacement),
             });
         }
@@ -321,13 +321,13 @@ impl ServerBuilder {
         #[cfg(feature = "registry")]
         let schemas = Arc::<ParsedSchemas>::default();
         #[cfg(feature = "registry")]
-        if let Some(listener) = schema_registry {
+        if let Some(listener) = registry_listener {
             http_tasks.push(listener.serve_registry(&state_rx, &replacement, &stop, &schemas));
         }
         if let Some(listener) = http {
             let own_addresses = addresses.iter().chain(&builder.http);
             let access = UiAccess::new(&builder.config, listener.address, requires_auth, &listeners, own_addresses);
-            let web_ui = WebUi::new(access, Arc::clone(&registry));
+            let web_ui = WebUi::new(access, Arc::clone(&connections));
             let context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
             #[cfg(feature = "registry")]
             let context = context.with_schemas(schemas);
@@ -343,7 +343,7 @@ impl ServerBuilder {
             seed: builder.seed.unwrap_or_else(random_seed),
             faults: Arc::clone(&faults),
             chaos: builder.chaos,
-            registry,
+            registry: connections,
             replacement,
             backup_access,
         };
@@ -352,7 +352,7 @@ impl ServerBuilder {
         if let Some(receiver) = command_receiver {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
-        Ok(Server { host, addresses, http_address, schema_registry: schema_registry_url, http_tasks })
+        Ok(Server { host, addresses, http_address, schema_registry, http_tasks })
     }
 
     /// Binds the schema registry's listener, if the registry is enabled. Also stores the effective address in the
@@ -391,8 +391,8 @@ impl ServerBuilder {
             };
             let security = match loaded {
                 Ok(security) => security,
-                // For compatibility, a Kafka properties file whose first listener is PLAINTEXT still starts if another
-                // listener is misconfigured.
+                // If the first listener is PLAINTEXT, a later listener that is misconfigured is only skipped. This lets
+                // the server start with an existing Kafka properties file.
                 Err(error) if listeners.first().is_some_and(|first| first.security.is_plaintext()) => {
                     tracing::error!("{label} is not served: {error}");
                     continue;
@@ -418,7 +418,7 @@ impl ServerBuilder {
             });
             *address = bound.to_string();
         }
-        if !self.users.0.is_empty() && !listeners.iter().any(|bound| bound.security.has_scram()) {
+        if !self.users.0.is_empty() && !listeners.iter().any(|listener| listener.security.has_scram()) {
             tracing::warn!(
                 "users are configured, but no listener uses SCRAM: set listeners=SASL_SSL://HOST:PORT and \
                  sasl.enabled.mechanisms=SCRAM-SHA-512 (docs/security.md)"
@@ -605,7 +605,7 @@ fn is_loopback(address: SocketAddr) -> bool {
 }
 
 fn local_address(listener: &TcpListener) -> SocketAddr {
-    // `local_addr` cannot fail for a bound listener.
+    // `local_addr` cannot fail for a bound listener, so the fallback is never used.
     listener.local_addr().unwrap_or_else(|_| SocketAddr::from(([127, 0, 0, 1], 0)))
 }
 

@@ -41,7 +41,7 @@ pub(super) struct ActiveGateway {
 impl ActiveGateway {
     /// Spawns a task that is cancelled when the gateway steps down.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        // A child token per task avoids contention: a task locks its token every time it is polled.
+        // A task locks its token every time it is polled. Each task gets its own child token to avoid contention.
         let task = self.stepped_down.child_token().run_until_cancelled_owned(Box::pin(task));
         self.options.host.spawn(Box::pin(async {
             task.await;

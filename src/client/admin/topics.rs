@@ -171,8 +171,8 @@ impl Admin {
                 changed => changed?,
             };
 
-            // Keep the results of earlier attempts, except for topics that were throttled by the controller mutation
-            // quota (KIP-599).
+            // A topic keeps its result from an earlier attempt. If that result was a rejection by the controller
+            // mutation quota (KIP-599), the new result replaces it.
             results.retain(|_, result| !result.as_ref().is_err_and(is_throttled));
             for (name, result) in changed {
                 results.entry(name).or_insert(result);
@@ -188,6 +188,7 @@ impl Admin {
         }
     }
 
+    /// Makes one attempt. If any topic has the error `NOT_CONTROLLER`, the whole attempt fails.
     async fn change_topics_once<R: Exchange>(
         &mut self,
         build: impl Fn(i16, i32) -> R,

@@ -74,8 +74,10 @@ impl TransactionalWriter {
         });
         let request = (&request, INIT_PRODUCER_ID_VERSION);
         let granted = self.admin.send_to_coordinator(&mut self.route, request, |response| response.error_code).await?;
-        if self.producer_id.0 >= 0 && granted.producer_id != self.producer_id.0 {
-            // The transactional id has expired on the coordinator, so another writer may have written in the meantime.
+        let had_producer_id = self.producer_id.0 >= 0;
+        if had_producer_id && granted.producer_id != self.producer_id.0 {
+            // A new producer id means that the transactional id has expired on the coordinator. Another writer may
+            // have written in the meantime.
             return Err(self.partition_error(ErrorCode::InvalidProducerIdMapping, None));
         }
         self.producer_id = ProducerId(granted.producer_id);
@@ -117,9 +119,10 @@ impl TransactionalWriter {
 
 fn add_partition_error_code(response: &AddPartitionsToTxnResponse) -> i16 {
     let result = response.results_by_topic_v3_and_below.first().and_then(|topic| topic.results_by_partition.first());
-    match result.map_or(ErrorCode::UnknownServerError.code(), |result| result.partition_error_code) {
+    let Some(result) = result else { return ErrorCode::UnknownServerError.code() };
+    if result.partition_error_code == ErrorCode::UnknownTopicOrPartition.code() {
         // The coordinator's metadata may not include a new topic yet, so make the error retriable.
-        code if code == ErrorCode::UnknownTopicOrPartition.code() => ErrorCode::LeaderNotAvailable.code(),
-        code => code,
+        return ErrorCode::LeaderNotAvailable.code();
     }
+    result.partition_error_code
 }

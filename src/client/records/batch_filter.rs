@@ -1,4 +1,4 @@
-//! Selects the fetched batches that a consumer delivers: neither control batches nor those of aborted transactions.
+//! Selects the fetched batches that a consumer delivers. Control batches and aborted batches are skipped.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -29,6 +29,7 @@ impl<'a> BatchFilter<'a> {
         }
 
         if header.attributes.is_control() {
+            // A control batch ends the producer's transaction.
             self.aborted_producers.remove(&header.producer_id.0);
             return false;
         }

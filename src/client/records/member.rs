@@ -91,11 +91,11 @@ impl Member {
     }
 
     fn heartbeat_request(&self) -> ConsumerGroupHeartbeatRequest {
-        let mut owned: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
+        let mut by_topic: BTreeMap<&str, Vec<i32>> = BTreeMap::new();
         for TopicPartition { topic, partition } in &self.owned {
-            owned.entry(topic).or_default().push(*partition);
+            by_topic.entry(topic).or_default().push(*partition);
         }
-        let owned = owned.into_iter().filter_map(|(topic, partitions)| {
+        let owned = by_topic.into_iter().filter_map(|(topic, partitions)| {
             let id = self.topic_ids.get(topic)?;
             Some(message!(TopicPartitions { topic_id: wire_uuid(*id), partitions: partitions }))
         });
@@ -138,8 +138,8 @@ impl Member {
         Ok(find_name(&self.topic_ids).unwrap_or_else(|| id.to_string()))
     }
 
-    /// Commits the given offsets. If the member has been fenced, nothing is committed and no error is returned, because
-    /// the new owners read those records again.
+    /// Commits the given offsets. If the member has been fenced, nothing is committed and no error is returned. The
+    /// partitions' new owners then read the uncommitted records again.
     pub(crate) async fn commit(
         &self,
         admin: &mut Admin,

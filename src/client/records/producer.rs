@@ -30,7 +30,7 @@ pub(crate) struct Producer {
 /// The buffered records of one topic.
 struct Topic {
     partitions: Vec<Queue>,
-    /// The sticky partition, which takes records without a key until its batch is full.
+    /// The partition that takes records without a key until its batch is full. Taken modulo the partition count.
     sticky_partition: usize,
 }
 

@@ -124,6 +124,7 @@ impl RecordReader {
                 Ok(ControlFlow::Break(())) => break,
                 Err(error) => return Err(ReadError::Batch { partition, offset: *position, error }),
             }
+            // Bytes without progress mean that the first batch was truncated.
             let has_bytes = data.records.is_some_and(|records| !records.is_empty());
             if has_bytes && *position == old_position {
                 self.truncated.insert(partition);
@@ -166,8 +167,8 @@ pub(crate) async fn earliest_and_latest_offsets(
     for (spec, by_partition) in [OffsetSpec::Earliest, OffsetSpec::Latest].into_iter().zip(&mut offsets) {
         let requested = partitions.iter().map(|partition| (partition.clone(), spec)).collect();
         let results = admin.list_offsets(&requested, isolation).await?;
-        let listed = all(results)?;
-        *by_partition = listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect();
+        let all_listed = all(results)?;
+        *by_partition = all_listed.into_iter().map(|(partition, listed)| (partition, listed.offset)).collect();
     }
     Ok(offsets)
 }

@@ -6,7 +6,7 @@ use super::Lookup;
 use crate::schema::wire::SchemaKey;
 
 const ENTRIES_MAX: usize = 10_000;
-/// The maximum total size of the schemas' texts. The two schemas of one record always fit.
+/// The maximum total size of the schemas' texts. A record's key schema and value schema always fit together.
 const TEXT_BYTES_MAX: usize = 64 << 20;
 
 /// Evicts the oldest entries first.

@@ -14,8 +14,8 @@ use rustls::ClientConfig;
 use crate::config::ConfigError;
 use crate::security::{Settings, tls};
 
-/// Every property may have this prefix. The `ssl.*` properties must have it, because the unprefixed ones configure the
-/// connections to Kafka.
+/// Every property may have this prefix. The `ssl.*` properties must have it, because without the prefix they configure
+/// the connections to Kafka.
 const PREFIX: &str = "schema.registry.";
 const BASIC_SOURCE: &str = "basic.auth.credentials.source";
 const USER_INFO: &str = "basic.auth.user.info";
@@ -158,7 +158,7 @@ fn parse_url(text: &str) -> Option<(BaseUrl, Option<Vec<u8>>)> {
     Some((url, user_info.map(|text| percent_decode_str(text).collect())))
 }
 
-/// Builds the headers that authenticate a request.
+/// Builds the headers that authenticate a request. `from_url` is the URL's `USER:PASSWORD`, if it has one.
 fn credentials(settings: &Settings, from_url: Option<Vec<u8>>) -> Result<HeaderMap, ConfigError> {
     let required = |key: &str, source: &str| {
         settings

@@ -21,7 +21,7 @@ const IMPORTED_FIELDS: [&str; 8] =
 type Result<T> = std::result::Result<T, RegistryError>;
 /// A subject and the number of one of its versions.
 pub(crate) type VersionName = (String, i32);
-/// Whether each version of a registry is soft-deleted.
+/// The versions of a registry. The value is `true` if the version is soft-deleted.
 type Versions = BTreeMap<VersionName, bool>;
 
 /// What a copy has done.
@@ -44,7 +44,8 @@ pub(crate) struct Report {
     pub(crate) failures: Vec<String>,
 }
 
-/// With `prunes`, versions that the source does not have are deleted permanently from the target.
+/// Copies `source` into `target`. With `prunes`, versions that the source does not have are deleted permanently from
+/// the target.
 ///
 /// # Errors
 /// Fails if a registry cannot be reached or listed. An item that is rejected is only added to the report.
@@ -52,7 +53,7 @@ pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes:
     let source = Api(Transport::new(source));
     let target = Api(Transport::new(target));
     let mut copier = Copier { source, target, copied: BTreeMap::new(), max_id: 0, report: Report::default() };
-    // Only Streamkeeper has this route. Requiring it protects another registry from a copy with swapped arguments.
+    // Only Streamkeeper has this route. Require it, so that swapped arguments cannot overwrite another registry.
     let max_id_response = copier.target.get::<IgnoredAny>("the highest id", MAX_ID_PATH).await?;
     if max_id_response.is_none() {
         let reason = "the target is not the registry of a current Streamkeeper; check the URLs and their order";
@@ -80,8 +81,9 @@ pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes:
 
     copier.target.set_mode("", Some("IMPORT")).await?;
     for (subject, _) in &modes {
-        let opened = copier.target.set_mode(subject, None).await;
-        copier.note(opened)?;
+        // Without a mode of its own, the subject follows the global import mode.
+        let cleared = copier.target.set_mode(subject, None).await;
+        copier.note(cleared)?;
     }
     let mut present = copier.target.versions().await?;
     present.retain(|(subject, _), _| !skipped.contains(subject));
@@ -97,7 +99,7 @@ pub(crate) async fn copy(source: RegistryConfig, target: RegistryConfig, prunes:
     copier.note(reserved)?;
 
     let subjects = modes.len();
-    // The global mode comes last, because it may forbid all changes.
+    // The empty subject stands for the whole registry. It comes last, because the global mode may forbid all changes.
     for (subject, mode) in modes.into_iter().chain([(String::new(), global_mode.clone())]) {
         let configured = copier.copy_config(&subject).await;
         copier.note(configured)?;
@@ -115,7 +117,7 @@ struct Copier {
     target: Api,
     /// Whether each version that was visited has been copied.
     copied: BTreeMap<VersionName, bool>,
-    /// The highest id among those versions.
+    /// The highest schema id among the versions that were fetched.
     max_id: i64,
     report: Report,
 }
@@ -157,8 +159,8 @@ impl Copier {
     }
 
     async fn import(&mut self, name: VersionName, body: Value, wanted: &Versions, present: &Versions) -> Result<()> {
-        // Skip the version unless all its references were copied. The target may have a different schema under the name
-        // of a missing reference.
+        // Import the version only if all its references were copied. Otherwise a reference could resolve to a different
+        // schema that the target has under the same name.
         let references = referenced_versions(&body, wanted);
         if let Some(missing) = references.iter().find(|reference| self.copied.get(*reference) != Some(&true)) {
             self.report.failures.push(format!("{} refers to {}", describe(&name), describe(missing)));
@@ -201,10 +203,11 @@ impl Copier {
             }
         }
 
-        // A subject that the source no longer has may still be read-only from an earlier copy.
+        // Clear the subjects' modes. A subject that the source no longer has may still be read-only from an earlier
+        // copy.
         for subject in pending.iter().map(|(subject, _)| subject).collect::<BTreeSet<_>>() {
-            let opened = self.target.set_mode(subject, None).await;
-            self.note(opened)?;
+            let cleared = self.target.set_mode(subject, None).await;
+            self.note(cleared)?;
         }
 
         // A version cannot be deleted while another refers to it. So repeat until a pass deletes nothing.
@@ -239,8 +242,8 @@ impl Copier {
         if wanted == previous {
             return Ok(());
         }
-        // An update keeps the fields that it does not mention, so the old config must be deleted first. Before deleting
-        // it, send the update once to check that the target accepts the new config.
+        // The first PUT only checks that the target accepts the new config. A PUT keeps the fields that it does not
+        // mention, so the config is then deleted and written again.
         if let Some(config) = &wanted {
             self.target.change(&name, &Method::PUT, &path, Some(config)).await?;
         }
@@ -261,7 +264,7 @@ impl Copier {
     }
 }
 
-/// Compares the GUIDs if the source has them, and otherwise the texts.
+/// Compares the ids and the contents. The content is the GUID if the source has one, and otherwise the schema text.
 fn is_same_version(wanted: &Value, found: &Value) -> bool {
     let content = if wanted.get("guid").is_some_and(Value::is_string) { "guid" } else { "schema" };
     wanted.get("id") == found.get("id") && wanted.get(content) == found.get(content)
@@ -302,7 +305,8 @@ impl Api {
         Ok(self.0.request::<IgnoredAny>(name, method, path, body).await?.is_some())
     }
 
-    /// Reads all pages of a list. Registries may shorten a page, or ignore `offset` and `limit`.
+    /// Reads all pages of a list. Registries may shorten a page, or ignore `offset` and `limit`. So the list ends only
+    /// with a page that adds no new item.
     async fn list<T: DeserializeOwned + Ord>(&mut self, name: &str, path: &str, listed: Listed) -> Result<BTreeSet<T>> {
         let deleted = listed == Listed::LiveAndDeleted;
         let mut items = BTreeSet::new();
@@ -377,6 +381,7 @@ impl Api {
         Ok(body.get("mode").and_then(Value::as_str).map(str::to_owned))
     }
 
+    /// Sets the mode, or deletes it if `mode` is `None`.
     async fn set_mode(&mut self, subject: &str, mode: Option<&str>) -> Result<()> {
         let name = scope_name("mode", subject);
         let path = scope_path("mode", subject);

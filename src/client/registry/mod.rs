@@ -161,7 +161,7 @@ impl RegistryClient {
         let body = json!({ "schema": text, "schemaType": schema_type });
         let name = format!("the new schema of subject '{subject}'");
         let Registered { id } = self.transport.call(&name, &versions_path(subject), Some(&body)).await?;
-        // Check the latest version, because `id` may belong to an older version that has no rules.
+        // Look for rules in the latest version, because `id` may belong to an older version that has none.
         match self.version(subject, Version::Latest).await {
             Ok(latest) if latest.has_rules => Ok(latest),
             Err(error @ RegistryError::Failed(_)) => Err(error),
@@ -197,7 +197,8 @@ impl RegistryClient {
         let mut resolved = Vec::new();
         let mut names = BTreeSet::new();
         let mut bytes = 0;
-        // The path of a depth-first search. Each entry is a schema and its unvisited references. The root is `None`.
+        // The path of a depth-first search. Each entry is a dependency and its unvisited references. The first entry
+        // has `None`, because the root schema is not a dependency.
         let mut stack = vec![(None, references.into_iter())];
         while let Some((_, unvisited)) = stack.last_mut() {
             let Some(Reference { name, subject, version }) = unvisited.next() else {

@@ -27,7 +27,7 @@ const THROTTLED_PAUSE: Duration = Duration::from_secs(1);
 const NOT_FOUND_CODES: [i32; 3] = [40401, 40402, 40403];
 
 pub(super) struct Transport {
-    /// The server that responded last comes first.
+    /// Tried in this order. The server that sent the most recent final response is the first.
     servers: Vec<Server>,
     timeout: Duration,
 }
@@ -106,14 +106,15 @@ impl Transport {
             let mut is_throttled = false;
             for (index, server) in self.servers.iter_mut().enumerate() {
                 let reason = match timeout(self.timeout, server.send(method, path, body)).await {
-                    Ok(Ok((status, body))) if http::is_retriable(status) => {
+                    Ok(Ok((status, response_body))) if http::is_retriable(status) => {
                         is_throttled |= status == StatusCode::TOO_MANY_REQUESTS;
-                        server.describe_status(status, &body)
+                        server.describe_status(status, &response_body)
                     }
-                    Ok(Ok((status, body))) => {
+                    Ok(Ok((status, response_body))) => {
                         self.servers.rotate_left(index);
-                        let server = self.servers.first().expect("this server is now the first");
-                        return Ok(FinalResponse { server, status, body });
+                        let server =
+                            self.servers.first().expect("the server that responded has been rotated to the front");
+                        return Ok(FinalResponse { server, status, body: response_body });
                     }
                     Ok(Err(error)) => describe_error(&error),
                     Err(_) => format!("no response within {:?}", self.timeout),

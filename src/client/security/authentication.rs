@@ -16,7 +16,9 @@ use crate::types::{ErrorCode, ScramMechanism};
 const VERSION: i16 = 1;
 
 pub(in crate::client) enum Credentials {
+    /// SASL/SCRAM, or SASL/PLAIN if `scram` is `None`.
     Password { scram: Option<ScramMechanism>, user: String, password: String },
+    /// SASL/OAUTHBEARER.
     Tokens(TokenProvider),
 }
 
@@ -72,7 +74,7 @@ impl Credentials {
     }
 }
 
-/// Returns the broker's final response. Fails unless that response proves that the broker knows the password.
+/// Returns the broker's final response, after verifying its proof that the broker knows the password.
 async fn exchange_scram(
     client: &mut Client<impl Stream>,
     mechanism: ScramMechanism,

@@ -104,7 +104,8 @@ impl TokenProvider {
     /// Drops a token that a broker has rejected.
     pub(super) async fn invalidate(&self, token: &str) {
         if let Source::Issuer(endpoint) = &self.source {
-            endpoint.cached.lock().await.take_if(|cached| cached.token == token);
+            let mut cached = endpoint.cached.lock().await;
+            cached.take_if(|current| current.token == token);
         }
     }
 }
@@ -122,13 +123,13 @@ impl Endpoint {
         let no_url =
             || settings.error(TOKEN_URL, "OAUTHBEARER needs the issuer's https: URL, or a file: URL with a token");
         let url: Uri = url.parse().map_err(|_| no_url())?;
-        let (port, tls) = match url.scheme_str() {
+        let (default_port, tls) = match url.scheme_str() {
             // As in Java, the trust store for the issuer is configured in the options of the login module.
             Some("https") => (443, Some(tls::client_config(&Settings::new(options.clone()))?)),
             Some("http") => (80, None),
             _ => return Err(no_url()),
         };
-        let (host, path) = url.authority().zip(url.path_and_query()).ok_or_else(no_url)?;
+        let (authority, path) = url.authority().zip(url.path_and_query()).ok_or_else(no_url)?;
 
         let find = |key: &str, option: &str| {
             let key = format!("sasl.oauthbearer.{key}");
@@ -137,10 +138,11 @@ impl Endpoint {
         };
         let id = find("client.credentials.client.id", "clientId")?;
         let secret = find("client.credentials.client.secret", "clientSecret")?;
-        let key = "sasl.oauthbearer.header.urlencode";
-        let is_encoded = settings.text(key).is_some() && settings.is_on(key)?;
-        let [id, secret] = [id, secret]
-            .map(|text| if is_encoded { utf8_percent_encode(text, FORM_ESCAPES).to_string() } else { text.to_owned() });
+        let encode_key = "sasl.oauthbearer.header.urlencode";
+        let should_encode = settings.text(encode_key).is_some() && settings.is_on(encode_key)?;
+        let [id, secret] = [id, secret].map(|text| {
+            if should_encode { utf8_percent_encode(text, FORM_ESCAPES).to_string() } else { text.to_owned() }
+        });
         let scope_parameter = match find("scope", "scope") {
             Ok(scope) => format!("&scope={}", utf8_percent_encode(scope, NON_ALPHANUMERIC)),
             // The scope is optional.
@@ -148,12 +150,12 @@ impl Endpoint {
         };
 
         let request = Request::post(path.to_string())
-            .header(HOST, host.as_str())
+            .header(HOST, authority.as_str())
             .header(AUTHORIZATION, format!("Basic {}", BASE64_STANDARD.encode(format!("{id}:{secret}"))))
             .header(ACCEPT, "application/json")
             .header(CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(format!("grant_type=client_credentials{scope_parameter}"));
-        let address = format!("{}:{}", host.host(), host.port_u16().unwrap_or(port));
+        let address = format!("{}:{}", authority.host(), authority.port_u16().unwrap_or(default_port));
         Ok(Self {
             address,
             tls,

@@ -115,27 +115,27 @@ fn jaas_option((name, password): &User) -> String {
     format!("{}={}", quoted(&format!("user_{name}")), quoted(password))
 }
 
-/// Pairs the user names in the variable `names` with the passwords in the variable `passwords`, and removes both
-/// variables. Errors never include a password.
-fn take_users(image: &mut ImageSettings<'_>, names: &str, passwords: &str) -> Result<Vec<User>, ConfigError> {
-    let mut users = take_list(image, names)?;
-    let secrets = take_list(image, passwords)?;
+/// Pairs the user names in one variable with the passwords in another, and removes both variables. Errors never include
+/// a password.
+fn take_users(image: &mut ImageSettings<'_>, users_var: &str, passwords_var: &str) -> Result<Vec<User>, ConfigError> {
+    let mut users = take_list(image, users_var)?;
+    let secrets = take_list(image, passwords_var)?;
     if users.is_empty() && secrets.len() == 1 {
         users.push(DEFAULT_USER.to_owned());
     }
 
     if users.len() != secrets.len() {
         let message = format!(
-            "the number of users ({}) does not match the number of passwords ({}) in {passwords}; separate them \
+            "the number of users ({}) does not match the number of passwords ({}) in {passwords_var}; separate them \
              with commas, semicolons or spaces; there is no default password",
             users.len(),
             secrets.len()
         );
-        return Err(ConfigError::new("", message).at(names));
+        return Err(ConfigError::new("", message).at(users_var));
     }
     if users.iter().any(|name| name.contains(':')) {
-        let message = format!("a user name cannot contain ':'; put passwords in {passwords}");
-        return Err(ConfigError::new("", message).at(names));
+        let message = format!("a user name cannot contain ':'; put passwords in {passwords_var}");
+        return Err(ConfigError::new("", message).at(users_var));
     }
     Ok(users.into_iter().zip(secrets).collect())
 }
@@ -178,9 +178,9 @@ fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(
     if has_store(image, "keystore", "key") {
         return Ok(());
     }
-    if is_pem && let Some(key) = mounted(image, "certs/kafka.keystore.key") {
-        let key_pem = read(&key)?;
-        image.set("ssl.keystore.key", &key_pem, &key);
+    if is_pem && let Some(key_file) = mounted(image, "certs/kafka.keystore.key") {
+        let key_pem = read(&key_file)?;
+        image.set("ssl.keystore.key", &key_pem, &key_file);
         let certificates = read(&store)?;
         image.set("ssl.keystore.certificate.chain", &certificates, &store);
     } else {
@@ -189,9 +189,10 @@ fn apply_tls(image: &mut ImageSettings<'_>, listeners: &[&Listener]) -> Result<(
     Ok(())
 }
 
-/// Whether `store` is already configured, as a file or in its inline setting `ssl.STORE.INLINE`.
-fn has_store(image: &ImageSettings<'_>, store: &str, inline: &str) -> bool {
-    ["location", "filename", inline].iter().any(|key| image.current_value(&format!("ssl.{store}.{key}")).is_some())
+/// Whether `store` is already configured, as a file or as PEM text. `pem_key` is the last word of the setting that
+/// holds the text, such as `key` for `ssl.keystore.key`.
+fn has_store(image: &ImageSettings<'_>, store: &str, pem_key: &str) -> bool {
+    ["location", "filename", pem_key].iter().any(|key| image.current_value(&format!("ssl.{store}.{key}")).is_some())
 }
 
 /// Looks up `listener.name.LISTENER.KEY`. Also tries that key with dots in place of underscores, because the conversion

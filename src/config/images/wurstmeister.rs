@@ -23,21 +23,21 @@ pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
         return Ok(());
     }
     let first_set = |names: [&'static str; 2]| names.into_iter().find(|name| image.variables.contains_key(*name));
-    let advertising = first_set([ADVERTISED_HOST, ADVERTISED_PORT]);
-    let listening = first_set([HOST, PORT]);
-    let Some(source) = advertising.or(listening) else { return Ok(()) };
+    let advertised_variable = first_set([ADVERTISED_HOST, ADVERTISED_PORT]);
+    let listen_variable = first_set([HOST, PORT]);
+    let Some(source) = advertised_variable.or(listen_variable) else { return Ok(()) };
 
-    let mut default_host = None;
+    let mut default_advertised_host = None;
     if image.current_value("listeners").is_none() && image.listen.is_none() {
         let host = image.variables.remove(HOST).unwrap_or_default();
         let port = take_port(image, PORT)?.unwrap_or(DEFAULT_PORT);
         let address = Address { host, port };
         image.set("listeners", &format!("PLAINTEXT://{address}"), source);
-        if advertising.is_none() && address.is_everywhere() {
-            default_host = Some("localhost".to_owned());
+        if advertised_variable.is_none() && address.is_everywhere() {
+            default_advertised_host = Some("localhost".to_owned());
         }
     }
-    if advertising.is_none() && default_host.is_none() {
+    if advertised_variable.is_none() && default_advertised_host.is_none() {
         return Ok(());
     }
 
@@ -46,7 +46,7 @@ pub(super) fn apply(image: &mut ImageSettings<'_>) -> Result<(), ConfigError> {
     let Some(listener) = plaintext else { return Ok(()) };
     let bound = image.listen.cloned().unwrap_or(listener.address);
     let port = take_port(image, ADVERTISED_PORT)?.unwrap_or(bound.port);
-    let host = match image.variables.remove(ADVERTISED_HOST).or(default_host) {
+    let host = match image.variables.remove(ADVERTISED_HOST).or(default_advertised_host) {
         Some(host) => host,
         None if bound.is_everywhere() => String::new(),
         None => bound.host,
