@@ -16,7 +16,8 @@ use crate::server::{Running, ServerState};
 pub(super) const STATES: Parameter<Option<RequestedStateNames>> = Parameter::new("states")
     .description("`kafka` uses the group state names of Kafka's exporter, and `both` adds them to the default names.");
 
-/// `None` if the value is invalid, which this route reports as plain text.
+/// The value of the `states` parameter, or `None` if it is invalid. Parsing never fails, so that [`metrics`] can report
+/// an invalid value as plain text.
 pub(super) struct RequestedStateNames(Option<StateNames>);
 
 impl ParameterValue for RequestedStateNames {

@@ -24,8 +24,8 @@ const DEFAULT_DIVISOR: usize = 4;
 const DEFAULT_BYTES_MIN: usize = 4 * MIB;
 /// Maximum default budget. A larger budget does not raise throughput.
 const DEFAULT_BYTES_MAX: usize = 512 * MIB;
-/// One operation may use the memory limit divided by this. It gets only a fraction, because several pools can each have
-/// one such operation at the same time.
+/// One operation may use the memory limit divided by this. The share is small because several pools can each run an
+/// operation of that size at the same time.
 const OPERATION_DIVISOR: usize = 6;
 
 /// The kind of work that a pool serves.

@@ -137,6 +137,7 @@ impl Pool {
         self.0.state.lock()
     }
 
+    /// Whether `bytes` can be granted. An empty pool grants any size, even above its capacity.
     fn admits(&self, used: usize, bytes: usize) -> bool {
         used == 0 || used.saturating_add(bytes) <= self.capacity()
     }
@@ -174,6 +175,7 @@ impl Pool {
 }
 
 impl Ticket<'_> {
+    /// Moves the granted bytes into a reservation, so that dropping the ticket releases nothing.
     fn redeem(mut self) -> Reservation {
         Reservation { pool: self.pool.clone(), bytes: std::mem::take(&mut self.bytes) }
     }

@@ -33,7 +33,8 @@ impl Pool {
         }
 
         let waker = Waker::from(Arc::new(Unpark(thread::current())));
-        // The runtime's cooperative scheduling would defer the wake-up until this task yields.
+        // Without `unconstrained`, tokio's cooperative scheduling could defer the wake-up until this task yields. The
+        // task cannot yield while it blocks the thread.
         let mut waiting = pin!(tokio::task::unconstrained(self.reserve(bytes)));
         let mut poll = || waiting.as_mut().poll(&mut Context::from_waker(&waker));
         if let Poll::Ready(reservation) = poll() {

@@ -52,6 +52,7 @@ impl ProcessMetrics {
         set(&self.virtual_bytes, usage.virtual_bytes);
         set(&self.threads, usage.threads);
         if let Some(time) = usage.cpu_time {
+            // A counter cannot be set, so add the difference.
             self.cpu_seconds.inc_by((time.as_secs_f64() - self.cpu_seconds.get()).max(0.0));
         }
         if let Some(time) = usage.start_time {

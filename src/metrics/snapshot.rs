@@ -67,10 +67,10 @@ impl MetricsSnapshot {
     }
 
     fn add(&mut self, name: &str, kind: MetricType, metric: &Metric) {
-        let count = metric.get_counter().get_value();
+        let counter_value = metric.get_counter().get_value();
         match (name, kind, metric.get_label()) {
             (_, MetricType::COUNTER, []) => {
-                self.values.insert(name.to_owned(), count);
+                self.values.insert(name.to_owned(), counter_value);
             }
             (_, MetricType::GAUGE, []) => {
                 self.values.insert(name.to_owned(), metric.get_gauge().get_value());
@@ -81,8 +81,12 @@ impl MetricsSnapshot {
             ("streamkeeper_request_duration_seconds", _, [api]) => {
                 self.requests.insert(api.value().to_owned(), summarize(metric.get_histogram()));
             }
-            ("streamkeeper_request_errors_total", _, [api, error]) if count > 0.0 => {
-                self.errors.push(ErrorCount { api: api.value().to_owned(), error: error.value().to_owned(), count });
+            ("streamkeeper_request_errors_total", _, [api, error]) if counter_value > 0.0 => {
+                self.errors.push(ErrorCount {
+                    api: api.value().to_owned(),
+                    error: error.value().to_owned(),
+                    count: counter_value,
+                });
             }
             _ => {}
         }

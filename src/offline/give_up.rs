@@ -13,12 +13,12 @@ use crate::types::{Offset, TopicPartition};
 pub(crate) fn give_up(path: &Path, partition: &str) -> Result<String, OfflineError> {
     let data = ReadOnlyDataDir::open(path)?;
     let reject = |reason: &str| OfflineError::Rejected(format!("{reason}. Nothing has been changed"));
-    let Some((topic, index)) = parse_partition(partition) else {
+    let Some((topic_name, index)) = parse_partition(partition) else {
         return Err(reject(&format!(
             "{partition:?} is not a valid partition name; use TOPIC-PARTITION, for example orders-0"
         )));
     };
-    let topic = data.topic(topic).filter(|topic| (0..topic.partition_count).contains(&index));
+    let topic = data.topic(topic_name).filter(|topic| (0..topic.partition_count).contains(&index));
     let Some(topic) = topic else {
         return Err(reject(&format!("there is no partition {partition} in {}", path.display())));
     };
@@ -47,9 +47,9 @@ fn parse_partition(name: &str) -> Option<(&str, i32)> {
 
 /// Formats ranges of offsets as in "3, 7 to 9".
 pub(crate) fn format_offsets(ranges: &[Range<Offset>]) -> String {
-    let ranges = ranges.iter().map(|range| match range.end.0 - 1 {
-        last if last == range.start.0 => last.to_string(),
-        last => format!("{} to {last}", range.start),
+    let texts = ranges.iter().map(|range| {
+        let last = range.end.0 - 1;
+        if last == range.start.0 { last.to_string() } else { format!("{} to {last}", range.start) }
     });
-    ranges.collect::<Vec<_>>().join(", ")
+    texts.collect::<Vec<_>>().join(", ")
 }

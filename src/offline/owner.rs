@@ -1,5 +1,5 @@
 //! Keeps a data directory usable by the broker's user after root has run an offline command on it. New files are
-//! private to the user who creates them, so the broker could not open root's.
+//! private to the user who creates them, so the broker could not open the files that root has created.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -7,7 +7,8 @@ use std::path::Path;
 
 use crate::platform::permissions::{owner_other_than_root, transfer_from_root};
 
-/// The owner of this file is the broker's user. The directory itself may be a volume that belongs to someone else.
+/// The file whose owner is taken to be the broker's user. The directory's owner is less reliable, because the directory
+/// may be a volume that belongs to someone else.
 const FORMAT: &str = "FORMAT";
 /// The entries in which a command can create files. Others, such as `lost+found`, keep their owner.
 const WRITTEN: [&str; 5] = [FORMAT, "LOCK", "journal", "state", "logs"];

@@ -48,7 +48,7 @@ pub(crate) fn restore(file: &Path, path: &Path, config: Config) -> Result<DumpTr
                 logs.end_offsets.insert(partition, log_end.next_offset);
             }
             expected.record(&key, &value)?;
-            logs.rules.load(&key, &value)?;
+            logs.settings_resolver.load(&key, &value)?;
             Ok(store.put(key, value)?)
         }
         DumpItem::Batch { partition, batch } => {
@@ -79,7 +79,7 @@ struct LogRestorer {
     writer: LogWriter,
     /// The log end offset of each partition, from its [`Key::LogEndOffset`] record (`HeadEnd` in the dump).
     end_offsets: BTreeMap<TopicPartition, Offset>,
-    rules: SegmentSettingsResolver,
+    settings_resolver: SegmentSettingsResolver,
     /// The topic that is being written, and its segment settings.
     current_topic: Option<(TopicId, SegmentSettings)>,
     clock: Clock,
@@ -92,7 +92,7 @@ impl LogRestorer {
         Ok(Self {
             writer,
             end_offsets: BTreeMap::new(),
-            rules: SegmentSettingsResolver::new(config),
+            settings_resolver: SegmentSettingsResolver::new(config),
             current_topic: None,
             clock: Clock::system(),
         })
@@ -100,13 +100,14 @@ impl LogRestorer {
 
     fn append(&mut self, partition: TopicPartition, batch: &bytes::Bytes) -> Result<(), DumpError> {
         let base_offset = BatchHeader::parse(batch).map_err(DumpError::other)?.base_offset;
+        // A partition's log starts at the offset of its first batch.
         if self.writer.next_offset(partition) == Offset(0) {
             self.writer.begin_at(partition, base_offset)?;
         }
         let topic = partition.topic_id;
         // Resolve the settings again only when the topic changes.
         self.current_topic.take_if(|(current, _)| *current != topic);
-        let (_, settings) = self.current_topic.get_or_insert_with(|| (topic, self.rules.resolve(topic)));
+        let (_, settings) = self.current_topic.get_or_insert_with(|| (topic, self.settings_resolver.resolve(topic)));
         self.writer.append(partition, base_offset, batch, settings, self.clock.now())?;
         Ok(())
     }

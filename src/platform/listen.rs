@@ -1,13 +1,13 @@
 //! Opens a listener only if no other program serves its address.
 //!
 //! Linux rejects a bind to an address that overlaps with a listener's, such as `127.0.0.1` with `0.0.0.0`. macOS and
-//! Windows reject only the same address, and then send each client to the more specific listener. Their stricter socket
-//! options would also reject a port with leftover connections, and so prevent a restart after a crash.
+//! Windows reject only the same address, and then send each client to the more specific listener. Stricter socket
+//! options exist there, but they also reject a port with leftover connections, which prevents a restart after a crash.
 //!
-//! The check for those systems has two steps. First, it binds each overlapping address without listening, which is
+//! The check for macOS and Windows has two steps. First, it binds each overlapping address without listening, which is
 //! instant. If an address is taken, the check then connects on loopback to see whether the owner really serves the same
-//! clients. An IPv6-only listener on `::`, for example, serves no IPv4 clients. The second step alone would be enough,
-//! but Windows takes two seconds to refuse a connection.
+//! clients. An IPv6-only listener on `::`, for example, serves no IPv4 clients. The first step only saves time: Windows
+//! takes two seconds to refuse a connection.
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -33,6 +33,7 @@ pub(crate) async fn listen(host: &str, port: u16) -> io::Result<TcpListener> {
 }
 
 async fn listen_on_first(addresses: &[SocketAddr]) -> io::Result<TcpListener> {
+    // Check every address before listening on any. With port 0, the system chooses a free port, so no check is needed.
     for &address in addresses.iter().filter(|address| address.port() != 0) {
         if Os::CURRENT != Os::Linux && is_overlapped(&SystemPort(address.port()), address.ip()).await {
             let message = format!("address in use: another program listens on an address that overlaps with {address}");
@@ -75,7 +76,9 @@ impl Port for SystemPort {
 
     async fn is_served(&self, loopback: IpAddr) -> bool {
         let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect((loopback, self.0))).await;
-        !matches!(connected, Ok(Err(_)))
+        let has_failed = matches!(connected, Ok(Err(_)));
+        // A timeout counts as served. See `CONNECT_TIMEOUT`.
+        !has_failed
     }
 }
 

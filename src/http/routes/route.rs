@@ -176,7 +176,7 @@ impl Route {
         Arguments { path: segments, query: self.parse_query(query, &query_names), takes_query: !query_names.is_empty() }
     }
 
-    /// The last value of a name wins.
+    /// If a parameter is repeated, its last value applies.
     fn parse_query(&self, query: &str, supported: &[&str]) -> Result<BTreeMap<String, String>, HttpError> {
         let mut values = BTreeMap::new();
         for (name, value) in query::parameters(query)? {

@@ -63,8 +63,8 @@ fn add_streams_metrics(out: &mut Exposition, sample: &Sample) {
     for GroupSample { stats, .. } in &sample.groups {
         let mut lags = BTreeMap::new();
         for restore in &stats.health.restores {
-            let max = lags.entry((&restore.subtopology, restore.partition, restore.role)).or_insert(0);
-            *max = restore.lag.max(*max);
+            let highest = lags.entry((&restore.subtopology, restore.partition, restore.role)).or_insert(0);
+            *highest = restore.lag.max(*highest);
         }
         for ((subtopology, partition, role), lag) in lags {
             series.add(&[&stats.id, role.name(), &format!("{subtopology}_{partition}")], lag);

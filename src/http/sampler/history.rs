@@ -202,7 +202,7 @@ impl Rate {
     fn record(&mut self, step: u64, total: f64, elapsed: Duration) {
         let previous = self.total.replace(total);
         if let Some(previous) = previous {
-            // The total drops when a topic is re-created.
+            // Clamp the rate at 0, because the total drops when a topic is re-created.
             let rate = (total - previous).max(0.0) / elapsed.as_secs_f64();
             self.series.record(step, (rate * 1000.0).round() / 1000.0);
         }

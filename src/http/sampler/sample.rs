@@ -112,9 +112,10 @@ impl Sample {
                 sample.weight += stats.weight();
                 let mut group = GroupSample::of(stats, &sample.topics, sample.now);
 
+                // A group that is still not ready for the same reason keeps its `not_ready_since`.
                 let reason = group.stats.health.not_ready;
                 if reason.is_some()
-                    && let Some(previous) = previous_sample.and_then(|sample| sample.group(&group.stats.id))
+                    && let Some(previous) = previous_sample.and_then(|previous| previous.group(&group.stats.id))
                     && previous.stats.health.not_ready == reason
                 {
                     group.not_ready_since = previous.not_ready_since;
@@ -172,6 +173,7 @@ impl GroupSample {
 
     /// The topic that contains the partition with the highest lag. On a tie, the first such topic.
     pub(in crate::http) fn most_lagging_topic(&self) -> Option<&TopicLag> {
+        // `max_by_key` returns the last maximum, so search in reverse to get the first.
         self.topics.iter().rev().max_by_key(|topic| topic.most_lagging.lag)
     }
 }

@@ -22,7 +22,8 @@ pub(crate) const TOOL_HEADER: &str = "sec-streamkeeper-tool";
 #[derive(Debug, Default)]
 pub(crate) struct UiAccess {
     allowed_hosts: Vec<String>,
-    /// If set, any host name is accepted, because a browser sends credentials only to the host they were entered for.
+    /// Whether the HTTP server requires credentials. Any host name is then accepted, because a browser sends
+    /// credentials only to the host they were entered for.
     requires_auth: bool,
     /// The reason records are hidden, or `None` if they are shown.
     pub(super) records_hidden_reason: Option<&'static str>,

@@ -42,8 +42,8 @@ impl ViewCache {
         let uri = uri.to_string();
         // The lock is held while the view is built, so requests queue here.
         let mut views = self.0.lock().await;
-        let now = Instant::now();
-        views.retain(|view| view.expires_at > now);
+        let started = Instant::now();
+        views.retain(|view| view.expires_at > started);
         if let Some(view) = views.iter().find(|view| view.uri == uri) {
             return Ok(view.json.clone());
         }
@@ -52,7 +52,7 @@ impl ViewCache {
             views.pop_front();
         }
         let ttl_by_size = TTL_PER_BYTE * u32::try_from(json.len()).unwrap_or(u32::MAX);
-        let ttl_by_build_time = now.elapsed() * TTL_BUILD_TIME_FACTOR;
+        let ttl_by_build_time = started.elapsed() * TTL_BUILD_TIME_FACTOR;
         let ttl = ttl_by_size.max(ttl_by_build_time).clamp(TTL_MIN, TTL_MAX);
         views.push_back(CachedView { uri, expires_at: Instant::now() + ttl, json: json.clone() });
         Ok(json)

@@ -132,7 +132,8 @@ fn is_match(group: &GroupSample, group_type: Option<&str>, list_query: &ListQuer
 /// Sorts groups, which must arrive in the order of their ids. Ties keep that order.
 fn sort(groups: &mut [&GroupSample], order: GroupOrder, history: &SampleHistory) {
     match order {
-        // Ties are not broken by lag, or rows would keep moving under the mouse pointer.
+        // `false` sorts first, so the groups with problems lead. Breaking ties by lag would keep the rows moving under
+        // the mouse pointer.
         GroupOrder::State => groups.sort_by_cached_key(|group| {
             let is_ready = group.stats.health.not_ready.is_none();
             let is_healthy = !needs_attention(group, history);

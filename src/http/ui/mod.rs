@@ -40,7 +40,7 @@ const RECORDS_TIMEOUT: Duration = Duration::from_mins(1);
 pub(super) enum UiRule {
     /// A static file, which is served in every state of the server.
     File,
-    /// Groups, which needs a running broker or gateway.
+    /// Data on groups. The broker or gateway must be running.
     Groups,
     /// Data that a gateway does not have.
     Broker,

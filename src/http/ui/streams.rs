@@ -140,7 +140,8 @@ fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<
     });
     let restores: BTreeMap<_, _> = restores.collect();
     let mut by_subtopology = BTreeMap::<SubtopologyId, Vec<TaskReplica>>::new();
-    for (member, StreamsMemberDetails { metadata, assigned, revoking, target, .. }) in members.iter().enumerate() {
+    for (member_index, StreamsMemberDetails { metadata, assigned, revoking, target, .. }) in members.iter().enumerate()
+    {
         for (role, assigned, revoking, target) in [
             (Role::Active, &assigned.active, &revoking.active, &target.active),
             (Role::Standby, &assigned.standby, &revoking.standby, &target.standby),
@@ -153,7 +154,7 @@ fn task_replicas(members: &[StreamsMemberDetails], health: &Health) -> BTreeMap<
                     let role = role.name().to_owned();
                     let phase = phase.to_owned();
                     let replicas = by_subtopology.entry(SubtopologyId::clone(subtopology)).or_default();
-                    replicas.push(TaskReplica { partition, member, role, phase, restore });
+                    replicas.push(TaskReplica { partition, member: member_index, role, phase, restore });
                 }
             }
         }

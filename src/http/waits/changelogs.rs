@@ -43,7 +43,8 @@ fn is_faust(explained: &GroupExplanation) -> bool {
         || group.members.iter().any(|member| member.client_id.starts_with(&format!("{FAUST}-")))
 }
 
-/// A log that cannot be read counts as an ordinary topic, so the wait does not skip it.
+/// Whether the log's first record has [`QUIX_HEADER`]. Returns `false` if the log cannot be read, so that the wait does
+/// not skip it.
 fn is_written_by_quix(log: &PartitionLog) -> bool {
     let bounds = log.bounds();
     let mut next = bounds.log_start;
@@ -66,15 +67,15 @@ fn is_written_by_quix(log: &PartitionLog) -> bool {
 
 fn starts_with_quix_record(log: &PartitionLog, header: &BatchHeader, batch: &[u8]) -> bool {
     let Ok(mut records) = RecordStream::new(header, batch, log.memory()) else { return false };
-    let mut name = Vec::new();
+    let mut header_name = Vec::new();
     let mut has_quix_header = false;
     let first = records.next(|chunk| {
         if chunk.kind == FieldKind::HeaderKey && chunk.field_len == QUIX_HEADER.len() {
             if chunk.is_first {
-                name.clear();
+                header_name.clear();
             }
-            name.extend_from_slice(chunk.bytes);
-            has_quix_header |= name == QUIX_HEADER;
+            header_name.extend_from_slice(chunk.bytes);
+            has_quix_header |= header_name == QUIX_HEADER;
         }
     });
     first.is_ok() && has_quix_header

@@ -84,8 +84,9 @@ impl ConsumingCheck {
 
         let mut fetched = BTreeMap::new();
         for owner in &members {
-            // In a classic group, partitions are revoked before they are assigned. In other groups, the previous owner
-            // keeps fetching for a while, which matters only if both owners have the same client id and host.
+            // Fetches count from the time of the assignment, unless they could be the previous owner's. In a classic
+            // group they cannot be, because partitions are revoked before they are assigned. In other groups the
+            // previous owner keeps fetching for a while, so the owner's client id and host must be unique.
             let is_unambiguous = matches!(explained, GroupExplanation::Classic(_))
                 || member_counts.get(&(&owner.client_id, &owner.host)) == Some(&1);
             let counts_from = if is_unambiguous { Some(assigned_at) } else { None };
@@ -112,13 +113,14 @@ impl ConsumingCheck {
     }
 
     /// Counts the connections with the owner's client id and host that have fetched a partition from a valid offset.
-    /// A fetch counts only if it arrived after `assigned_at`, or after this wait first saw the assignment.
+    /// A fetch counts if it arrived after this wait first saw the assignment. If `counts_from` is set, any fetch after
+    /// that time counts too.
     fn count_connections(
         &self,
         handle: &Handle,
         owner: &GroupMember,
         (topic, partition): &PartitionKey,
-        assigned_at: Option<TimestampMs>,
+        counts_from: Option<TimestampMs>,
     ) -> usize {
         let Some(topic_id) = handle.image().topic(topic).map(|topic| topic.id) else { return 0 };
         let partition = TopicPartition { topic_id, partition: *partition };
@@ -129,7 +131,7 @@ impl ConsumingCheck {
                 continue;
             }
             let Arrival { at, sequence } = fetch.arrival;
-            if sequence > self.seen_after || assigned_at.is_some_and(|assigned_at| at > assigned_at) {
+            if sequence > self.seen_after || counts_from.is_some_and(|from| at > from) {
                 // A fetch that is out of range does not count, because the consumer has yet to reset its position.
                 if (bounds.log_start..=bounds.high_watermark).contains(&fetch.offset) {
                     count += 1;
@@ -163,6 +165,7 @@ async fn describe_ambiguity(
                 if !shared.owner.is_client(&member.client_id, &member.host) {
                     continue;
                 }
+                // Assume that one of the connections belongs to the other group.
                 shared.connections = shared.connections.saturating_sub(1);
                 if shared.connections == 0 {
                     let (topic, partition) = key;

@@ -7,9 +7,9 @@ pub enum GroupGoal {
     Stable,
     /// The group has no members or does not exist.
     Empty,
-    /// The group has committed offsets, and has no records left to read in any partition for which it has a committed
-    /// offset or an assignment. The changelog topics that Faust and Quix Streams applications assign to themselves are
-    /// ignored.
+    /// The group has committed offsets and no records left to read. This covers every partition that is assigned to
+    /// the group or has a committed offset. The changelog topics that Faust and Quix Streams applications assign to
+    /// themselves are ignored.
     CaughtUp,
 }
 

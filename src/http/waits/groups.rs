@@ -27,7 +27,7 @@ pub(super) async fn check(
     wait: GroupWait,
     consuming: &mut ConsumingCheck,
 ) -> Result<CheckResult, Unavailable> {
-    let GroupWait { goal, members } = wait;
+    let GroupWait { goal, members: expected_count } = wait;
     let explained = query_group(handle, group).await?;
     let Some(explanation) = to_explanation(handle, group, &explained) else {
         if goal != Goal::Empty {
@@ -41,15 +41,15 @@ pub(super) async fn check(
     let unmet_reason = match goal {
         Goal::Empty if explanation.members.is_empty() => None,
         Goal::Empty => Some(format!("{group} still has {}", list_members(&explanation))),
-        Goal::Stable if members.is_some() => describe_rebalance(&explained, &explanation, members),
+        Goal::Stable if expected_count.is_some() => describe_rebalance(&explained, &explanation, expected_count),
         Goal::Stable if is_stable(&explained, &explanation) => None,
         Goal::Stable => Some(describe_state(&explanation)),
-        Goal::CaughtUp if members.is_none() => describe_lag(handle, group, &explained).await?,
-        Goal::CaughtUp => match describe_rebalance(&explained, &explanation, members) {
+        Goal::CaughtUp if expected_count.is_none() => describe_lag(handle, group, &explained).await?,
+        Goal::CaughtUp => match describe_rebalance(&explained, &explanation, expected_count) {
             Some(reason) => Some(reason),
             None => describe_lag(handle, group, &explained).await?,
         },
-        Goal::Consuming => match describe_rebalance(&explained, &explanation, members) {
+        Goal::Consuming => match describe_rebalance(&explained, &explanation, expected_count) {
             Some(reason) => Some(reason),
             None => consuming.describe_unfetched(handle, group, &explained).await?,
         },
@@ -207,8 +207,8 @@ pub(super) async fn committed_offsets(
     };
     for topic in response.groups.iter().flat_map(|group| &group.topics) {
         for partition in &topic.partitions {
-            let is_stable = partition.error_code == ErrorCode::None.code() && partition.committed_offset >= 0;
-            let offset = if is_stable { Some(Offset(partition.committed_offset)) } else { None };
+            let has_offset = partition.error_code == ErrorCode::None.code() && partition.committed_offset >= 0;
+            let offset = if has_offset { Some(Offset(partition.committed_offset)) } else { None };
             offsets.insert((topic.name.to_string(), partition.partition_index), offset);
         }
     }

@@ -103,7 +103,7 @@ impl Waiter {
         }
         let stop = self.stop.clone();
         let polled = stop.run_until_cancelled(self.poll(&condition)).await;
-        polled.ok_or(WaitError::Stopping)?
+        polled.unwrap_or(Err(WaitError::Stopping))
     }
 
     /// Checks the condition until it is met or the timeout expires.
@@ -112,7 +112,7 @@ impl Waiter {
         let mut consuming = ConsumingCheck::new(Arc::clone(&self.connections));
         let deadline = Instant::now() + self.timeout;
         let mut reason = "the server is starting".to_owned();
-        let mut pause = PAUSE_MIN;
+        let mut backoff = PAUSE_MIN;
         loop {
             let running = self.state.borrow_and_update().running().cloned();
             let started = Instant::now();
@@ -141,10 +141,10 @@ impl Waiter {
             let min_pause = PAUSE_MIN.max((checked_at - started) * PAUSE_FACTOR);
             tokio::time::sleep_until(deadline.min(checked_at + min_pause)).await;
             // A change resets the backoff. Without a change, the backoff doubles.
-            pause = tokio::select! {
+            backoff = tokio::select! {
                 () = next_change(changes) => PAUSE_MIN,
                 _ = self.state.changed() => PAUSE_MIN,
-                () = tokio::time::sleep_until(deadline.min(checked_at + pause)) => PAUSE_MAX.min(pause * 2),
+                () = tokio::time::sleep_until(deadline.min(checked_at + backoff)) => PAUSE_MAX.min(backoff * 2),
             };
         }
     }

@@ -40,6 +40,7 @@ fn innermost_mount(table: &str, dir: &Path) -> Option<PathBuf> {
     let points = entries.filter_map(|line| line.split_whitespace().nth(1)).filter(|point| point.starts_with('/'));
     // The tables escape a space as `\040`.
     let points = points.map(|point| PathBuf::from(point.replace("\\040", " ")));
+    // Every match is an ancestor of `dir`, so the greatest path is the deepest.
     let innermost = points.filter(|point| dir.starts_with(point)).max();
     Some(innermost.unwrap_or_else(|| PathBuf::from("/")))
 }
@@ -75,8 +76,10 @@ pub(crate) fn raise_open_file_limit() {
     let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
 }
 
-/// If the allocator is glibc's, re-executes this binary with environment variables that tune it, and returns only
-/// on failure. The process id does not change.
+/// Re-executes this binary with environment variables that tune glibc's allocator. The process id does not change.
+///
+/// On success this does not return. Returns the error if `exec` fails. Returns `None` without trying if the allocator
+/// is not glibc's, or if the binary's path or name is unknown.
 pub(crate) fn restart_with_glibc_variables(variables: Vec<(&str, String)>) -> Option<io::Error> {
     if !cfg!(target_env = "gnu") {
         return None;

@@ -32,7 +32,7 @@ fn host_memory(meminfo: &str) -> Option<u64> {
 fn cgroup_limit(line: &str, read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
     let (_hierarchy, rest) = line.split_once(':')?;
     let (controllers, path) = rest.split_once(':')?;
-    let (mount, files): (_, &[_]) = if controllers.is_empty() {
+    let (mount, file_names): (_, &[_]) = if controllers.is_empty() {
         ("/sys/fs/cgroup", &["memory.max", "memory.high"])
     } else if controllers.split(',').any(|controller| controller == "memory") {
         ("/sys/fs/cgroup/memory", &["memory.limit_in_bytes"])
@@ -40,8 +40,9 @@ fn cgroup_limit(line: &str, read: &dyn Fn(&Path) -> Option<String>) -> Option<u6
         return None;
     };
     let directories = Path::new(path.trim_start_matches('/')).ancestors().map(|cgroup| Path::new(mount).join(cgroup));
-    let files = directories.flat_map(|directory| files.iter().map(move |file| directory.join(file)));
-    // An unlimited cgroup reads "max" in version 2, and a huge number in version 1.
+    let files = directories.flat_map(|directory| file_names.iter().map(move |name| directory.join(name)));
+    // An unlimited cgroup does not lower the minimum. In version 2 it reads "max", which does not parse. In version 1
+    // it reads as a huge number.
     files.filter_map(|file| read(&file)?.trim().parse().ok()).min()
 }
 

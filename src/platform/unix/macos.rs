@@ -16,7 +16,7 @@ pub(crate) use crate::platform::not_linux::*;
 /// The public CAs that come with macOS.
 const CERTIFICATES_FILE: &str = "/etc/ssl/cert.pem";
 
-/// The default is 256. Some versions of macOS reject a limit above [`OPEN_FILES_MAX`].
+/// The default limit is only 256. Some versions of macOS reject a limit above [`OPEN_FILES_MAX`].
 pub(crate) fn raise_open_file_limit() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let wanted = maximum.unwrap_or(u64::MAX).min(OPEN_FILES_MAX);
@@ -35,7 +35,8 @@ pub(crate) fn memory_limit() -> Option<usize> {
     None
 }
 
-/// A child inherits an ignored signal, so a shell that sends itself SIGHUP survives only under `nohup`.
+/// Starts a shell that sends itself SIGHUP. A child inherits ignored signals, so the shell survives only if this
+/// process ignores SIGHUP.
 pub(super) fn is_hangup_ignored() -> Option<bool> {
     static IS_IGNORED: OnceLock<Option<bool>> = OnceLock::new();
     *IS_IGNORED.get_or_init(|| {

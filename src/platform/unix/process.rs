@@ -17,7 +17,7 @@ use tokio::process::{Child, ChildStdout, Command};
 /// kernel enforces a separate limit of at least `OPEN_MAX`.
 pub(super) const OPEN_FILES_MAX: u64 = if cfg!(target_os = "macos") { 10_240 } else { u64::MAX };
 
-/// Runs a program's main function with 8 MiB of stack.
+/// Runs a program's main function with 8 MiB of stack. On Unix, the main thread has that much by default.
 pub(crate) fn run_main(main: fn() -> ExitCode) -> ExitCode {
     main()
 }

@@ -49,7 +49,7 @@ impl Drop for InputMode {
     }
 }
 
-/// Makes the terminal interpret escape sequences in stdout and stderr.
+/// Makes the terminal interpret escape sequences in stdout and stderr. Unix terminals always do.
 pub(crate) fn enable_escape_sequences() {}
 
 /// The columns and rows of the terminal on stdout.

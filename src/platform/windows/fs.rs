@@ -46,7 +46,7 @@ const FILE_FLAG_BACKUP_SEMANTICS: u32 = 0x0200_0000;
 
 /// The errors that mean that another program has the file open.
 const IN_USE: &[i32] = &[ERROR_SHARING_VIOLATION, ERROR_USER_MAPPED_FILE];
-/// Renaming and deleting report some of these cases as a missing permission.
+/// Renaming and deleting sometimes report a file in use as a missing permission.
 const IN_USE_OR_DENIED: &[i32] = &[ERROR_SHARING_VIOLATION, ERROR_USER_MAPPED_FILE, ERROR_ACCESS_DENIED];
 /// The pauses between attempts double from 1 ms, so they add up to two seconds.
 const RETRIES: u32 = 11;
@@ -157,8 +157,9 @@ pub(crate) fn rename(from: &Path, to: &Path) -> io::Result<()> {
 /// file under its temporary name. The recovery of a partition log removes such files.
 pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
     static COUNT: AtomicU64 = AtomicU64::new(0);
-    let exclusive = File::options().access_mode(DELETE).share_mode(0).open(path).map(drop);
-    if !exclusive.is_err_and(|error| has_code(&error, IN_USE)) {
+    let exclusive = File::options().access_mode(DELETE).share_mode(0).open(path);
+    let is_open_elsewhere = exclusive.is_err_and(|error| has_code(&error, IN_USE));
+    if !is_open_elsewhere {
         return retry(IN_USE_OR_DENIED, || fs::remove_file(path));
     }
     let aside = path.with_file_name(format!("deleted.{}.unfinished", COUNT.fetch_add(1, Ordering::Relaxed)));
@@ -166,11 +167,12 @@ pub(crate) fn remove_file(path: &Path) -> io::Result<()> {
     retry(IN_USE_OR_DENIED, || fs::remove_file(&aside))
 }
 
-/// This can fail because this process has files open. Those files are still deleted, and only the directory remains.
+/// Can fail if this process has files in `dir` open. Those files are still deleted, and only the directory remains.
 pub(crate) fn remove_dir_all(dir: &Path) -> io::Result<()> {
     let entries: Vec<_> = fs::read_dir(dir)?.flatten().collect();
     for entry in entries.iter().filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file())) {
-        // A file that is already deleted but still open cannot be opened. The call below reports other errors.
+        // Skip a file that cannot be opened, such as a deleted one that is still in use. If any other error remains,
+        // `fs::remove_dir_all` reports it below.
         if File::options().access_mode(0).open(entry.path()).is_ok() {
             let _ = remove_file(&entry.path());
         }
@@ -243,6 +245,7 @@ impl DirClaim {
     /// The result holds no handle, because a handle would keep the caller from deleting the directory.
     pub(crate) fn take_over(path: &Path) -> Option<Self> {
         let flags = FILE_FLAG_BACKUP_SEMANTICS | FILE_FLAG_OPEN_REPARSE_POINT;
+        // Opening for deletion fails if the directory is claimed.
         let handle = File::options().access_mode(DELETE).custom_flags(flags).open(path).ok()?;
         drop(handle);
         fs::symlink_metadata(path).ok()?.is_dir().then_some(Self { _handle: None })

@@ -1,6 +1,7 @@
 //! TCP sockets on Windows.
 //!
-//! `SO_REUSEADDR` stays off. Windows can reuse a closed port without it, and it would let two brokers share a port.
+//! `SO_REUSEADDR` stays off. Windows does not need it to reuse a closed port, and with it two brokers could share a
+//! port.
 //! `SO_EXCLUSIVEADDRUSE` stays off too, because the connections of a crashed broker would then block its port.
 
 use std::io;
@@ -25,7 +26,7 @@ pub(in crate::platform) async fn resolve(address: impl ToSocketAddrs) -> io::Res
 pub(in crate::platform) fn bind(address: SocketAddr) -> io::Result<TcpSocket> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     if address.ip() == Ipv6Addr::UNSPECIFIED {
-        // Unlike on other systems, this option is on by default.
+        // Accept IPv4 too. Unlike other systems, Windows turns `IPV6_V6ONLY` on by default.
         SockRef::from(&socket).set_only_v6(false)?;
     }
     socket.bind(address)?;

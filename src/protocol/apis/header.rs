@@ -96,6 +96,7 @@ impl Header {
         let is_flexible = api.is_some_and(|api| api.supports(version) && api.is_flexible(version));
 
         let mut decoder = decoder(frame.clone())?;
+        // Skip the API key and the version, which were read above.
         decoder.take_bytes(CORRELATION_ID_AT)?;
         let correlation_id = decoder.read_i32()?;
         // Any negative length means null.

@@ -305,6 +305,7 @@ macro_rules! apis {
 
             /// The top-level error code, or 0 if the API has none.
             pub(super) fn top_level_error(&self) -> i16 {
+                // An arm expands to `0 | body.error_code`, or to `0` if the `top` column is empty.
                 match self { $(Self::$name(body) => 0 $(| body.$top)?,)+ }
             }
 
@@ -397,8 +398,8 @@ macro_rules! apis {
 // - `Payload`: whether the response holds record batches (`Records`), a description of state (`Listing`) or neither
 //   (`Plain`). `Records` is followed by the path of the records, which count towards the consumer quota.
 // - `coordinator`: the `CoordinatorType` that serves the API, if any. Coordinator faults affect these APIs.
-// - `chaos`: the API's `Traffic`, if chaos mode injects faults into it. It leaves out the APIs that tests use to set up
-//   and inspect the broker, such as `CreateTopics`.
+// - `chaos`: the API's `Traffic`, if chaos mode injects faults into it. Chaos mode spares the APIs that tests use to
+//   set up and inspect the broker, such as `CreateTopics`.
 // - `throttle`: the response's throttle time field, if it has one.
 // - `top`: the response's top-level error code field, if it has one.
 // - `items`: the path of every other error code field.

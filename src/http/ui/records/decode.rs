@@ -136,7 +136,7 @@ impl<'a> Decoder<'a> {
         SchemaHints { header: header_value.map(|value| value.bytes), has_subject }
     }
 
-    /// Decodes the field in the first layout that gives a plausible window and a readable rest.
+    /// Decodes the field in the first layout whose window is plausible and whose remaining bytes are readable.
     fn detect_layout<'c>(
         &mut self,
         raw: RawField<'c>,
@@ -178,6 +178,7 @@ impl<'a> Decoder<'a> {
     }
 
     fn detect_format<'c>(&mut self, raw: RawField<'c>, hints: SchemaHints<'_>) -> Decoded<'c> {
+        // A 64-bit integer can look like a framed payload. Assume an integer unless the field has a subject.
         let may_be_long = wire::may_be_long(raw.len, hints.header);
         if may_be_long && !hints.has_subject {
             return Decoded::text_or_number(raw);

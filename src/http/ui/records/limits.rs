@@ -16,7 +16,8 @@ pub(super) struct Limits {
     pub(super) record_bytes: usize,
     /// The memory for converting one field to its readable form.
     pub(super) decoded_bytes: usize,
-    /// The bytes of all fields in a response. Hex, base64 and the copy into the response make them seven times as large.
+    /// The bytes of all fields in a response. With hex, base64 and the copy into the response, they take seven times
+    /// this much memory.
     pub(super) shown_bytes: usize,
 }
 

@@ -119,7 +119,8 @@ impl PartitionScan {
         }
     }
 
-    /// Returns `None` if the scan has ended. A partition whose timestamp is unknown must be read first.
+    /// Returns `None` if the scan has ended. A partition whose timestamp is unknown gets the highest priority, so that
+    /// it is read first.
     fn priority(&self, index: usize) -> Option<Priority> {
         if self.remaining() == 0 {
             return None;
@@ -127,7 +128,7 @@ impl PartitionScan {
         let timestamp_ms = self.position().timestamp_ms;
         Some(match self.direction {
             Direction::Older => Priority { by_timestamp: timestamp_ms.unwrap_or(i64::MAX), by_partition: index, index },
-            // The complement reverses the order and cannot overflow.
+            // The oldest record goes first, so reverse the order. Unlike negation, `!` cannot overflow.
             Direction::Newer => {
                 let by_timestamp = timestamp_ms.map_or(i64::MAX, |timestamp_ms| !timestamp_ms);
                 Priority { by_timestamp, by_partition: !index, index }
@@ -173,13 +174,15 @@ impl PartitionScan {
             let stopped_at = reader.visit(log, &batches.bytes, from..before, |record| {
                 oldest_timestamp_ms.get_or_insert(record.info.timestamp.0);
                 if matcher.matches(record.content) {
+                    // Keep only the newest `wanted` matches, newest first.
                     self.matches.truncate(wanted - 1);
                     self.matches.push_front(Match::of(&record));
                 }
                 stop_if(matcher.work() >= work_max && record.info.offset.0 < before - 1)
             })?;
             if let Some(offset) = stopped_at {
-                // The range is too expensive for one request. Try one that is half as long as the part that was done.
+                // The range is too expensive for one request. Retry with a range that ends at the same offset and is
+                // half as long as the part that was just scanned.
                 from = before - ((offset - from) / 2).max(1);
                 continue;
             }

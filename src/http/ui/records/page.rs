@@ -16,7 +16,7 @@ use crate::http::responses::HttpError;
 use crate::storage::log::PartitionLog;
 use crate::types::{Offset, TimestampMs};
 
-/// Where a page starts. An offset or a time is included in both directions.
+/// Where a page starts. In either direction, the page includes the record at the given offset or time.
 pub(super) enum Start {
     /// The newest or the oldest record, depending on the direction.
     Edge,
@@ -39,7 +39,7 @@ pub(super) struct PageRequest {
 
 #[derive(Default, Serialize)]
 pub(super) struct Page {
-    /// In the direction of the request. Even a short page has a successor if `remaining` is above 0.
+    /// Ordered in the direction of the request. A short page is not the last one if `remaining` is above 0.
     pub(super) records: Vec<RecordRow>,
     /// Where the page starts, for reading in the opposite direction.
     start: Cursor,
@@ -119,9 +119,9 @@ impl PageRequest {
             (Start::Cursor(cursor), _) => cursor.get(index),
             (Start::Offset(offset), _) => Position::at(offset.saturating_add(step)),
             (Start::Time(time), Some(log)) => {
-                let found = log.offset_for_timestamp(TimestampMs(time.saturating_add(step)), Offset(end));
-                let found = found.map_err(|error| unreadable(log, error))?;
-                Position::at(found.map_or(end, |found| found.offset.0))
+                let lookup = log.offset_for_timestamp(TimestampMs(time.saturating_add(step)), Offset(end));
+                let found = lookup.map_err(|error| unreadable(log, error))?;
+                Position::at(found.map_or(end, |record| record.offset.0))
             }
             (Start::Edge | Start::Time(_), _) => Position::at(if is_older { end } else { first }),
         };

@@ -17,8 +17,9 @@ use crate::protocol::batch::{BatchHeader, FieldKind};
 use crate::storage::log::PartitionLog;
 use crate::types::Offset;
 
-/// The maximum size of a key or value, and of a header's name or value, in a list.
+/// The maximum size of a key or value in a list.
 const LISTED_FIELD_BYTES_MAX: usize = 16 * 1024;
+/// The maximum size of a header's name or value in a list.
 const LISTED_HEADER_BYTES_MAX: usize = 256;
 const LISTED_HEADERS_MAX: usize = 32;
 /// Each field shows at least this much, even if earlier fields have used up the record's limit.
@@ -114,6 +115,7 @@ pub(super) fn read(
         if offset < next.max(bounds.log_start.0) || offset >= bounds.high_watermark.0 {
             continue;
         }
+        // A limit of one byte reads exactly one batch.
         let batch = reader.read(log, offset, 1)?;
         reader.visit(log, &batch.bytes, offset..end, |record| {
             if offsets.binary_search(&record.info.offset.0).is_ok() {

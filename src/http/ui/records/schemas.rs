@@ -17,8 +17,8 @@ use crate::state::registry::{Deleted, RegistryImage};
 
 /// Maximum number of schemas whose errors a request remembers.
 const FAILURES_MAX: usize = 64;
-/// The work of parsing a schema is its estimated memory divided by this number. Reading that many bytes takes about as
-/// long.
+/// The work of parsing a schema is its estimated memory divided by this number. The result is the number of bytes that
+/// could be read in about the same time.
 const PARSING_DIVISOR: u64 = 4;
 /// The first attempt to decode limits the JSON to `FIRST_ATTEMPT_BYTES + FIRST_ATTEMPT_FACTOR * payload size`.
 const FIRST_ATTEMPT_BYTES: usize = 64 * 1024;
@@ -32,7 +32,7 @@ const WORK_MAX: usize = 256 * 1024 * 1024;
 pub(super) struct TopicSchemas {
     image: Arc<RegistryImage>,
     #[cfg(feature = "registry")]
-    parsed: Arc<ParsedSchemas>,
+    cache: Arc<ParsedSchemas>,
     /// Whether the subjects `TOPIC-key` and `TOPIC-value` exist.
     pub(super) has_key_subject: bool,
     pub(super) has_value_subject: bool,
@@ -49,7 +49,7 @@ impl TopicSchemas {
         Some(Self {
             image,
             #[cfg(feature = "registry")]
-            parsed: Arc::clone(&context.schemas),
+            cache: Arc::clone(&context.schemas),
             has_key_subject,
             has_value_subject,
         })
@@ -62,7 +62,8 @@ pub(super) struct SchemaDecoder<'a> {
     registry: Option<&'a TopicSchemas>,
     /// The memory for the readable form of one field.
     bytes_max: usize,
-    /// The schemas that cannot be parsed. The others stay only in the shared cache, which bounds their memory.
+    /// The errors of the schemas that cannot be parsed. Parsed schemas are kept only in the shared cache, which bounds
+    /// their memory.
     failures: BTreeMap<SchemaKey, SchemaError>,
     /// The work done so far, in the unit of [`Reader::work`](super::reader::Reader::work).
     pub(super) work: usize,
@@ -76,13 +77,13 @@ impl<'a> SchemaDecoder<'a> {
     /// Returns `None` if neither the field nor the record's schema `header` has a schema id.
     #[cfg_attr(not(feature = "registry"), expect(clippy::unused_self, reason = "only the registry needs it"))]
     pub(super) fn decode<'c>(&mut self, raw: RawField<'c>, header: Option<&[u8]>) -> Option<Decoded<'c>> {
-        let (key, payload) = wire::split(raw.bytes, header)?;
-        if key == SchemaKey::Id(0) {
+        let (schema_key, payload) = wire::split(raw.bytes, header)?;
+        if schema_key == SchemaKey::Id(0) {
             return None;
         }
         #[cfg(feature = "registry")]
         if let Some(registry) = self.registry {
-            return Some(self.decode_by_schema(registry, raw, key, &payload));
+            return Some(self.decode_by_schema(registry, raw, schema_key, &payload));
         }
         Some(Decoded::failed(raw, "it may have a schema, but the schema registry is off"))
     }
@@ -94,12 +95,12 @@ impl SchemaDecoder<'_> {
         &mut self,
         registry: &TopicSchemas,
         raw: RawField<'c>,
-        key: SchemaKey,
+        schema_key: SchemaKey,
         payload: &[u8],
     ) -> Decoded<'c> {
-        let TopicSchemas { image, parsed, .. } = registry;
-        let Ok((id, stored)) = image.schema(key) else {
-            return Decoded::failed(raw, format!("schema {key} is not registered"));
+        let TopicSchemas { image, cache, .. } = registry;
+        let Ok((id, stored)) = image.schema(schema_key) else {
+            return Decoded::failed(raw, format!("schema {schema_key} is not registered"));
         };
 
         let format = match stored.schema_type {
@@ -112,7 +113,7 @@ impl SchemaDecoder<'_> {
         } else if self.work > WORK_MAX {
             Decoded::failed(raw, "this page has too much data to decode; open the record")
         } else {
-            match self.schema(image, parsed, key) {
+            match self.schema(image, cache, schema_key) {
                 Ok(schema) => self.decode_payload(raw, format, &schema, payload),
                 Err(error) => Decoded::failed(raw, error.to_string()),
             }
@@ -124,21 +125,21 @@ impl SchemaDecoder<'_> {
     fn schema(
         &mut self,
         image: &RegistryImage,
-        schemas: &ParsedSchemas,
-        key: SchemaKey,
+        cache: &ParsedSchemas,
+        schema_key: SchemaKey,
     ) -> Result<Arc<Schema>, SchemaError> {
-        if let Some(error) = self.failures.get(&key) {
+        if let Some(error) = self.failures.get(&schema_key) {
             return Err(error.clone());
         }
         let parsing = Work::default();
-        let parsed = schemas.get(image, key, &parsing);
+        let parsed = cache.get(image, schema_key, &parsing);
         self.work += usize::try_from(parsing.done() / PARSING_DIVISOR).unwrap_or(WORK_MAX);
         if let Err(error) = &parsed
             && self.failures.len() < FAILURES_MAX
         {
-            self.failures.insert(key, error.clone());
+            self.failures.insert(schema_key, error.clone());
         }
-        parsed.map(|parsed| parsed.schema)
+        parsed.map(|entry| entry.schema)
     }
 
     /// A few bytes can decode to many MiB and then turn out to be invalid, which leaves no JSON to measure the work by.
