@@ -86,7 +86,7 @@ impl Context {
         Authorizer::with_acls(self.handle().access(), self.principal.clone(), address, authorizer.allows_without_acls)
     }
 
-    /// A long poll ends when this is cancelled.
+    /// The token whose cancellation ends a long poll.
     pub(super) fn long_poll_end(&self) -> &CancellationToken {
         self.interrupt.as_ref().unwrap_or(&self.stop)
     }

@@ -116,7 +116,7 @@ fn direct<R: Exchange<Answer: Into<Response> + 'static>>(
     start(context, request).erase()
 }
 
-/// Like [`direct`], for a handler that submits to the runtime.
+/// Calls a handler that submits to the runtime. As with [`direct`], the signature checks the response type.
 fn checked<R: Exchange<Answer: Into<Response> + 'static>>(
     context: &Context,
     request: R,

@@ -8,8 +8,8 @@ use tokio::sync::{Mutex, MutexGuard};
 
 use crate::memory::{Pool, Reservation};
 
-/// The minimum free memory that a read waits for, unless it needs less. This fits one batch of the default
-/// `message.max.bytes`.
+/// The minimum free memory that a read waits for, unless it needs less. One batch of the default `message.max.bytes`
+/// fits in this amount.
 const READ_BYTES_MIN: usize = 1024 * 1024 + 12;
 
 /// The fetch pool of the memory budget.

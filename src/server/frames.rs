@@ -10,8 +10,8 @@ const API_KEY_BYTES: usize = 2;
 const HEADER_BYTES_MIN: usize = 8;
 /// The maximum frame size for every API except Produce.
 ///
-/// This differs from Kafka, which allows `socket.request.max.bytes` for all APIs. A non-Produce frame can decode to
-/// structs forty times its size, whereas a Produce frame is mostly record batches, which are not decoded.
+/// The limit is needed because such a frame can decode to structs forty times its size. A Produce frame is mostly
+/// record batches, which are not decoded. Kafka allows `socket.request.max.bytes` for all APIs.
 const OTHER_FRAME_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// The read size, unless a frame is known to be larger.
 const READ_BYTES: usize = 4096;

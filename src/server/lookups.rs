@@ -90,9 +90,13 @@ fn topics_with(response: &MetadataResponse, codes: &[ErrorCode]) -> Vec<String> 
     names.take(TOPICS_MAX).map(|name| shortened(name.to_owned())).collect()
 }
 
-/// Adds to `findings` the missing topics that the members of a classic group have looked up. A lookup counts only if
-/// its client id and host match a member, and the group subscribes to every existing topic in it. Matching on client id
-/// and host alone is not enough, because many applications on one host keep their library's default client id.
+/// Adds to `findings` the missing topics that the members of a classic group have looked up. A lookup counts if:
+///
+/// - it would not have prevented its client from joining,
+/// - its client id and host match a member, and
+/// - the group subscribes to every existing topic in the lookup.
+///
+/// The last condition is needed because many applications on one host keep their library's default client id.
 pub(crate) fn attribute_missing_topics(findings: &mut Findings, lookups: &[Arc<Lookup>], image: &MetadataImage) {
     let Some(consumers) = findings.classic_consumers.take() else { return };
     for lookup in lookups {

@@ -20,10 +20,10 @@ use crate::memory::process_limit;
 /// Work that costs more than this is long. The unit is the time to copy one byte, so this is about a millisecond.
 pub(crate) const LONG_COST: usize = 4 * 1024 * 1024;
 
-/// Even on few cores, one slow task must not hold up all other long work.
+/// The thread count on a host with fewer cores than this, so that one slow task does not hold up all other long work.
 const THREADS_ON_FEW_CORES: usize = 4;
 const THREADS_MIN: usize = 2;
-/// Each thread may build a large response, so the process's memory limit caps their number.
+/// Each thread may build a large response, so the process's memory limit caps the number of threads.
 const MEMORY_BYTES_PER_THREAD: usize = 128 * 1024 * 1024;
 
 static THREAD_COUNT: LazyLock<usize> = LazyLock::new(|| {
@@ -111,7 +111,7 @@ where
     }
 }
 
-/// Ready with `None` if the task wants to leave the worker.
+/// Polls `task` on the worker. Ready with `None` if the task wants to leave the worker.
 fn poll_on_worker<F: Future>(task: Pin<&mut F>, context: &mut Context<'_>) -> Poll<Option<F::Output>> {
     let _place = PlaceGuard::enter(Place::Worker { spent: 0 });
     match task.poll(context) {

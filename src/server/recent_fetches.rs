@@ -1,4 +1,4 @@
-//! Tracks the latest Fetch request of each connection for each partition, so that a wait can tell whether a group's
+//! Tracks the latest Fetch request of each connection for each partition, so that a test can wait until a group's
 //! members have started to read.
 //!
 //! Each connection records its own fetches. A fetch that continues a session records only what has changed.
@@ -28,11 +28,11 @@ struct Fetches {
     key: u64,
     client: FetchClient,
     latest: Arrival,
-    /// The id and the epoch of the fetch that would continue the latest fetch's session.
+    /// The session id and epoch that the next fetch must carry to continue the latest fetch's session.
     next_in_session: Option<(i32, i32)>,
     /// The partitions of the latest fetch.
     current: BTreeMap<TopicPartition, Offset>,
-    /// The last fetch of each partition that the latest fetch does not include.
+    /// The partitions that only earlier fetches included, and when and where each was last fetched.
     earlier: BTreeMap<TopicPartition, PartitionFetch>,
     /// The number of entries that this connection has added to [`RecentFetches::entry_count`].
     counted: usize,
@@ -130,6 +130,7 @@ impl Fetches {
 
     /// Stores the partitions of a new fetch. The partitions that it no longer includes move to `earlier`.
     fn set_partitions(&mut self, fetched: Fetched) {
+        // `self.latest` is still the previous fetch, which was the last to include the partitions that move.
         let arrival = self.latest;
         let (Fetched::All(updated) | Fetched::Changes { updated, .. }) = &fetched;
         if !self.earlier.is_empty() {
@@ -215,7 +216,7 @@ impl RecentFetches {
         self.last_sequence.fetch_add(1, Ordering::AcqRel) + 1
     }
 
-    /// Every later fetch has a higher sequence number than this.
+    /// The sequence number of the latest fetch. Every later fetch has a higher number.
     pub(crate) fn last_sequence(&self) -> u64 {
         self.last_sequence.load(Ordering::Acquire)
     }

@@ -27,7 +27,8 @@ pub(super) fn of(context: &Context, request: &Request) -> usize {
         Request::DescribeClientQuotas(_) => handle.access().quotas.len(),
         Request::DescribeUserScramCredentials(_) => handle.access().users.len(),
         Request::Fetch(request) => fetch::session_partition_count(context, request),
-        // This `ElectLeaders` response lists only the requested partitions. `DescribeLogDirs` runs in the read pool.
+        // An `ElectLeaders` request that names partitions gets only those back, so its cost does not depend on the
+        // state. The response to `DescribeLogDirs` is built in the read pool.
         Request::ElectLeaders(_) | Request::DescribeLogDirs(_) => 0,
         other => match other.api().payload() {
             // A listing without an estimate may be of any size.

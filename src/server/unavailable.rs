@@ -10,7 +10,7 @@ use crate::runtime::Unavailable;
 use crate::types::ErrorCode;
 
 /// The outcome of a request that the runtime could not handle. Decodes the body again, because the error response
-/// repeats its topic and group names.
+/// repeats the request's topic and group names.
 pub(super) fn outcome(api: ApiKey, version: i16, body: &Bytes, cause: Unavailable) -> Result<Outcome, WireError> {
     let request = Request::decode(api, version, body.clone())?;
     if matches!(&request, Request::Produce(request) if request.acks == 0) {

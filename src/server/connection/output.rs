@@ -80,6 +80,7 @@ impl Output {
             }
         }
         if bytes > BUFFER_BYTES {
+            // Free the enlarged buffer.
             self.segments = Segments::default();
         }
         self.memory.clear();
@@ -126,7 +127,7 @@ async fn write_all<S: AsyncWrite + Unpin>(stream: &mut S, output: &mut Segments)
             return Err(std::io::ErrorKind::WriteZero.into());
         }
         output.advance(written);
-        // If the client reads fast, no write has to wait. This task must then yield on its own.
+        // Yield explicitly, because the writes to a fast client never wait and therefore never yield.
         offload::spend(written);
         if !output.is_empty() {
             offload::pause().await;

@@ -67,7 +67,8 @@ impl Fault {
         Self::new(FaultTarget::Coordinator(CoordinatorState::Moved))
     }
 
-    /// Like [`Fault::coordinator_moved`], for a coordinator that is still loading its state.
+    /// Creates a fault that fails the next request to a coordinator as if the coordinator were still loading its state.
+    /// It needs a [`Fault::group`] or a [`Fault::transactional_id`].
     #[must_use]
     pub fn coordinator_loading() -> Self {
         Self::new(FaultTarget::Coordinator(CoordinatorState::Loading))
@@ -150,7 +151,7 @@ impl Fault {
     }
 
     /// Processes the request although it fails with the [`Fault::error`], like a write that times out after it was
-    /// applied. If the request really fails, the client gets that error instead.
+    /// applied. If the request really fails, the client gets the real error instead.
     #[must_use]
     pub fn processed(self) -> Self {
         Self { is_processed: true, ..self }

@@ -101,7 +101,7 @@ impl InjectedFault {
             }
             Injection::Respond(response) => (Handling::Respond(response), Change::None),
             Injection::Amend(amend) => match &selected {
-                // Normal handling could auto-create topics.
+                // Build the response here, because normal handling could auto-create topics.
                 Request::Metadata(request) if !fault.is_processed => {
                     let response = metadata::build_response(context, request).0;
                     (Handling::Respond(response.into()), Change::Amend(amend, error))

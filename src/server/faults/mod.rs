@@ -57,7 +57,7 @@ pub struct Faults {
     pub(crate) chaos: ChaosControl,
 }
 
-// Part of the released API. The locks of `parking_lot` lack the marker only because they are never poisoned.
+// This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
 impl std::panic::RefUnwindSafe for Faults {}
 
 #[derive(Debug, Default)]
@@ -72,10 +72,10 @@ struct PendingFaults {
 #[derive(Debug)]
 struct Entry {
     id: u64,
-    /// Its `times` is the number of injections that remain.
+    /// `fault.times` is the number of injections that remain.
     fault: Fault,
     hits: u32,
-    /// Why the latest request since the last hit did not match.
+    /// Why the fault did not match the latest request. A hit clears this.
     last_miss: Option<String>,
 }
 

@@ -35,7 +35,8 @@ pub(crate) struct Selector {
 /// A request that matches only in part, as two requests.
 pub(super) struct Split {
     pub(super) selected: Request,
-    /// The other items. If a request covers items without naming them, this is the whole request.
+    /// The other items. For a Fetch, or a Metadata request for all topics, this is the whole request, because such a
+    /// request can cover items without naming them.
     pub(super) rest: Request,
 }
 

@@ -11,6 +11,7 @@ type ByTopic<T> = Vec<(StrBytes, Vec<(i32, T)>)>;
 
 /// The inputs to submit, and the errors of the partitions that were rejected before submission.
 pub(super) struct PartitionInputs<F> {
+    /// A partition without an error has an entry in `inputs`, in the same order.
     topics: ByTopic<Option<ErrorCode>>,
     inputs: Vec<F>,
 }

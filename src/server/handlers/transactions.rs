@@ -90,8 +90,8 @@ fn producer_state(producer: &partitions::ProducerDescription) -> ProducerState {
         producer_epoch: i32::from(producer.producer_epoch.0),
         last_sequence: producer.last_sequence,
         last_timestamp: producer.last_timestamp.0,
-        // There is only one coordinator epoch. Kafka reports -1 for a producer that has not completed a transaction
-        // yet.
+        // The coordinator epoch is always 0. As in Kafka, a producer that has not completed a transaction yet is
+        // reported with -1.
         coordinator_epoch: if producer.has_completed_txn { 0 } else { -1 },
         current_txn_start_offset: producer.txn_first_offset.map_or(-1, |offset| offset.0),
     })

@@ -146,7 +146,7 @@ impl Acceptor {
         let max = self.wait_for_capacity(counts, shared).await;
         let static_rate = shared.handle.config().max_connection_creation_rate;
         let rate = effective_limit(shared, "max.connection.creation.rate", static_rate);
-        // Only query the wait here. The connection is counted once it has been accepted.
+        // Passing 0 only queries the wait. The connection is counted below, once it has been accepted.
         if let Some(wait) = throttle::pace_accepts(shared, rate, 0) {
             tokio::time::sleep(wait).await;
         }
@@ -247,8 +247,8 @@ async fn serve_connection(
     if !is_allowed {
         return;
     }
-    // With Nagle's algorithm, each response could wait for the TCP acknowledgement of the previous one. A failure here
-    // only costs latency.
+    // Disable Nagle's algorithm, which could make each response wait for the TCP acknowledgement of the previous one.
+    // An error is ignored, because it only costs latency.
     let _ = client.stream.set_nodelay(true);
     let gauge = ConnectionGauge::new(Arc::clone(&shared));
 

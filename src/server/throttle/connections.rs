@@ -9,7 +9,7 @@ use super::count_to_f64;
 use crate::server::Shared;
 use crate::types::access::{EntityName, Quota, QuotaEntity};
 
-/// The maximum delay of a new connection. One that would have to wait longer is closed after this time.
+/// The maximum delay of a new connection. A connection that would have to wait longer is closed after this time.
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// Records `accepted` new connections and returns how long the next accept must wait, given a limit of `rate` per

@@ -55,7 +55,7 @@ impl Throttle {
         }
     }
 
-    /// Called when a request completes. Sets the throttle time in its response, if it has one.
+    /// Called when a request completes. If the connection is paused, sets the throttle time in the response.
     pub(super) fn end(&mut self, context: &Context, response: Option<&mut Response>) {
         if let Some(allowance) = self.request_time {
             let percent_of_a_second = self.busy.take().as_secs_f64() * 100.0;

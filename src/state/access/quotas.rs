@@ -176,7 +176,7 @@ fn validate_quota(entity: &QuotaEntity, key: &str, value: f64) -> Result<Quota, 
     // The connection creation rate is the only quota for IP addresses. It does not apply to users or client ids.
     let fits_entity = |quota: &Quota| (*quota == Quota::ConnectionCreationRate) == entity.ip.is_some();
     let Some(quota) = Quota::from_key(key).filter(fits_entity) else {
-        // Reject this quota, since accepting it would suggest that it is enforced.
+        // Kafka supports `controller_mutation_rate`. Accepting it here would suggest that it is enforced.
         if key == "controller_mutation_rate" {
             return Err(format!("{key} is not supported; use max.partitions to limit topic creation."));
         }
@@ -243,6 +243,7 @@ impl<'a> ComponentFilter<'a> {
     fn matches(&self, entity: &QuotaEntity) -> bool {
         let part = entity_components(entity).find(|(entity_type, _)| **entity_type == *self.component.entity_type);
         let Some((_, name)) = part else { return false };
+        // For the match type `DEFAULT`, `self.name` is `None`, and so is the name of a default entity.
         self.component.match_type == SPECIFIED || name == self.name.as_deref()
     }
 }

@@ -25,5 +25,5 @@ pub(crate) struct ClientQuotaValue {
     pub(crate) quotas: QuotaValues,
 }
 
-/// Sound because a quota is never NaN.
+/// `Eq` holds although quotas are floats, because a quota is never NaN.
 impl Eq for ClientQuotaValue {}

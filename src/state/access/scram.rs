@@ -23,7 +23,7 @@ const ITERATIONS: RangeInclusive<i32> = 4096..=16_384;
 /// Maximum length of a salt. Clients generate 16 to 64 bytes.
 const SALT_BYTES_MAX: usize = 1024;
 
-/// A mechanism code and the new credential, or `None` for a deletion.
+/// A mechanism code and the new credential. The credential is `None` for a deletion.
 type Change<'a> = (i8, Option<&'a ScramCredentialUpsertion>);
 
 impl AccessControl {

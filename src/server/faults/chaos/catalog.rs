@@ -49,7 +49,8 @@ pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
         ChaosKind::Disconnect => 20,
         ChaosKind::Crash => 12,
     };
-    // Even idle clients send periodic requests, which would use up the rate limits before a test's writes arrive.
+    // Periodic requests get fewer faults. Even idle clients send them, so at the full chance they would use up the rate
+    // limits before a test's writes arrive.
     let is_periodic = api.traffic().is_some_and(Traffic::is_periodic);
     if is_periodic { chance / 4 } else { chance }
 }
@@ -121,7 +122,7 @@ struct Exposure<'a> {
     errors: Vec<Failure>,
     /// The member that can be fenced: the sender of a heartbeat or an offset commit.
     member: Option<Member<'a>>,
-    /// The transaction that can be aborted. Only requests that occur once in a transaction have one. If each Produce
+    /// The transaction that can be aborted. Set only for requests that occur once in a transaction. If each Produce
     /// request could trigger an abort, a large transaction would never commit.
     ending_transaction: Option<&'a str>,
 }
@@ -232,8 +233,8 @@ fn produce_errors(request: &ProduceRequest) -> Vec<Failure> {
     if request.acks == ACKS_ALL {
         errors.extend([RequestTimedOut, NotEnoughReplicasAfterAppend, NotLeaderOrFollower].map(Failure::InDoubt));
     }
-    // A partition accepts any sequence number from a new producer. If its first batch were rejected, a second one in
-    // flight would overtake it, which no client can prevent.
+    // Never reject a producer's first batch. A partition accepts any sequence number from a new producer, so a second
+    // batch in flight would overtake the rejected batch. No client can prevent that.
     if request.acks == 0 || has_first_batch_of_producer(request) {
         return errors;
     }

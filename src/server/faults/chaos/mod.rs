@@ -36,13 +36,13 @@ const CRASH_WAIT: Duration = Duration::from_secs(10);
 pub struct ChaosControl {
     /// `None` if chaos is off.
     run: Mutex<Option<Run>>,
-    /// Whether the state is [`ChaosState::Running`], so that requests skip the lock otherwise.
+    /// Whether the state is [`ChaosState::Running`]. While this is false, requests skip the lock.
     is_running: AtomicBool,
     /// The downtime of the crash that is due or in progress.
     crash: watch::Sender<Option<Duration>>,
 }
 
-// Part of the public API. The locks of `parking_lot` lack the marker only because they are never poisoned.
+// This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
 impl std::panic::RefUnwindSafe for ChaosControl {}
 
 #[derive(Debug)]
@@ -99,7 +99,8 @@ impl ChaosControl {
         true
     }
 
-    /// Waits until a crash is due and returns its downtime. The caller executes it, then calls [`Self::end_crash`].
+    /// Waits until a crash is due and returns its downtime. The caller executes the crash, then calls
+    /// [`Self::end_crash`].
     pub(crate) async fn next_crash(&self) -> Duration {
         let mut crash = self.crash.subscribe();
         let downtime = crash.wait_for(Option::is_some).await.expect("`self` holds the sender");

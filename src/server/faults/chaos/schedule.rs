@@ -92,7 +92,8 @@ impl Schedule {
     fn take_token(&mut self, kind: ChaosKind, api: ApiKey, now: Duration) -> bool {
         let limit = RateLimit::of(kind);
         let intensity = self.options.intensity;
-        // Low intensity halves the number of faults. Counting them over two periods avoids rounding that number.
+        // The time to refill one token. It is computed over two periods, because low intensity would otherwise have to
+        // round half of an odd `per_period`.
         let interval = PERIOD * 2 / intensity.scale(limit.per_period * 2);
         let bucket_api = if limit.is_per_api { Some(api) } else { None };
         let full_at = self.full_at.entry((kind, bucket_api)).or_default();

@@ -84,7 +84,7 @@ fn check(context: &Context, request: &ApiVersionsRequest) -> Result<(), ErrorCod
     }
 }
 
-/// Allows letters and digits, plus `-` and `.` except at either end.
+/// Allows letters, digits, `-` and `.`. The text must start and end with a letter or digit.
 fn is_valid_software_field(text: &str) -> bool {
     let is_alphanumeric = |char: char| char.is_ascii_alphanumeric();
     let has_valid_ends = text.starts_with(is_alphanumeric) && text.ends_with(is_alphanumeric);

@@ -42,7 +42,8 @@ const TOPIC_IDS_SINCE: i16 = 13;
 /// First version that carries the replica id in the tagged field `ReplicaState` (KIP-903).
 const REPLICA_STATE_SINCE: i16 = 15;
 const READ_COMMITTED: i8 = 1;
-/// The longest wait of a fetch from `__consumer_offsets`, which stays up to date only while fetches keep arriving.
+/// The longest wait of a fetch from `__consumer_offsets`. The wait is limited because that topic stays up to date only
+/// while fetches keep arriving.
 const OFFSETS_TOPIC_WAIT_MS_MAX: i32 = 30_000;
 
 /// Starts a fetch. It is the only request in flight on its connection.

@@ -80,7 +80,7 @@ pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limit
         };
 
         let mut pass = ReadPass::new(read.results, snapshots);
-        // A limit cut the read short, so waiting for more data would not help.
+        // If a limit cut the read short, waiting for more data would not help.
         pass.is_final |= read.has_more;
         pass.memory = Some(grant.settle(pass.bytes));
         return pass;
@@ -228,8 +228,8 @@ fn read_all(
         } else {
             Vec::new()
         };
-        // Aborted transactions below the log start offset are dropped, so the list may be incomplete if that offset has
-        // just moved.
+        // Fail the read if the log start offset has just moved past the fetch offset. `aborted` may then be incomplete,
+        // because the log drops the aborted transactions below its start offset.
         if limits.is_read_committed && log.bounds().log_start > partition.params.fetch_offset {
             results.push(PartitionResult::Failed(ErrorCode::OffsetOutOfRange));
         } else {
@@ -261,7 +261,7 @@ impl ReadPass {
 }
 
 impl PartitionResult {
-    /// Whether the result ends the fetch immediately.
+    /// Whether the result ends the fetch immediately. A storage error does not (see [`Self::can_grow`]).
     fn is_fatal(&self) -> bool {
         matches!(self, Self::Failed(_) | Self::Diverging(..)) && !self.can_grow()
     }

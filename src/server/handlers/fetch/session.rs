@@ -168,7 +168,7 @@ impl FetchSession {
         self.ready = self.partitions.keys().copied().collect();
     }
 
-    /// Marks an idle partition as ready if its log has changed. Returns those partitions, each with its log's state
+    /// Marks the idle partitions whose logs have changed as ready. Returns those partitions, each with its log's state
     /// before the change.
     pub(super) fn wake_changed(&mut self) -> Vec<(Partition, LogSnapshot)> {
         let mut woken = Vec::new();

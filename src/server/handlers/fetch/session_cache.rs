@@ -52,7 +52,7 @@ enum Kind {
 /// An incremental fetch's reference to its session.
 struct SessionUse {
     id: i32,
-    /// The epoch that this fetch gave the session. A later fetch changes the session's epoch again.
+    /// The epoch that this fetch gave the session. If the session has another epoch, a later fetch has used it.
     epoch: i32,
     /// The number of partitions in the session.
     size: usize,
@@ -298,8 +298,8 @@ impl Cache {
     }
 
     /// Chooses the session to evict for a new one of `size` partitions. The first choice is the least recently used
-    /// session, if it has been unused for [`EVICTION_MS`]. The second is the smallest session that is at least that
-    /// old, if it has fewer than `size` partitions.
+    /// session, if it has been unused for [`EVICTION_MS`]. The second choice is the smallest of the sessions that are
+    /// older than [`EVICTION_MS`], if it has fewer than `size` partitions.
     fn eviction_victim(&self, size: usize, now: TimestampMs) -> Option<i32> {
         let is_old = |since: TimestampMs| now.0.saturating_sub(since.0) > EVICTION_MS;
         let (id, least_recently_used) = self.entries.iter().min_by_key(|(_, entry)| entry.last_used)?;

@@ -77,6 +77,7 @@ impl DelayedFetch {
                 biased;
                 () = any_change(&self.watcher) => {}
                 woken = fetch.idle_partitions_changed() => {
+                    // A stale fetch must stop waiting.
                     let Some(woken) = woken else { return };
                     for (partition, snapshot) in woken {
                         self.watch(partition, snapshot);

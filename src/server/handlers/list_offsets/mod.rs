@@ -44,7 +44,7 @@ struct OffsetResult {
 
 /// The lookup for one partition.
 enum Lookup {
-    /// The result is known without reading the log.
+    /// The result is known without reading the log. `None` means that there is no such offset.
     Known(Option<OffsetResult>),
     /// The log must be searched.
     Search(Search),
@@ -87,7 +87,7 @@ pub(in crate::server) fn start(context: &Context, request: ListOffsetsRequest) -
 }
 
 /// Whether the request names `__consumer_offsets` and its client may read that topic. Such a client may stop reading at
-/// the end offset, which must therefore cover the current state.
+/// the end offset, so the topic must be brought up to date before the lookup.
 fn is_from_offsets_topic_reader(context: &Context, request: &ListOffsetsRequest) -> bool {
     request.topics.iter().any(|topic| &*topic.name == OFFSETS_TOPIC)
         && context.handle().image().topic(OFFSETS_TOPIC).is_some()

@@ -44,14 +44,15 @@ const IMPLICIT_ADD_SINCE: i16 = 12;
 const ABORTABLE_SINCE: i16 = 11;
 /// The client id that Kafka allows to write to internal topics.
 const ADMIN_CLIENT_ID: &str = "__admin_client";
-/// A larger request that needs a codec always counts as long work. Its validation is not attempted on the worker.
+/// A request that needs a codec and has more record bytes than this always counts as long work. Its validation is not
+/// attempted on the worker.
 const CODEC_BYTES_MAX: usize = 64 * 1024;
 
 /// A batch in this size range may stay in its frame instead of being copied. Smaller frames share their buffer with
 /// other frames. Larger batches are excluded because the sequencer may have to copy a batch that stays in its frame.
 const IN_FRAME_BYTES: RangeInclusive<usize> = 8 * 1024..=2 * 1024 * 1024;
-/// A batch stays in its frame only if the rest of the frame is at most the batch's size divided by this. No memory pool
-/// counts that rest.
+/// A batch stays in its frame only if the rest of the frame is at most the batch's size divided by this. The rest must
+/// be small because no memory pool counts it.
 const FRAME_SLACK_DIVISOR: usize = 32;
 
 /// The maximum number of invalid records that a response lists, over all its partitions.
@@ -194,8 +195,8 @@ fn validate_all(context: &Context, request: &ProduceRequest, effort: &mut Effort
     let image = context.handle().image();
     let mut validated = Vec::new();
     let mut record_errors_left = RECORD_ERRORS_MAX;
-    // Recompression to a topic's `compression.type` can make batches far larger than the request. Once they have grown
-    // by this much in total, the remaining batches get a retriable error.
+    // Recompression to a topic's `compression.type` can make batches far larger than the request. Once their total
+    // growth has used up `growth_allowance`, the remaining batches get a retriable error.
     let mut growth_allowance = produce_pool(context).capacity() / 2;
     let mut plan = ResponsePlan { acks: request.acks, topics: Vec::with_capacity(request.topic_data.len()) };
 
@@ -298,8 +299,8 @@ impl Validator<'_> {
     /// Returns a batch that owns its memory. A batch that fills nearly the whole frame takes over the frame's
     /// allocation instead of being copied.
     ///
-    /// The connection drops its references to the frame right after it submits the batch. In the rare case that the
-    /// sequencer is faster, it copies the batch to set its offset.
+    /// The connection drops its references to the frame right after it submits the batch. Rarely, the sequencer
+    /// gets to the batch before that. The sequencer must then copy the batch to set its offset.
     fn take_batch(&self, records: &Bytes, batch: Cow<'_, [u8]>) -> Bytes {
         let len = batch.len();
         let fills_frame = (len..=len + len / FRAME_SLACK_DIVISOR).contains(&self.context.frame_bytes);

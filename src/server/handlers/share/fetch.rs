@@ -368,7 +368,7 @@ struct Read {
 }
 
 impl Read {
-    /// Returns `None` if the read would block and `may_block` is false.
+    /// Reads the given ranges. Returns `None` if the read would block and `options.may_block` is false.
     fn of(ranges_to_read: &[(Log, Vec<Range<i64>>)], options: ShareRead) -> Option<Self> {
         let mut read = Self::default();
         for ((partition, log), offsets) in ranges_to_read {

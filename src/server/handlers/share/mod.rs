@@ -32,8 +32,8 @@ use fetch::{Fetched, FetchedRecords, ShareFetch};
 /// The maximum length of a group id, which is that of any string in the Kafka protocol.
 const GROUP_ID_BYTES_MAX: usize = i16::MAX as usize;
 
-/// Collects the acknowledgements of either request type. This is a macro because the two have separate structs with the
-/// same fields.
+/// Collects the acknowledgements of either request type. This is a macro because the two types are separate structs
+/// with the same fields.
 macro_rules! acknowledgements_of {
     ($request:expr) => {{
         let mut all = Acknowledgements::new($request.is_renew_ack);
@@ -122,7 +122,8 @@ pub(in crate::server) fn fetch(context: &Context, request: &ShareFetchRequest, s
     run_fallible(async move {
         match submitted.await? {
             Ok(update) => {
-                // The connection estimates the cost from the request, which does not list the session's partitions.
+                // Leave the worker here if the session is large. The connection cannot decide that, because it sees
+                // only the request, which does not list the session's partitions.
                 let fetched = if cost::of_items(update.partitions.len()) > LONG_COST {
                     Box::pin(off_worker(fetch.records(&update))).await
                 } else {

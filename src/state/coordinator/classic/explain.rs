@@ -141,8 +141,8 @@ fn members(live: &LiveGroup) -> Vec<ExplainedClassicMember> {
     members.collect()
 }
 
-/// Whether a member joined with a partition that is now assigned to no member. The member will revoke the partition and
-/// rejoin, and the next generation assigns it.
+/// Whether a member owned a partition when it joined, and that partition is now assigned to no member. The member will
+/// revoke the partition and rejoin. The next generation then assigns the partition.
 fn is_revoking(live: &LiveGroup, members: &[ExplainedClassicMember]) -> bool {
     if live.state != Stable || live.protocol_type != CONSUMER {
         return false;

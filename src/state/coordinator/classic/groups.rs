@@ -95,6 +95,7 @@ pub(super) fn decide(
     let mut record = update.record;
     let is_idle = group.is_idle();
     if record.is_none() && stored.is_none() && !is_idle {
+        // Reserve the id of a new group with the record of an empty group.
         record = Some(LiveGroup::from_record(None, wall).to_record());
     }
     let replies = std::mem::take(&mut group.outbox);

@@ -32,7 +32,7 @@ fn heartbeat(soft: &mut Soft, env: &Env, request: &HeartbeatRequest) -> ErrorCod
     }
     let code = match group.state {
         Empty | Dead => return ErrorCode::UnknownMemberId,
-        // This error makes the member rejoin. Its session is still renewed, so that it does not expire in the meantime.
+        // `REBALANCE_IN_PROGRESS` makes the member rejoin. Its session is still renewed, so that it lasts until then.
         PreparingRebalance => ErrorCode::RebalanceInProgress,
         CompletingRebalance | Stable => ErrorCode::None,
     };

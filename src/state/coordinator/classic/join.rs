@@ -21,10 +21,10 @@ const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 300_000;
 /// The maximum number of pending members in a group.
 const PENDING_MEMBERS_MAX: usize = 10_000;
-/// The maximum total size of a group's protocol metadata. Its assignments have a separate limit of the same size. The
-/// limit exists because the whole group is stored in one record.
+/// The maximum total size of a group's protocol metadata. The group's assignments have a separate limit of the same
+/// size. Both limits exist because the whole group is stored in one record.
 pub(super) const GROUP_BYTES_MAX: usize = 32 << 20;
-/// The maximum length of the client id prefix in a generated member id. The member id has to fit in a response.
+/// The maximum length of the client id prefix in a generated member id, so that the id fits in a response.
 const CLIENT_ID_CHARS_MAX: usize = 1_000;
 
 /// Runs the `JoinGroup` checks that do not depend on the group's state.

@@ -76,9 +76,9 @@ pub(crate) struct LiveGroup {
     pub(super) remaining_delay_ms: i64,
     pub(super) protocol_type: String,
     pub(super) generation: i32,
-    /// Each member's last epoch in the consumer group (KIP-848) that this group was downgraded from. Set only if the
-    /// downgrade needs a rebalance. A member uses that epoch as its generation until it rejoins. Cleared when the next
-    /// join phase completes.
+    /// After a downgrade from a consumer group (KIP-848): each member's last epoch in that group. A member uses that
+    /// epoch as its generation until it rejoins. The map is filled only if the downgrade needs a rebalance, and is
+    /// cleared when the next join phase completes.
     pub(super) member_epochs: BTreeMap<MemberId, i32>,
     pub(super) protocol: Option<String>,
     pub(super) leader: Option<MemberId>,
@@ -209,8 +209,8 @@ impl LiveGroup {
         generation == self.generation || generation == self.generation_of(member_id)
     }
 
-    /// Whether a joining client has the group's protocol type and shares a protocol with all members. An empty group
-    /// accepts any client that gives a protocol type and at least one protocol.
+    /// Whether a joining client has the group's protocol type and offers a protocol that all members support. An empty
+    /// group accepts any client that gives a protocol type and at least one protocol.
     pub(super) fn supports<'a>(&self, protocol_type: &str, mut protocols: impl Iterator<Item = &'a str>) -> bool {
         if self.members.is_empty() {
             return !protocol_type.is_empty() && protocols.next().is_some();
