@@ -24,7 +24,7 @@ pub(crate) fn write(bytes: &[u8]) -> io::Result<Pipe> {
     flush_after(io::stdout().write_all(bytes))
 }
 
-/// Completes a write that other code has made to stdout.
+/// Takes the result of a write to stdout, and flushes stdout if that write succeeded. A broken pipe is `Pipe::Closed`.
 pub(crate) fn flush_after(written: io::Result<()>) -> io::Result<Pipe> {
     match written.and_then(|()| io::stdout().flush()) {
         Ok(()) => Ok(Pipe::Open),

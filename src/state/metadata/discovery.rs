@@ -41,7 +41,8 @@ const FIRST_VERSION_WITH_CREATION_FLAG: i16 = 4;
 const FIRST_VERSION_WITH_TOPIC_OPERATIONS: i16 = 8;
 /// The `Metadata` versions that report the authorized operations of the cluster.
 const VERSIONS_WITH_CLUSTER_OPERATIONS: RangeInclusive<i16> = 8..=10;
-/// The first `Metadata` version that accepts topic ids and null names, although the id field exists from version 10.
+/// The first `Metadata` version that accepts topic ids and null names. Versions 10 and 11 have an id field, but the id
+/// must be zero.
 const FIRST_VERSION_WITH_TOPIC_IDS: i16 = 12;
 
 const BROKER_ENDPOINT: i8 = 1;

@@ -24,8 +24,10 @@ pub(super) fn topic_spec(name: &TopicName) -> TopicSpec {
 }
 
 impl ClusterMetadata {
-    /// Lowers the segment size of `__consumer_offsets` before the topic is filled, unless the topic sets its own size.
-    /// Setting the size at creation would miss a topic that a client or an earlier broker version has created.
+    /// Lowers the segment size of `__consumer_offsets`, unless the topic sets its own size.
+    ///
+    /// This runs before the topic is filled. It is not part of creating the topic, because a client or an earlier
+    /// broker version may have created the topic.
     pub(crate) fn limit_offsets_topic_segments(&self, env: &Env) -> Decision<Self> {
         const SEGMENT_BYTES: &str = "segment.bytes";
 

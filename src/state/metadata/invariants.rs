@@ -20,7 +20,7 @@ impl ClusterMetadata {
                         assert!(next.partition_count >= stored.partition_count, "a topic never loses partitions");
                     } else {
                         assert!(next.partition_count > 0, "a new topic has partitions");
-                        // Replay would silently drop the other topic.
+                        // If the name were in use, replay would silently drop the topic that has it.
                         assert!(self.image.topic(&next.name).is_none(), "a new topic has an unused name");
                         let is_first = created.insert(&next.name);
                         assert!(is_first, "a decision creates a topic only once");

@@ -40,18 +40,19 @@ impl ClusterMetadata {
         self.respond(context.reply(response), records)
     }
 
-    /// Builds the incremental changes that leave a resource with exactly the requested configs.
+    /// Builds the incremental changes that set the requested configs. With `delete_unlisted`, the changes also delete
+    /// the resource's other configs.
     fn to_incremental(
         &self,
         legacy_resource: &alter_configs_request::AlterConfigsResource,
-        is_first_occurrence: bool,
+        delete_unlisted: bool,
     ) -> AlterConfigsResource {
         let set_operations = legacy_resource.configs.iter().map(|config| {
             message!(AlterableConfig { name: config.name.clone(), config_operation: SET, value: config.value.clone() })
         });
         let mut configs: Vec<AlterableConfig> = set_operations.collect();
 
-        if is_first_occurrence
+        if delete_unlisted
             && let Some(current) = self.current_configs(legacy_resource.resource_type, &legacy_resource.resource_name)
         {
             let requested_keys: BTreeSet<&str> = legacy_resource.configs.iter().map(|config| &*config.name).collect();

@@ -107,7 +107,8 @@ pub(crate) fn elect_leaders(
     let results = if let Some(topics) = &request.topic_partitions {
         election_results(topics, partition_result)
     } else {
-        // When electing for all partitions, Kafka reports only those whose leader changed.
+        // The request is for all partitions. Kafka then reports only the partitions whose leader changed, so each topic
+        // gets an empty result.
         let names = image.topics.keys();
         names.map(|name| message!(ReplicaElectionResult { topic: name.as_str().into() })).collect()
     };

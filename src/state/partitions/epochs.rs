@@ -7,9 +7,9 @@ use super::{LeaderEpochValue, PartitionStates, Record};
 use crate::state::Env;
 use crate::types::{Offset, TopicPartition};
 
-/// Maximum number of epochs kept per partition. Every restart followed by a write adds an epoch, and a log that is only
-/// compacted would otherwise keep its epochs forever. A removed epoch is reported as ending at the start of the oldest
-/// retained epoch.
+/// Maximum number of epochs kept per partition. Every restart followed by a write adds an epoch. Without a limit, a log
+/// that is only compacted would keep its epochs forever. A removed epoch is reported as ending at the start of the
+/// oldest retained epoch.
 pub(super) const EPOCHS_MAX: usize = 100;
 
 impl PartitionStates {

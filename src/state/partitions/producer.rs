@@ -145,7 +145,7 @@ impl ProducerState {
         if is_in_sequence { BatchCheck::InSequence } else { BatchCheck::Rejected(ErrorCode::OutOfOrderSequenceNumber) }
     }
 
-    /// The retained batch that has the same sequence numbers as this one.
+    /// The retained batch that has the same first and last sequence numbers as `meta`.
     fn find_duplicate(&self, meta: &BatchMeta) -> Option<&(ProducerBatch, Lsn)> {
         let last_sequence = last_sequence(meta);
         self.batches

@@ -86,6 +86,7 @@ impl RegistryImage {
         Ok((outcome, records))
     }
 
+    /// The number of bytes that `record` adds to the size of the registry.
     fn growth(&self, record: &Record) -> usize {
         match record {
             Record::Schema { value: Some(value), .. } => value.bytes(),
@@ -94,7 +95,8 @@ impl RegistryImage {
             }
             Record::SubjectConfig { subject, value: Some(value) } => {
                 let before = self.own_config(subject);
-                // The global entry is exempt, so that a full registry can always be made writable for deletions.
+                // The global entry never counts as new. A full registry can therefore always be made writable, which
+                // deletions require.
                 let is_new = !subject.is_empty() && *before == SubjectConfigValue::default();
                 let settings_growth = value.settings.bytes().saturating_sub(before.settings.bytes());
                 if is_new { settings_growth + entry_bytes(subject) } else { settings_growth }
@@ -157,9 +159,9 @@ impl RegistryImage {
     /// Returns the value to store under `id`, or `None` if the stored value needs no change. An import can add a GUID
     /// to a stored schema, but cannot reassign a GUID that is in use to different content.
     fn changed_schema(&self, id: i32, schema: Arc<SchemaValue>) -> Result<Option<Arc<SchemaValue>>, RegistryError> {
-        let stored = self.schemas.get(&id).filter(|(_, stored)| stored.has_content_of(&schema));
+        let same_content = self.schemas.get(&id).filter(|(_, stored)| stored.has_content_of(&schema));
         let Some(guid) = schema.parsed_imported_guid() else {
-            return Ok(if stored.is_some() { None } else { Some(schema) });
+            return Ok(if same_content.is_some() { None } else { Some(schema) });
         };
         if let Ok((other_id, other)) = self.schema(SchemaKey::Guid(guid)) {
             let has_same_meaning =
@@ -169,7 +171,7 @@ impl RegistryImage {
             }
         }
 
-        match stored {
+        match same_content {
             None => Ok(Some(schema)),
             Some((stored_guid, _)) if *stored_guid == guid => Ok(None),
             Some((stored_guid, stored)) if stored.imported_guid.is_some() => {
@@ -270,19 +272,20 @@ impl RegistryImage {
     fn delete(&self, subject: &Subject, versions: &[(i32, SubjectVersionValue)], is_permanent: bool) -> Decided {
         self.check_writable(subject)?;
         let numbers: BTreeSet<i32> = versions.iter().map(|(version, _)| *version).collect();
-        let deleted = if is_permanent { Deleted::Included } else { Deleted::Excluded };
+        // Soft-deleted versions count as users of a schema only if this deletion is permanent.
+        let counted = if is_permanent { Deleted::Included } else { Deleted::Excluded };
 
         // `stays_in_use` tells whether a schema id is still in use after the deletion. Many versions can share one id,
         // so the result is cached per id.
         let mut cache = BTreeMap::new();
         let mut stays_in_use = |id| {
             let is_kept = |(other, version): (&Subject, i32)| other != subject || !numbers.contains(&version);
-            *cache.entry(id).or_insert_with(|| self.usages(id, deleted).any(is_kept))
+            *cache.entry(id).or_insert_with(|| self.usages(id, counted).any(is_kept))
         };
 
         let mut records = Vec::new();
         for (version, value) in versions.iter().copied() {
-            let is_referenced = self.referrers(subject, version, deleted).any(&mut stays_in_use);
+            let is_referenced = self.referrers(subject, version, counted).any(&mut stays_in_use);
             if is_referenced {
                 let message = format!(
                     "One or more references exist to the schema {{magic=1,keytype=SCHEMA,subject={subject},\

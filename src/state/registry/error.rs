@@ -1,4 +1,5 @@
-//! The registry's errors. The codes, and the start of the messages that clients match, are those of Confluent's API.
+//! The registry's errors. The codes are those of Confluent's API. Clients match the start of some messages, so those
+//! messages start as Confluent's do.
 
 use std::fmt::Display;
 

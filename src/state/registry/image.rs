@@ -31,11 +31,11 @@ pub(crate) struct RegistryImage {
     configs: RedBlackTreeMapSync<Subject, SubjectConfigValue>,
     /// The GUID and id of each schema. An imported schema can have two GUIDs.
     guids: RedBlackTreeSetSync<(Uuid, i32)>,
-    /// The schema id, subject and number of each version.
+    /// One entry per version: its schema id, its subject and its version number.
     usages: RedBlackTreeSetSync<(i32, Subject, i32)>,
     /// One entry per reference: the referenced subject, the referenced version, and the id of the referring schema.
     referrers: RedBlackTreeSetSync<(Subject, i32, i32)>,
-    /// The subject, schema id and number of each version that a test reset has removed.
+    /// One entry per version that a test reset has removed: its subject, its schema id and its version number.
     former_versions: RedBlackTreeSetSync<(Subject, i32, i32)>,
 }
 
@@ -154,7 +154,7 @@ impl RegistryImage {
         }
     }
 
-    /// The numbers of subjects, versions and schemas, including the soft-deleted ones.
+    /// Counts the subjects, the versions and the schemas, including the soft-deleted ones.
     pub(crate) fn counts(&self) -> [usize; 3] {
         [self.subjects.size(), self.usages.size(), self.schemas.size()]
     }
@@ -163,7 +163,7 @@ impl RegistryImage {
         self.subjects.get(subject).map(|versions| &versions.lineage)
     }
 
-    /// Whether the registry has no records, as in a broker that has never served one.
+    /// Whether the registry has no records, as in a broker that has never enabled the registry.
     pub(super) fn is_unused(&self) -> bool {
         self.lsn == Lsn(0)
     }
@@ -214,7 +214,7 @@ impl RegistryImage {
 
     /// The number and id of each version that the subject had before a test reset, the highest id first.
     pub(crate) fn former_versions(&self, subject: &Subject) -> impl Iterator<Item = (i32, i32)> + use<'_> {
-        let bound = |number| (Arc::clone(subject), number, number);
+        let bound = |extreme| (Arc::clone(subject), extreme, extreme);
         self.former_versions.range(bound(i32::MIN)..=bound(i32::MAX)).rev().map(|(_, id, version)| (*version, *id))
     }
 
@@ -341,7 +341,7 @@ impl RegistryImage {
         let mut dependencies = Vec::new();
         let mut seen = BTreeSet::new();
         let mut bytes = 0;
-        // The flag is set once the schema's own references have been pushed.
+        // Each entry is `(reference, is_expanded)`. An expanded schema has had its own references pushed.
         let mut stack: Vec<_> = references.iter().rev().map(|reference| (reference, false)).collect();
         while let Some((reference, is_expanded)) = stack.pop() {
             let Some((_, schema)) = self.schemas.get(&reference.id) else {

@@ -26,7 +26,7 @@ use crate::types::{Lsn, TimestampMs};
 
 /// The number of ids that are skipped after changes were lost.
 const IDS_SKIPPED: i32 = 100_000;
-/// A restore skips one more id for each interval of this length on the clock. See `restore_offset`.
+/// The clock interval after which `restore_offset` grows by one id.
 const RESTORED_ID_STEP_MS: i64 = 10;
 
 /// The name of a subject. In configs and modes, the empty name stands for the global setting.
@@ -42,7 +42,7 @@ pub(crate) struct SchemaRegistry {
 pub(crate) enum Input {
     /// A client's change.
     Change { to: ReplyTo, change: Change },
-    /// Keeps the ids of a predecessor valid after a test has reset the broker or restored a snapshot.
+    /// Keeps the ids in this earlier image valid after a test has reset the broker or restored a snapshot.
     Inherit(Arc<RegistryImage>),
     /// Records that the broker serves a registry, even if it has no schemas yet.
     Enable,

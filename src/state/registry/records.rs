@@ -269,7 +269,7 @@ fn text_or(text: Option<&String>, fallback: Option<&String>) -> Option<String> {
     text.or(fallback).filter(|text| !text.is_empty()).cloned()
 }
 
-/// The size of a version or a config that counts toward `schema.registry.max.bytes`.
+/// The bytes that one version or one config of `subject` counts toward `schema.registry.max.bytes`.
 pub(super) fn entry_bytes(subject: &str) -> usize {
     RECORD_OVERHEAD_BYTES + subject.len()
 }

@@ -111,7 +111,7 @@ impl Acknowledger<'_> {
                 }
             });
         }
-        // A change adds at most two runs, because it can split one.
+        // The record rewrites all stored runs. Each change can split a run into three, which adds at most two runs.
         self.runs_written += stored.runs.len() + 2 * changes.len();
         Ok(self.soft.transition(group, partition, stored, &changes))
     }

@@ -60,7 +60,7 @@ struct UnlockedRange {
     offsets: Range<i64>,
     /// The number of completed deliveries.
     delivery_count: i16,
-    /// The length of the run that contains this range. For released records, this is the number that were released
+    /// The length of the run that contains this range. A run of released records holds the records that were released
     /// together.
     run_len: i64,
 }
@@ -111,11 +111,11 @@ impl SharePartitions {
             }
         }
 
-        let Some(session) = soft.sessions.get_mut(session) else {
+        let Some(session_state) = soft.sessions.get_mut(session) else {
             return Decision::reply(to, Reply::Acquired(None), Lsn(0));
         };
         if may_wait && available.is_empty() {
-            let replaced = session.parked.replace(ParkedFetch { to, is_at_lock_limit });
+            let replaced = session_state.parked.replace(ParkedFetch { to, is_at_lock_limit });
             if let Some(earlier) = replaced {
                 soft.woken.push(earlier.to);
             }
@@ -124,9 +124,10 @@ impl SharePartitions {
         Decision::reply(to, Reply::Available(available), Lsn(0))
     }
 
-    /// Acquires records for a member. If all of them are delivered for the first time, the reply does not wait for
-    /// other members' acknowledgements to become durable. A first delivery is valid even if a crash loses those
-    /// acknowledgements.
+    /// Acquires records for a member.
+    ///
+    /// The reply waits for earlier acknowledgements to become durable only if it redelivers a record. A first delivery
+    /// is valid even if a crash loses those acknowledgements.
     pub(super) fn acquire(
         &self,
         soft: &mut Soft,

@@ -173,6 +173,7 @@ impl StateMachine for SharePartitions {
                     self.by_topic.insert((partition.topic_id, group.clone()));
                 }
 
+                // Resetting the start offset can lower the end offset. Normal progress never does.
                 let is_normal_progress = match previous {
                     Some(StoredPartition { value: old, .. }) => {
                         old.start_offset != NO_START_OFFSET && old.end_offset() <= value.end_offset()

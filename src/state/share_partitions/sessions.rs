@@ -135,7 +135,7 @@ impl SharePartitions {
 }
 
 impl Session {
-    /// Adds and removes the request's partitions. Returns the newly added ones.
+    /// Applies the request's `added` and `forgotten` partitions. Returns the partitions that are new to the session.
     fn update_partitions(&mut self, request: &ShareRequest, image: &MetadataImage) -> BTreeSet<TopicPartition> {
         let mut new = BTreeSet::new();
         for partition in &request.added {

@@ -77,7 +77,7 @@ impl TransactionCoordinator {
     /// The partitions in the open transaction, grouped by topic.
     fn topics(&self, image: &MetadataImage, txn: &TransactionalIdValue) -> Vec<TopicData> {
         let mut topics: Vec<TopicData> = Vec::new();
-        let mut last_id = None;
+        let mut last_topic_id = None;
         for partition in self.partitions.get(&txn.producer.id).into_iter().flatten() {
             let name = if partition.topic_id == OFFSETS_TOPIC_ID {
                 "__consumer_offsets"
@@ -87,8 +87,8 @@ impl TransactionCoordinator {
                 // The topic has been deleted.
                 continue;
             };
-            if last_id != Some(partition.topic_id) {
-                last_id = Some(partition.topic_id);
+            if last_topic_id != Some(partition.topic_id) {
+                last_topic_id = Some(partition.topic_id);
                 topics.push(message!(TopicData { topic: name.into() }));
             }
             if let Some(topic) = topics.last_mut() {

@@ -54,7 +54,7 @@ impl TransactionCoordinator {
         let respond = |outcome| Decision::<Self>::respond(context, end_txn_response(outcome, ending), self.lsn);
         let txn = match self.check_end(&id, producer, context.version, ending) {
             Ok(EndAction::Complete(txn)) => txn,
-            Ok(EndAction::AlreadyEnded(producer)) => return respond(Ok(producer)),
+            Ok(EndAction::AlreadyEnded(current)) => return respond(Ok(current)),
             Err(error) => return respond(Err(error)),
         };
 
@@ -122,8 +122,8 @@ impl TransactionCoordinator {
         }
         let partitions = added.into_iter().flatten().copied().collect();
 
-        // The markers always carry the old producer id, even if its epoch is exhausted and the producer gets a new id
-        // below. After a bump they also carry the bumped epoch, which fences the old id.
+        // The markers always carry the old producer id, even if the producer gets a new id below because its epoch is
+        // exhausted. With `bump_epoch`, the markers carry the next epoch, which fences writes with the old epoch.
         let producer_epoch = ProducerEpoch(epoch.0.saturating_add(i16::from(bump_epoch)));
 
         let mut value = TransactionalIdValue {

@@ -10,7 +10,7 @@ use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, Transactio
 
 /// At this epoch a producer gets a new id instead of an epoch bump, as in Kafka.
 const LAST_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX - 1);
-/// No producer ever gets this epoch, so it fences them all.
+/// This epoch is higher than any that a producer gets, so it fences all producers.
 const FENCING_EPOCH: ProducerEpoch = ProducerEpoch(i16::MAX);
 /// The first `InitProducerId` version that supports `PRODUCER_FENCED`.
 const FIRST_VERSION_WITH_PRODUCER_FENCED: i16 = 4;

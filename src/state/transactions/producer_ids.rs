@@ -36,8 +36,9 @@ impl ProducerIds {
     /// Advances `next` past every id that lost changes may have allocated. Returns the record that reserves the skipped
     /// ids.
     ///
-    /// The new id is at least the time in microseconds, so that a second restore of the same backup skips the ids of
-    /// the first. It stays below 2^53, the limit of JavaScript clients, until the year 2255.
+    /// `next` becomes at least the Unix time in microseconds. A second restore of the same backup therefore skips the
+    /// ids allocated after the first restore. Until the year 2255, such ids stay below 2^53, the limit of JavaScript
+    /// clients.
     pub(super) fn skip(&self, next: &mut ProducerId, wall: TimestampMs) -> Record {
         let wall_us = wall.0.saturating_mul(1000);
         let skipped_to = self.reserved_below.0.saturating_add(SKIPPED_MIN).max(wall_us);

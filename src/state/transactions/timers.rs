@@ -34,7 +34,7 @@ impl TransactionCoordinator {
 
     /// Removes transactional ids that have been unused for `transactional.id.expiration.ms`, in bounded steps.
     pub(super) fn expire_ids(&self, soft: &mut Soft, env: &Env) -> Decision<Self> {
-        // Schedule the next scan. If this scan needs another step, that step replaces the timer below.
+        // Schedule the next scan. If this scan needs another step, the timer is set again below, to an earlier time.
         arm_expiration(soft, env);
 
         let expiration_ms = i64::from(env.config.transactional_id_expiration_ms);

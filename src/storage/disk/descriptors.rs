@@ -42,8 +42,8 @@ impl DescriptorBudget {
         let available = limit.saturating_sub(RESERVED);
         let log_files = (available / 4).clamp(LOG_FILES_MIN, LOG_FILES_MAX);
         let connections = available.saturating_sub(2 * log_files).max(1);
-        let count = |count| usize::try_from(count).unwrap_or(usize::MAX);
-        Self { log_files: count(log_files), connections: count(connections) }
+        let to_usize = |count| usize::try_from(count).unwrap_or(usize::MAX);
+        Self { log_files: to_usize(log_files), connections: to_usize(connections) }
     }
 }
 

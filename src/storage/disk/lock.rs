@@ -4,8 +4,8 @@ use std::fs::File;
 
 /// Holds the lock on a file until dropped.
 ///
-/// Closing the file is not enough to release the lock. If another thread spawns a process, the child shares the open file
-/// between `fork` and `exec`, and the lock would stay held for that long.
+/// Closing the file is not enough to release the lock. If another thread spawns a process, the child shares the open
+/// file between `fork` and `exec`. Without an explicit unlock, the lock would stay held until the `exec`.
 #[derive(Debug)]
 pub(crate) struct FileLock(File);
 

@@ -5,7 +5,7 @@
 //! after `sync_data` or `sync_dir`.
 //!
 //! The `store` module bypasses this interface: sled opens its own files, and the `LOCK` file must be a real file to be
-//! locked. `streamkeeper torture --mode power` tests that module against power loss.
+//! locked. `streamkeeper torture --mode power` tests `store` against power loss.
 
 mod descriptors;
 mod finding;
@@ -103,7 +103,7 @@ pub(crate) trait Disk: Send + Sync + 'static {
     /// Identifies the cache that holds the unsynced writes in `dir`. A power loss changes the id, and the death of a
     /// process does not. `None` if it is unknown.
     fn cache_id(&self, dir: &Path) -> Option<String>;
-    /// How many files are worth syncing at the same time. Simulated disks stay deterministic with the default.
+    /// How many files are worth syncing at the same time. The default of 1 keeps simulated disks deterministic.
     fn concurrent_syncs_max(&self) -> usize {
         1
     }

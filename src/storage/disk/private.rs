@@ -1,6 +1,6 @@
 //! Creates files and directories that only their owner can access, whatever the umask. This matters because the stored
-//! data includes records, credentials, and dynamic configs with passwords. On Windows, they inherit the
-//! permissions of their parent directory instead.
+//! data includes records, credentials, and dynamic configs with passwords. On Windows, new files and directories
+//! inherit the permissions of their parent directory instead.
 
 use std::fs::{self, File};
 use std::io;

@@ -20,7 +20,8 @@ pub(crate) fn volume(dir: &Path) -> io::Result<Volume> {
 }
 
 /// Allocates disk space for the holes of `file` and for `bytes` more after its end, without changing its length or
-/// contents. If the file system does not support that, only checks that `bytes` are free in `dir`.
+/// contents. If the allocation fails for any reason but a full disk, such as missing support in the file system, only
+/// checks that `bytes` are free in `dir`.
 pub(crate) fn reserve(file: &fs::File, dir: &Path, bytes: u64) -> io::Result<()> {
     match platform::system::allocate(file, bytes) {
         Err(error) if !super::is_out_of_space(&error) => check_free(dir, bytes),

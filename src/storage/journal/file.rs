@@ -186,7 +186,7 @@ impl JournalDir {
         Ok(file)
     }
 
-    /// Renames a spare file to file `sequence`. Returns `false` if there is none.
+    /// Renames a spare file to the journal file with this sequence number. Returns `false` if there is no spare file.
     fn reuse_spare(&mut self, sequence: u64) -> Result<bool, JournalError> {
         while let Some(spare) = self.spares.pop() {
             let from = self.spare_path(spare);
@@ -217,7 +217,7 @@ impl JournalDir {
         self.spares.iter().chain(&self.unusable).chain(&self.excess)
     }
 
-    /// Removes unused files until they take at most `bytes_max`. Returns whether any was removed.
+    /// Removes unused files until they take at most `bytes_max`. Returns whether they took more before the call.
     pub(super) fn shrink_unused_to(&mut self, bytes_max: u64) -> bool {
         let mut bytes: u64 = self.unused().map(|spare| spare.bytes).sum();
         let is_over_limit = bytes > bytes_max;

@@ -230,7 +230,8 @@ impl Builder {
 
     /// Returns the encoded frame.
     pub(super) fn finish(mut self) -> Vec<u8> {
-        self.header.payload_bytes = u32::try_from(self.payload_bytes).expect("larger entries have been rejected");
+        self.header.payload_bytes =
+            u32::try_from(self.payload_bytes).expect("entries are limited in size, so a payload fits in a u32");
         let mut crc = payload_seed(self.header.generation, self.header.first);
         for (index, block) in self.out.chunks(BLOCK_BYTES).enumerate() {
             let prefix_bytes = if index == 0 { HEADER_BYTES } else { CONTINUATION_TAG.len() };
@@ -247,7 +248,7 @@ impl Builder {
 }
 
 fn encode_length(len: usize) -> [u8; 4] {
-    u32::try_from(len).expect("larger entries have been rejected").to_be_bytes()
+    u32::try_from(len).expect("entries are limited in size, so a length fits in a u32").to_be_bytes()
 }
 
 /// The encoded size of an entry.

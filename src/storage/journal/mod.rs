@@ -54,7 +54,7 @@ pub(crate) enum Item {
     DeletePrefix { prefix: Bytes },
     /// Appends a record batch to a partition at `base_offset`.
     Append { partition: TopicPartition, base_offset: i64, batch: Bytes },
-    /// Like `Append`, for a batch that has been written to its segment already.
+    /// Appends a record batch that is already in its segment. The item holds only the location and header of the batch.
     Reference(Box<Reference>),
 }
 
@@ -246,9 +246,9 @@ impl Journal {
     /// Retires the files whose entries are all at or below `through`, the LSN of a durable checkpoint. The newest file
     /// that has entries is always kept.
     ///
-    /// Syncs first, so that at least one durable entry always remains. Recovery needs that entry to detect that sled
-    /// has silently reverted to an earlier checkpoint, as it can after corruption. The only sign of this is a gap
-    /// between the checkpoint and the journal's first entry.
+    /// Syncs first, so that at least one durable entry always remains. After corruption, sled can silently revert to an
+    /// earlier checkpoint. Recovery can detect such a revert only by the gap between that checkpoint and the journal's
+    /// first entry.
     pub(crate) fn recycle(&mut self, through: Lsn) -> Result<(), JournalError> {
         self.run_or_poison(|journal| {
             journal.sync_file()?;
@@ -421,7 +421,7 @@ impl Journal {
         let mut bytes = builder.finish();
         assert_eq!(bytes.len() as u64, frame_bytes, "the next frame begins where this one ends");
         if preallocated_bytes > 0 {
-            // `resize` would write one byte at a time in a debug build.
+            // Copy into a zeroed buffer, because `resize` would write one byte at a time in a debug build.
             let mut padded = vec![0; bytes.len() + preallocated_bytes];
             let (frame, _) = padded.split_at_mut(bytes.len());
             frame.copy_from_slice(&bytes);
@@ -434,7 +434,8 @@ impl Journal {
         let chunk_start = file.used / WRITEBACK_BYTES * WRITEBACK_BYTES;
         file.used = file.used.saturating_add(frame_bytes);
         let is_chunk_complete = file.used - chunk_start >= WRITEBACK_BYTES;
-        // Early writeback only helps when group commits are not synced individually.
+        // Early writeback only helps when frames are not synced one by one, so start it only if an earlier frame is
+        // still unsynced.
         if self.synced_lsn < self.last_lsn && is_chunk_complete {
             file.file.begin_writeback(chunk_start, file.used - chunk_start);
         }

@@ -73,9 +73,9 @@ impl Frame {
 /// Where the readable entries end, by the index of a frame.
 #[derive(Clone, Copy)]
 enum Gap {
-    /// This frame is invalid.
+    /// The frame with this index is invalid.
     In(usize),
-    /// A frame is missing before this one, or at the end if the index is the number of frames.
+    /// A frame is missing before the frame with this index. An index past the last frame means the end of the journal.
     Before(usize),
 }
 
@@ -247,8 +247,9 @@ impl Recovery {
     /// Checks that the file sequence numbers have no gap, starting at the first file with an entry at or after the
     /// checkpoint. Files are recycled oldest first, so such a gap is corruption.
     ///
-    /// A needed file may also be missing before the file where this check starts. Replay detects that case, because a
-    /// file's first frame records that all earlier files were synced, unless they have unsynced references.
+    /// A needed file may also be missing before the file where this check starts. Replay reports that case as
+    /// corruption, because a file's first frame records that all earlier files were synced. The exception is an earlier
+    /// file with unsynced references, which may not count as synced yet.
     fn check_file_sequence(&self, checkpoint: Lsn) -> Result<(), JournalError> {
         let Some(first_needed) = self.frames.iter().find(|frame| frame.header.last >= checkpoint) else {
             return Ok(());

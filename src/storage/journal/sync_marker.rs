@@ -4,8 +4,8 @@
 //! last frames were synced. Without the marker, corruption or truncation of those frames would look like a torn tail,
 //! and acknowledged changes would be lost silently.
 //!
-//! The marker is written after each sync but is normally not synced itself. After a power loss it may therefore be too low, but
-//! never too high. An incomplete or corrupt marker is ignored.
+//! The marker is written after each sync but is normally not synced itself. After a power loss it may therefore be
+//! too low, but never too high. An incomplete or corrupt marker is ignored.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -38,6 +38,7 @@ fn encode(synced: Lsn) -> [u8; MARKER_BYTES] {
     out
 }
 
+/// Returns `None` if the marker is corrupt. Encoding the LSN again and comparing the bytes verifies the checksum.
 fn decode(bytes: [u8; MARKER_BYTES]) -> Option<Lsn> {
     let after_tag = bytes.strip_prefix(&TAG)?;
     let synced = Lsn(u64::from_be_bytes(*after_tag.first_chunk()?));

@@ -100,8 +100,8 @@ impl DeferredDeletes {
         }
     }
 
-    /// Repeats the deletions that failed because a file was in use. The next startup deletes what is left after an
-    /// error.
+    /// Repeats the deletions that failed because a file was in use. If a deletion fails with another error, the next
+    /// startup repeats it.
     pub(super) fn retry_busy(&self, disk: &dyn Disk) {
         let busy = std::mem::take(&mut self.0.lock().busy);
         for delete in &busy {
@@ -128,8 +128,8 @@ impl Logs {
         DeletionHold(Arc::clone(&self.shared))
     }
 
-    /// Performs the deferred deletions, unless there is another hold. Blocks. The next startup deletes what is left
-    /// after an error.
+    /// Performs the deferred deletions, unless there is another hold. Blocks on disk I/O. After an error, the next
+    /// startup performs the remaining deletions.
     pub(crate) fn run_deferred_deletes(&self) -> Result<(), LogError> {
         let mut deferred = self.shared.deferred_deletes.0.lock();
         if deferred.holds > 0 {

@@ -46,7 +46,7 @@ impl BatchSpan {
             _ => return Err("the batch's offsets are invalid"),
         };
 
-        // The checksum does not cover the leader epoch, but every stored batch has the same value.
+        // The checksum does not cover the leader epoch, so compare it with the epoch that every stored batch has.
         if header.leader_epoch != LEADER_EPOCH {
             return Err("the batch's leader epoch is invalid");
         }

@@ -1,5 +1,5 @@
-//! Reads a segment's batches sequentially and verifies each one. Compaction depends on this check, because it gives a
-//! rewritten batch a new checksum, which would hide earlier corruption.
+//! Reads a segment's batches sequentially and verifies each one. Compaction gives a rewritten batch a new checksum, so
+//! without this check it would hide earlier corruption.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

@@ -45,8 +45,8 @@ impl TxnMarker {
 }
 
 impl PartitionStates {
-    /// Returns the first offset of the earliest open transaction, or the log start offset if that is higher. Returns
-    /// the log end offset if no transaction is open.
+    /// Returns the first offset of the earliest open transaction, but at least the log start offset. Returns the log
+    /// end offset if no transaction is open.
     pub(crate) fn last_stable_offset(&self, partition: TopicPartition) -> Offset {
         let state = self.partition_state(partition);
         let first_open = self.first_unstable_offset(partition, None);

@@ -12,8 +12,8 @@
 //! - A read can fail or be short once, and a file can stay unreadable. A test can delay syncs indefinitely.
 //! - A directory can start failing, become full or become read-only at any time.
 //!
-//! A disk can also follow the rules of macOS or Windows. Both ignore the case of names, and `windows` has the other
-//! rules of Windows.
+//! A disk can also follow the rules of macOS or Windows. Both systems ignore the case of names. The `windows`
+//! module has the other rules of Windows.
 
 mod dir_faults;
 mod file;
@@ -263,8 +263,8 @@ impl SimDisk {
     /// Flips one bit of a file.
     pub(crate) fn flip_bit(&self, path: &Path, byte: u64, bit: u8) -> io::Result<()> {
         self.corrupt(path, |bytes| {
-            if let Some(byte) = usize::try_from(byte).ok().and_then(|at| bytes.get_mut(at)) {
-                *byte ^= 1 << (bit & 7);
+            if let Some(target) = usize::try_from(byte).ok().and_then(|at| bytes.get_mut(at)) {
+                *target ^= 1 << (bit & 7);
             }
         })
     }
@@ -328,7 +328,7 @@ impl State {
         due_fault
     }
 
-    /// If this read must fail, returns the number of bytes it reads first and the error.
+    /// If this read must fail, returns the number of bytes that it reads before failing, and the error.
     fn read_fault(&mut self, node: NodeId, len: usize) -> Option<(usize, io::Error)> {
         if self.unreadable.contains(&node) {
             return Some((0, io::Error::other("unreadable")));
@@ -416,8 +416,8 @@ impl Disk for SimDisk {
         let state = self.state();
         let mut entries = Vec::new();
         for (name, node) in state.namespace.entries(dir)? {
-            let len = state.files.get(&node).map(Pages::len);
-            entries.push(DirEntry { name, is_dir: len.is_none(), len: len.unwrap_or(0) });
+            let file = state.files.get(&node);
+            entries.push(DirEntry { name, is_dir: file.is_none(), len: file.map_or(0, Pages::len) });
         }
         entries.sort();
         Ok(entries)

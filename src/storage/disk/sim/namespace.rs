@@ -17,7 +17,7 @@ type Link = (NodeId, String);
 
 #[derive(Clone)]
 pub(super) struct Namespace {
-    /// The visible entries of each directory.
+    /// The visible entries of each directory. A node is a directory if it is a key of this map.
     live: BTreeMap<NodeId, Entries>,
     /// The entries of each directory as of its last sync.
     durable: BTreeMap<NodeId, Entries>,

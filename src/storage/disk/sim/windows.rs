@@ -23,8 +23,8 @@ impl State {
             return false;
         }
         let Ok(entries) = self.namespace.entries(dir) else { return false };
-        let node = self.namespace.find(dir);
-        if self.is_open(|_, parent| Some(parent) == node) {
+        let dir_node = self.namespace.find(dir);
+        if self.is_open(|_, parent| Some(parent) == dir_node) {
             return true;
         }
         let mut subdirs = entries.iter().filter(|(_, node)| !self.files.contains_key(node));
