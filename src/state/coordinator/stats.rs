@@ -74,10 +74,10 @@ pub(crate) struct Position {
 impl GroupStats {
     /// The estimated cost of collecting these statistics, where one offset costs 1.
     pub(crate) fn weight(&self) -> usize {
-        let items = 1 + self.positions.len() + self.membership.member_count + self.health.restores.len();
-        let others = self.findings.assigned_count + self.findings.missing_topics.count;
+        let costly_items = 1 + self.positions.len() + self.membership.member_count + self.health.restores.len();
+        let cheap_items = self.findings.assigned_count + self.findings.missing_topics.count;
         let offset_count: usize = self.positions.iter().map(|(_, positions)| positions.len()).sum();
-        10 * items + others + offset_count
+        10 * costly_items + cheap_items + offset_count
     }
 }
 

@@ -108,7 +108,8 @@ impl ClusterMetadata {
         let empty = Configs::new();
         let current = topic.map_or(&empty, |topic| topic.configs.as_ref());
         let effective_list = |key: &str| {
-            if TopicConfig::key(key)?.kind != Kind::List {
+            let definition = TopicConfig::key(key)?;
+            if definition.kind != Kind::List {
                 return None;
             }
             let pairs = current.iter().map(|(name, value)| (name.as_str(), value.as_str()));

@@ -147,6 +147,7 @@ struct CreationBatch<'a> {
     names: BTreeSet<TopicName>,
     collisions: CollisionIndex,
     ids: BTreeSet<TopicId>,
+    /// The number of partitions in the cluster, including those of this batch.
     total_partitions: i64,
     partitions_created: i64,
     bytes: usize,

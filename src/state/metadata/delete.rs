@@ -60,10 +60,10 @@ impl ClusterMetadata {
         let mut responses = Vec::new();
         let mut deleted: Vec<(TopicId, TopicName)> = Vec::new();
         for topic in &topics {
-            // A repeated topic gets only one result, because its first occurrence removes the count.
+            // A repeated topic gets only one result: its first occurrence removes the count, so later ones are skipped.
             let Some(count) = occurrences.remove(topic) else { continue };
             match self.resolve(topic, count, &requested_ids) {
-                // The request lists the topic twice, by name and by id. Only the entry with the name gets a result.
+                // The request lists the topic both by id and by name. Skip the id, because `resolve` rejects the name.
                 Ok((_, name)) if topic.name.is_none() && requested_names.contains(name.as_str()) => {}
                 Ok((id, name)) => {
                     responses.push(deleted_result(id, &name));

@@ -79,8 +79,8 @@ pub(crate) fn describe_configs(
     request: &DescribeConfigsRequest,
     version: i16,
 ) -> DescribeConfigsResponse {
-    // Topics do not count towards the limit, because a made-up topic name gets only a cheap error. Other resource types
-    // can return a full set of configs for any name.
+    // Topics do not count towards `ITEMS_PER_REQUEST_MAX`, because a made-up topic name gets only a cheap error. Other
+    // resource types can return a full set of configs for any name.
     let non_topic_resources = request.resources.iter().filter(|resource| resource.resource_type != resource::TOPIC);
     let has_too_many_resources = non_topic_resources.count() > ITEMS_PER_REQUEST_MAX;
     // As in Kafka, one unknown resource type fails the whole request.
@@ -407,6 +407,7 @@ fn cluster_configs(image: &MetadataImage, config: &Config) -> Vec<ConfigEntry> {
 
 fn cluster_entry(image: &MetadataImage, config: &Config, name: &str) -> ConfigEntry {
     let Some(key) = broker_key(name) else {
+        // `Config::default()` keeps this broker's static values out of the cluster-wide entry.
         return extra_key_entry(image, &Config::default(), name);
     };
     let value = if key.is_sensitive() { None } else { cluster_value(image, config, name).map(str::to_owned) };

@@ -50,19 +50,22 @@ pub(super) fn fence_member(
     let entry = HistoryEntry { at: env.now, epoch, causes: vec![cause(member_id.clone())], is_assigned: false };
     soft.shares.entry(group_id.clone()).or_default().history.push(entry);
 
-    let group = || group_id.clone();
-    let member = || member_id.clone();
+    let group = group_id.clone();
+    let member = member_id.clone();
     let mut records = vec![
-        Record::ShareGroupCurrentMemberAssignment { group: group(), member: member(), value: None },
-        Record::ShareGroupTargetAssignmentMember { group: group(), member: member(), value: None },
-        Record::ShareGroupMemberMetadata { group: group(), member: member(), value: None },
-        Record::ShareGroupMetadata { group: group(), value: Some(ShareGroupMetadataValue { epoch, metadata_hash }) },
+        Record::ShareGroupCurrentMemberAssignment { group: group.clone(), member: member.clone(), value: None },
+        Record::ShareGroupTargetAssignmentMember { group: group.clone(), member: member.clone(), value: None },
+        Record::ShareGroupMemberMetadata { group: group.clone(), member, value: None },
+        Record::ShareGroupMetadata {
+            group: group.clone(),
+            value: Some(ShareGroupMetadataValue { epoch, metadata_hash }),
+        },
     ];
     if others.is_empty() {
         // With a zero timestamp, the next member to join does not have to wait for the assignment interval.
         let value =
             ShareGroupTargetAssignmentMetadataValue { assignment_epoch: epoch, assignment_timestamp: TimestampMs(0) };
-        records.push(Record::ShareGroupTargetAssignmentMetadata { group: group(), value: Some(value) });
+        records.push(Record::ShareGroupTargetAssignmentMetadata { group, value: Some(value) });
     }
     records
 }

@@ -12,8 +12,8 @@ pub(super) use crate::state::coordinator::members::config::group_config;
 const NUM_STANDBY_REPLICAS: &str = "num.standby.replicas";
 /// Key of the rack-aware assignment tags in `last_assignment_configs`.
 const RACK_AWARE_ASSIGNMENT_TAGS: &str = "rack.aware.assignment.tags";
-/// The broker setting that, in the draft dialect, sets the number of warm-up replicas. In the released protocol it is
-/// only the upper bound for the group config.
+/// The broker setting for the number of warm-up replicas in the draft dialect. In the released protocol, the same
+/// setting is only the upper bound for the group config.
 const DRAFT_WARMUP_REPLICAS: &str = "group.streams.max.warmup.replicas";
 const DEFAULT_ASSIGNOR: &str = "sticky";
 

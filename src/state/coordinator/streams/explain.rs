@@ -230,8 +230,8 @@ impl Explainer<'_> {
         let target = self.group.target_of(member_id)?;
         let tasks = unassigned_tasks(target, &current.assigned);
         let all_holders = tasks.iter().filter_map(|task| holders.get(&task)).flatten();
-        let holders = all_holders.filter(|holder| **holder != member_id).map(|holder| (*holder).clone()).collect();
-        Some(MemberWait::Release { tasks, holders })
+        let others = all_holders.filter(|holder| **holder != member_id).map(|holder| (*holder).clone()).collect();
+        Some(MemberWait::Release { tasks, holders: others })
     }
 
     fn holders(&self) -> Holders<'_> {

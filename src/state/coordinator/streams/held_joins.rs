@@ -72,7 +72,7 @@ fn is_unanswered(coordinator: &Coordinator, soft: &Soft, group_id: &GroupId, mem
 /// Returns the end of the group's initial rebalance delay if a join is to be held until then.
 fn hold_deadline(soft: &Soft, env: &Env, group_id: &GroupId) -> Option<TimestampMs> {
     let deadline = soft.timers.deadline(&TimerKey::StreamsInitialRebalance(group_id.clone()))?;
-    // The group can have a longer delay than the broker.
+    // Check the delay again, because the group's config can override the broker's delay with a longer one.
     if deadline > env.now.plus_ms(HOLD_MS_MAX) || soft.held_joins.0.len() >= HELD_JOINS_MAX {
         return None;
     }
@@ -88,7 +88,7 @@ pub(in crate::state::coordinator) fn release(
     member_id: &MemberId,
 ) -> Decision<Coordinator> {
     let key = (group_id.clone(), member_id.clone());
-    // The join stays in the map until the heartbeat has been handled, so that a panic fails it like any parked request.
+    // The join stays in the map while the heartbeat is handled. A panic then fails the join like any parked request.
     let Some(context) = soft.held_joins.0.get(&key).map(|held| held.next_heartbeat.clone()) else {
         return Decision::empty();
     };
@@ -122,7 +122,8 @@ fn merge(
 
 impl HeldJoin {
     fn new(join: &RequestContext<StreamsGroupHeartbeatRequest>, mut response: StreamsGroupHeartbeatResponse) -> Self {
-        // Do not keep the endpoints of the whole group for every member. The next heartbeat gets the current ones.
+        // Drop the endpoints, so that each held join does not store a copy of them all. `NO_ENDPOINT_EPOCH` makes the
+        // next heartbeat response include the current endpoints.
         if response.partitions_by_user_endpoint.is_some() {
             response.partitions_by_user_endpoint = None;
             response.endpoint_information_epoch = NO_ENDPOINT_EPOCH;

@@ -63,14 +63,14 @@ pub(super) fn updated(
     }
     // A join with a topology uses the released protocol. A draft member's epoch follows from its topology id.
     let draft_id = topology_id.or(stored.topology_id.as_deref());
-    let (topology_epoch, topology_id) = match (&request.topology, draft_id) {
+    let (topology_epoch, next_topology_id) = match (&request.topology, draft_id) {
         (Some(topology), _) if is_join => (topology.epoch, None),
-        (_, Some(topology_id)) => (group.epoch_of_topology(topology_id), Some(topology_id)),
+        (_, Some(id)) => (group.epoch_of_topology(id), Some(id)),
         (_, None) => (stored.topology_epoch, None),
     };
-    if stored.topology_epoch != topology_epoch || stored.topology_id.as_deref() != topology_id {
+    if stored.topology_epoch != topology_epoch || stored.topology_id.as_deref() != next_topology_id {
         next.to_mut().topology_epoch = topology_epoch;
-        next.to_mut().topology_id = topology_id.map(str::to_owned);
+        next.to_mut().topology_id = next_topology_id.map(str::to_owned);
     }
     if let Some(process_id) = request.process_id.as_deref()
         && *stored.process_id != *process_id

@@ -67,7 +67,8 @@ pub(super) fn resolve(
     if next == *topology { None } else { Some(next) }
 }
 
-/// Returns the subtopology's first regex if no topic matches its regexes and it has no other input.
+/// Returns the subtopology's first regex if the subtopology has no input topics. The inputs include the topics that
+/// matched a regex, so the returned regex matched nothing.
 pub(super) fn unmatched_regex(subtopology: &Subtopology) -> Option<&str> {
     let has_input = subtopology.inputs().next().is_some();
     if has_input {

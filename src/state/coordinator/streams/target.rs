@@ -113,8 +113,8 @@ fn can_assign(candidates: &BTreeMap<MemberId, Candidate<'_>>, configured: &Confi
     configured.is_ready() && candidates.values().any(Candidate::is_eligible)
 }
 
-/// Adds an empty target for each member missing from `targets`. Members that do not run the group's topology are never
-/// passed to the assignor.
+/// Adds an empty target for each member missing from `targets`. A member that does not run the group's topology is
+/// always missing, because it is not passed to the assignor.
 pub(super) fn add_missing_members<'a>(
     mut targets: Assignment,
     members: impl Iterator<Item = &'a MemberId>,

@@ -62,6 +62,7 @@ pub(in crate::state::coordinator) fn fence_on_rebalance_timeout(
 ) -> Decision<Coordinator> {
     let Some(group) = group_with_member(coordinator, group_id, member_id) else { return Decision::empty() };
     if soft.timers.deadline(&rebalance(group_id, member_id)).is_some() {
+        // A heartbeat re-armed the timer after it fired.
         return Decision::empty();
     }
     let soft_member = soft.streams.get(group_id).and_then(|group| group.members.get(member_id));

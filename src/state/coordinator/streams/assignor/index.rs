@@ -124,11 +124,11 @@ impl<'a> GroupIndex<'a> {
         }
         let process_indexes: BTreeMap<&ProcessId, ProcessIdx> =
             by_process.keys().enumerate().map(|(position, id)| (*id, ProcessIdx::new(position))).collect();
-        let member = |(id, spec): (&'a MemberId, &'a MemberSpec)| {
+        let to_member = |(id, spec): (&'a MemberId, &'a MemberSpec)| {
             let process = *process_indexes.get(&spec.process_id).expect("the process of every member has an index");
             Member { id, spec, process }
         };
-        let members = IndexVec::new(input.members.iter().map(member).collect());
+        let members = IndexVec::new(input.members.iter().map(to_member).collect());
 
         let mut subtopologies = Vec::with_capacity(input.subtopologies.len());
         let mut task_count = 0;

@@ -67,8 +67,7 @@ fn check_task(
     Ok(())
 }
 
-/// Checks that every task is active on exactly one member. All assigned tasks are known to exist, so the search for an
-/// unassigned task is skipped if the count matches.
+/// Checks that every task is active on exactly one member. The caller has checked that all assigned tasks exist.
 fn check_active_tasks(group: &GroupSpec, assignment: &Assignment, active_count: usize) -> Result<(), AssignorError> {
     let mut seen = TaskSet::default();
     for (subtopology, partition) in assignment.values().flat_map(|tasks| tasks.active.iter()) {
@@ -77,11 +76,12 @@ fn check_active_tasks(group: &GroupSpec, assignment: &Assignment, active_count: 
             return reject(format!("active task {subtopology}_{partition} was assigned to two members"));
         }
     }
+    // The active tasks exist and are distinct, so a matching count means that every task is assigned.
     if active_count == group.task_count() {
         return Ok(());
     }
     let mut all_tasks =
-        group.subtopologies.iter().flat_map(|(id, spec)| (0..spec.task_count).map(move |task| (id, task)));
+        group.subtopologies.iter().flat_map(|(id, spec)| (0..spec.task_count).map(move |partition| (id, partition)));
     match all_tasks.find(|(id, partition)| !seen.contains(id, *partition)) {
         Some((id, partition)) => reject(format!("active task {id}_{partition} was not assigned to any member")),
         None => Ok(()),

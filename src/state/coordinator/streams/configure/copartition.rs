@@ -76,8 +76,8 @@ fn enforce_group<'a>(
 fn topics_of<'a>(subtopology: &'a Subtopology, group: &CopartitionGroup) -> BTreeSet<&'a TopicName> {
     let to_usize = |index: &i16| usize::try_from(*index).ok();
     let sources = group.source_topics.iter().filter_map(|index| subtopology.source_topics.get(to_usize(index)?));
-    let repartition = group.repartition_source_topics.iter();
-    let repartition = repartition.filter_map(|index| subtopology.repartition_source_topics.get(to_usize(index)?));
+    let indexes = group.repartition_source_topics.iter();
+    let repartition = indexes.filter_map(|index| subtopology.repartition_source_topics.get(to_usize(index)?));
     sources.chain(repartition.map(|info| &info.name)).collect()
 }
 

@@ -89,7 +89,7 @@ impl<'a> Resolver<'a> {
         resolver
     }
 
-    /// Adds a node to `ready` or `partial`, depending on how many of its inputs are resolved.
+    /// Adds a node to `ready` if all of its inputs are resolved, or to `partial` if only some are.
     fn enqueue(&mut self, index: usize) {
         let node = self.nodes.get(index).expect("every index belongs to a node");
         if node.max_partitions.is_none() {

@@ -16,7 +16,7 @@ pub(in crate::state::coordinator) fn group(
     described: DescribedStreamsGroup,
 ) -> DescribedGroup {
     let group = coordinator.streams_group(&described.group_id);
-    let patterns = group.map(patterns).unwrap_or_default();
+    let patterns = group.map(source_patterns).unwrap_or_default();
     let subtopologies = described.topology.into_iter().flat_map(|topology| topology.subtopologies.unwrap_or_default());
     DescribedGroup {
         error_code: described.error_code,
@@ -45,7 +45,7 @@ const fn state_name(state: StreamsGroupState) -> &'static str {
 }
 
 /// Returns the source topic regex of each subtopology that has one.
-fn patterns(group: &StreamsGroup) -> BTreeMap<&str, &str> {
+fn source_patterns(group: &StreamsGroup) -> BTreeMap<&str, &str> {
     let subtopologies = group.topology.iter().flat_map(|topology| &topology.subtopologies);
     let patterns = subtopologies.filter_map(|subtopology| {
         let pattern = subtopology.source_topic_regex.first()?;

@@ -104,8 +104,8 @@ fn validate_topology(request: &StreamsGroupInitializeRequest) -> Result<StreamsG
 
 /// Infers the topology id, which the request does not carry, from the member that sent it.
 ///
-/// Usually all members have the same topology id. If they do not, the sender is identified by its client id and host.
-/// If that is ambiguous too, the sender is assumed to be the member chosen to initialize the topology.
+/// Usually all members have the same topology id. Otherwise, only the members with the request's client id and host are
+/// considered. If those do not agree on one id either, the member chosen to initialize the topology supplies it.
 fn infer_topology_id(
     group: &StreamsGroup,
     soft: Option<&SoftGroup>,

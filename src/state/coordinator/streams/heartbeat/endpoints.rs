@@ -24,6 +24,7 @@ pub(super) fn entries(plan: &HeartbeatPlan<'_>, image: &MetadataImage) -> Vec<re
             members.insert(member_id, (endpoint, assigned));
         }
     }
+    // The plan is not stored yet, so replace the stored entries of the sender and of the static member it replaces.
     for member_id in plan.member.replaces.iter().chain([&plan.member.member_id]) {
         members.remove(member_id);
     }
@@ -63,7 +64,7 @@ fn topic_partitions(
     for (subtopology_id, partition) in tasks.iter() {
         let Some(subtopology) = subtopologies.get(subtopology_id) else { continue };
         for topic in subtopology.source_topics.iter().chain(subtopology.repartition_source_topics.keys()) {
-            if image.topic(topic).is_some_and(|image| partition < image.partition_count) {
+            if image.topic(topic).is_some_and(|existing| partition < existing.partition_count) {
                 by_topic.entry(topic).or_default().push(partition);
             }
         }

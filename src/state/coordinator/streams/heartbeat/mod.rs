@@ -30,7 +30,7 @@ use crate::types::{Authorizer, GroupId, Lsn};
 /// Where a heartbeat comes from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin<'a> {
-    /// A member, in any case other than those below.
+    /// A member that sends an ordinary heartbeat, join or leave.
     Member,
     /// A member that uses the draft dialect and sends this topology id instead of the topology.
     Draft(&'a str),

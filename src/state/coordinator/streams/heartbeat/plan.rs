@@ -110,7 +110,7 @@ pub(super) fn build<'a>(
 
     let metadata = next_metadata.as_ref().unwrap_or(&member.metadata);
     let member_changed = triggers_assignment(&member.metadata, metadata, request)
-        // Kafka 4.4.0 leaves abandoned tasks unassigned until something else triggers an assignment.
+        // Reassign abandoned tasks now. Kafka 4.4.0 leaves them unassigned until something else triggers an assignment.
         || member.abandoned_metadata(view.group).is_some()
         || report::has_newly_caught_up(&warmed_up, soft_member);
     let next = NextMetadata::new(view.group, &view.config, &configured);
@@ -192,8 +192,8 @@ fn update_target(view: &HeartbeatView<'_, '_>, plan: &HeartbeatPlan<'_>) -> Resu
     let group = view.group;
     let stored_epoch = group.assignment_epoch();
     let group_metadata = plan.next_group_metadata.as_ref().or(group.metadata.as_ref());
-    let unassigned_metadata = group_metadata.filter(|metadata| metadata.epoch > stored_epoch);
-    let Some(group_metadata) = unassigned_metadata else {
+    // An assignment is due only if the group epoch is ahead of the assignment epoch.
+    let Some(group_metadata) = group_metadata.filter(|metadata| metadata.epoch > stored_epoch) else {
         return Ok(TargetUpdate::unchanged(stored_epoch, None));
     };
     if view.initial_delay_is_running || plan.starts_initial_delay {

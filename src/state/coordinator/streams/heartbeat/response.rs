@@ -24,7 +24,7 @@ const HANDOVER_INTERVAL_MS: i32 = 250;
 /// The minimum heartbeat interval, in milliseconds, while source topics are missing. The Java client shuts down if the
 /// topics are still missing after two intervals, so a short interval would leave no time to create them.
 const MISSING_TOPICS_INTERVAL_MS: i32 = 2_500;
-/// The minimum number of heartbeats per session timeout when the interval is raised for missing source topics.
+/// An interval that is raised for missing source topics still allows this many heartbeats per session timeout.
 const HEARTBEATS_PER_SESSION: i32 = 3;
 
 /// The first version whose clients support `MISSING_CLIENT_TAGS` (KAFKA-20744).

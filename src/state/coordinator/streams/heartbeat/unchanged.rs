@@ -83,7 +83,8 @@ fn has_news(soft_group: &SoftGroup, request: &StreamsGroupHeartbeatRequest) -> b
         || soft_group.creations.has_failures()
 }
 
-/// Returns the member's id if the member has its target assignment and gets no status.
+/// Returns the member's id if the heartbeat changes nothing about the member, and its response needs no tasks, status
+/// or description request.
 fn unchanged_member<'a>(
     group: &'a StreamsGroup,
     soft_group: &SoftGroup,

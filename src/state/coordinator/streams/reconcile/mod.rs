@@ -192,6 +192,7 @@ impl AssignmentDiff {
         self.revoke.standby = self.revoke.standby.filter(|id, partition| !becomes_active(id, partition));
         self.revoke.warmup = self.revoke.warmup.filter(|id, partition| !becomes_active(id, partition));
 
+        // A step that revokes tasks assigns none, so in such a step every promotion waits.
         let must_revoke = self.must_revoke_first(input.owned);
         let assignable = &self.assign.active;
         let awaits_promotion = |id: &str, partition: i32| {

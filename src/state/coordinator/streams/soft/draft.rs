@@ -23,9 +23,9 @@ pub(in crate::state::coordinator::streams) struct Initializer {
 impl Initializer {
     /// Returns the initializer after a heartbeat from `member_id`.
     ///
-    /// `member_id` becomes the initializer if there is none, or if the current initializer has left or was chosen at
-    /// least `interval_ms` ago. An unresponsive initializer therefore delays the group only briefly. A late request
-    /// from a replaced initializer is still accepted.
+    /// `member_id` becomes the initializer if there is none. It replaces another initializer that has left or was
+    /// chosen at least `interval_ms` ago. An unresponsive initializer therefore delays the group only briefly. A late
+    /// request from a replaced initializer is still accepted.
     pub(in crate::state::coordinator::streams) fn next(
         stored: Option<&Self>,
         group: Option<&StreamsGroup>,

@@ -12,8 +12,8 @@ use crate::types::MetadataImage;
 #[derive(Debug)]
 pub(in crate::state::coordinator::streams) struct Settled {
     pub(in crate::state::coordinator::streams) epoch: i32,
-    /// Compared by address, which detects every change. Changing the value in an `Arc` that has a `Weak` moves the
-    /// value to a new address. The `Weak` keeps the old address from being reused.
+    /// `image` and `broker_config` are compared by address. That detects every change: while a `Weak` exists, changing
+    /// the value in an `Arc` moves the value to a new address, and the old address cannot be reused.
     image: Weak<MetadataImage>,
     broker_config: Weak<Config>,
     pub(in crate::state::coordinator::streams) config: GroupConfig,

@@ -160,7 +160,7 @@ fn check_indexes<T>(id: &str, list_name: &str, indexes: &[i16], list: &[T]) -> R
 }
 
 fn stored_subtopology(subtopology: &wire::Subtopology) -> Subtopology {
-    let group = |group: &wire::CopartitionGroup| CopartitionGroup {
+    let stored_group = |group: &wire::CopartitionGroup| CopartitionGroup {
         source_topics: group.source_topics.clone(),
         source_topic_regex: group.source_topic_regex.clone(),
         repartition_source_topics: group.repartition_source_topics.clone(),
@@ -173,7 +173,7 @@ fn stored_subtopology(subtopology: &wire::Subtopology) -> Subtopology {
         state_changelog_topics: subtopology.state_changelog_topics.iter().map(stored_topic).collect(),
         repartition_sink_topics: stored_names(&subtopology.repartition_sink_topics),
         repartition_source_topics: subtopology.repartition_source_topics.iter().map(stored_topic).collect(),
-        copartition_groups: subtopology.copartition_groups.iter().map(group).collect(),
+        copartition_groups: subtopology.copartition_groups.iter().map(stored_group).collect(),
     }
 }
 

@@ -73,7 +73,7 @@ pub(in crate::state::coordinator) fn update(
     Decision { records, ..Decision::respond(context, response, coordinator.lsn_of(&request.group_id)) }
 }
 
-/// Adds the request's records to `records`. A description that is rejected for its size has a record too.
+/// Adds the request's records to `records`. An oversized description returns an error and still adds a record.
 fn handle(
     coordinator: &Coordinator,
     soft: &mut Soft,

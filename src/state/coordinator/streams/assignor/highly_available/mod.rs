@@ -41,15 +41,15 @@ impl TaskAssignor for HighlyAvailableAssignor {
         };
         let mut builder = AssignmentBuilder::new(&index, settings.num_standby_replicas);
         let mut pending_moves = Vec::new();
-        for (task, member) in goal.actives() {
+        for (task, final_owner) in goal.actives() {
             let may_warm_up = settings.num_warmup_replicas > 0;
-            let interim_owner = if may_warm_up { locations.interim_owner(task, member, &builder) } else { None };
-            builder.add_active(task, interim_owner.unwrap_or(member));
+            let interim_owner = if may_warm_up { locations.interim_owner(task, final_owner, &builder) } else { None };
+            builder.add_active(task, interim_owner.unwrap_or(final_owner));
             if interim_owner.is_some() {
-                pending_moves.push((task, member));
+                pending_moves.push((task, final_owner));
             }
         }
-        // Warm-ups that are already in progress take priority. Their key is `false`, which sorts first.
+        // Warm-ups that are already in progress take priority. Their sort key is `false`, which sorts first.
         pending_moves.sort_by_key(|(task, member)| after_warmups.active(*task) != Some(*member));
         for (task, member) in pending_moves.into_iter().take(settings.num_warmup_replicas) {
             builder.add_warmup(task, member);

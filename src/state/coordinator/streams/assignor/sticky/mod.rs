@@ -50,7 +50,7 @@ impl Quota {
         Self { tasks_left, members_left, per_member }
     }
 
-    /// Recomputes the quota if a member that now has `member_tasks` tasks has just reached it.
+    /// Takes a member's new task count. If the member has just reached the quota, recomputes it for the other members.
     fn update(&mut self, member_tasks: usize) {
         if member_tasks == self.per_member {
             *self = Self::new(self.tasks_left.saturating_sub(member_tasks), self.members_left.saturating_sub(1));
@@ -94,16 +94,16 @@ impl<'a> AssignmentBuilder<'a> {
     /// Assigns each active task to its previous owner, else to a member that has its state, else to the least loaded
     /// process.
     pub(super) fn assign_active(&mut self, previous: &PreviousAssignment) -> Result<(), AssignorError> {
-        let mut without_owner = Vec::new();
+        let mut not_kept = Vec::new();
         for task in self.index.tasks_by_partition() {
             match previous.active(task) {
                 Some(owner) if self.is_below_quota(owner, self.active_quota) => self.add_active(task, owner),
-                _ => without_owner.push(task),
+                _ => not_kept.push(task),
             }
         }
 
         let mut unassigned = Vec::new();
-        for task in without_owner {
+        for task in not_kept {
             match self.least_loaded_of(previous.state_holders(task)) {
                 Some(holder) if self.is_below_quota(holder, self.active_quota) => self.add_active(task, holder),
                 _ => unassigned.push(task),

@@ -92,16 +92,16 @@ fn collect_held_tasks(
     index: &GroupIndex<'_>,
     held_tasks: &mut Vec<(TaskIdx, StateHolder)>,
 ) {
-    let standby = |offset| StateHolder { member, is_standby: true, offset };
+    let holder_without_offset = StateHolder { member, is_standby: true, offset: 0 };
     let mut standbys = index.task_indexes(&spec.standby).peekable();
     for (task, offset) in index.indexed_offsets(&spec.task_offsets) {
-        while let Some(unreported) = standbys.next_if(|standby| *standby < task) {
-            held_tasks.push((unreported, standby(0)));
+        while let Some(unreported) = standbys.next_if(|standby_task| *standby_task < task) {
+            held_tasks.push((unreported, holder_without_offset));
         }
         let is_standby = standbys.next_if_eq(&task).is_some();
         held_tasks.push((task, StateHolder { member, is_standby, offset }));
     }
-    held_tasks.extend(standbys.map(|unreported| (unreported, standby(0))));
+    held_tasks.extend(standbys.map(|unreported| (unreported, holder_without_offset)));
 }
 
 /// Groups the holders by task with a stable counting sort.
