@@ -68,7 +68,8 @@ pub(crate) enum GroupLabel {
 }
 
 impl Group {
-    /// The group's type and stored state. A classic group's rebalance is not stored. `Soft::label` includes it.
+    /// The group's type and stored state. A classic group's rebalance states are not stored, so use `Soft::label` to
+    /// get the state that clients see.
     pub(crate) fn label(&self) -> GroupLabel {
         match &self.kind {
             GroupKind::Simple => GroupLabel::Simple,
@@ -144,7 +145,7 @@ impl GroupKind {
         }
     }
 
-    /// The ids of the members. Yields nothing for a classic group, whose members are soft state.
+    /// The ids of the members. Yields nothing for a classic group, whose current members are soft state.
     pub(super) fn member_ids(&self) -> Box<dyn Iterator<Item = &MemberId> + '_> {
         match self {
             Self::Simple | Self::Classic(_) => Box::new(std::iter::empty()),

@@ -1,7 +1,7 @@
 //! The invariants of groups of all types, and of their offsets.
 //!
-//! Stored data may be invalid, so the assertions here do not check the state before a decision. They check only that
-//! the decision does not make the state worse.
+//! Stored data may already be invalid, so an invariant that was broken before a decision causes no panic. The
+//! assertions check only that the decision does not make the state worse.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,8 @@ use super::members::timers;
 use super::{Coordinator, GroupKind, Record, Soft};
 use crate::types::{GroupId, IS_CHECKED_BUILD};
 
-/// Larger groups are not recounted, because a recount after each change takes quadratic time.
+/// The maximum size of a group whose members are all checked after each change. Without a limit, these checks would
+/// take quadratic time.
 const RECOUNTED_MEMBERS_MAX: usize = 32;
 
 /// The groups that were consistent before a decision's records were replayed.

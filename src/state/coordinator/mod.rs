@@ -71,7 +71,8 @@ pub(crate) struct Coordinator {
     counts: GroupCounts,
     offset_index: offsets::OffsetIndex,
     open_transactions: offsets::OpenTransactions,
-    /// The LSN of the latest coordinator record. A response about a nonexistent group depends on it.
+    /// The LSN of the latest coordinator record. It must be durable before a response about a nonexistent group is
+    /// sent.
     last_lsn: Lsn,
 }
 
@@ -287,7 +288,8 @@ impl Input {
         Self::Describe(R::wrap(context))
     }
 
-    /// Whether this is a frequent input that always writes a record if it changes a group's state or a counter.
+    /// Whether this input cannot change a group's state or a counter without writing a record. Only frequent inputs are
+    /// listed.
     pub(crate) fn changes_only_by_records(&self) -> bool {
         matches!(
             self,
@@ -531,7 +533,7 @@ impl Coordinator {
         let kind = key.group().and_then(|group| self.groups.get(group)).map(|group| &group.kind);
         match key {
             TimerKey::Session(group, member) => match kind {
-                Some(GroupKind::Consumer(group)) => consumer::timers::fence_on_timeout(soft, env, group, key),
+                Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
                 Some(GroupKind::Streams(_)) => streams::timers::fence_on_session_timeout(self, soft, group, member),
                 Some(GroupKind::Classic(_)) => classic::timers::session_expired(self, soft, env, group, member),
                 Some(GroupKind::Share(share_group)) => {
@@ -540,7 +542,7 @@ impl Coordinator {
                 Some(GroupKind::Simple) | None => Decision::empty(),
             },
             TimerKey::Rebalance(group, member) => match kind {
-                Some(GroupKind::Consumer(group)) => consumer::timers::fence_on_timeout(soft, env, group, key),
+                Some(GroupKind::Consumer(consumers)) => consumer::timers::fence_on_timeout(soft, env, consumers, key),
                 Some(GroupKind::Streams(_)) => streams::timers::fence_on_rebalance_timeout(self, soft, group, member),
                 Some(GroupKind::Simple | GroupKind::Classic(_) | GroupKind::Share(_)) | None => Decision::empty(),
             },

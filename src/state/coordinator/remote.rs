@@ -63,8 +63,8 @@ pub(crate) struct GroupInventory {
 
 impl Coordinator {
     /// Returns the reply and the LSN that must be durable before the reply is sent. Only validation results reach
-    /// clients and need to wait. The other replies are used only to route requests. Their LSN is 0, so that requests
-    /// for groups in the other cluster do not wait for the journal.
+    /// clients and need to wait. The other replies only route requests and have LSN 0, so that requests for groups in
+    /// the other cluster do not wait for the journal.
     pub(crate) fn query(&self, query: &GatewayQuery) -> (GatewayReply, Lsn) {
         match query {
             GatewayQuery::Statuses(ids) => {

@@ -40,6 +40,7 @@ pub(super) fn apply(groups: &mut BTreeMap<GroupId, Group>, lsn: Lsn, record: &Re
         }
         GroupKind::Share(group) => {
             group.apply(record);
+            // Only a `GroupDeleted` record removes a share group.
             false
         }
         GroupKind::Streams(group) => {

@@ -78,8 +78,9 @@ impl GroupUpdate<'_> {
     /// elect, so the join phase continues for another rebalance timeout.
     fn complete_join(&mut self) {
         self.timers.cancel(&TimerKey::ClassicJoin(self.group_id.clone()));
-        let is_missing = |member: &Member| !member.is_awaiting_join() && member.metadata.group_instance_id.is_none();
-        for member_id in self.member_ids_where(is_missing) {
+        let is_missing_dynamic =
+            |member: &Member| !member.is_awaiting_join() && member.metadata.group_instance_id.is_none();
+        for member_id in self.member_ids_where(is_missing_dynamic) {
             self.record_cause(Cause::MissedRebalance(truncated_id(&member_id)));
             self.remove_member(&member_id);
         }

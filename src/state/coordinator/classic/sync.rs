@@ -98,9 +98,9 @@ impl LiveGroup {
             return Err(ErrorCode::IllegalGeneration);
         }
         if self.member_epochs.contains_key(&*request.member_id) {
-            // The member last joined before the downgrade, so it uses its own preferred protocol, as the consumer group
-            // told it to. The classic group may have selected a different protocol. Clients treat a protocol mismatch
-            // as fatal, so make the member rejoin instead.
+            // The group was downgraded from a consumer group, and the member has not rejoined since. It still uses its
+            // own preferred protocol. The classic group may have selected a different protocol. Clients treat a
+            // protocol mismatch as fatal, so make the member rejoin instead.
             return Err(ErrorCode::RebalanceInProgress);
         }
         if !has_protocol(request, &self.protocol_type, self.protocol.as_deref()) {

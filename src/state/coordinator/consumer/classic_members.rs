@@ -101,8 +101,8 @@ pub(in crate::state::coordinator) fn join(
 }
 
 /// Parses a `JoinGroup` request. Returns `None` if the sender is not a consumer, its subscription is malformed, or it
-/// has no protocol in common with the classic members. As in Kafka, a sender that has joined before counts as one of
-/// the classic members.
+/// has no protocol in common with the classic members. As in Kafka, those members include a rejoining sender itself,
+/// with the protocols of its previous join.
 fn parse_join(
     group: &ConsumerGroup,
     image: &MetadataImage,
@@ -269,7 +269,8 @@ fn must_rejoin(group: &ConsumerGroup, env: &Env, group_id: &GroupId, member_id: 
 }
 
 /// Whether a target assignment is due and no KIP-848 member is present to trigger it with a heartbeat. Only a
-/// `JoinGroup` can then trigger it. Kafka 4.4.0 leaves the partitions of a departed member unassigned in that case.
+/// `JoinGroup` can then trigger it. Kafka 4.4.0 lacks this check, and leaves the partitions of a departed member
+/// unassigned.
 fn assignment_awaits_join(group: &ConsumerGroup, env: &Env, group_id: &GroupId) -> bool {
     if group.epoch() <= group.assignment_epoch() {
         return false;
@@ -324,7 +325,8 @@ pub(in crate::state::coordinator) fn leave(
     for member_id in &leaving {
         let records = leave::fence_member(&remaining, soft, env, group_id, member_id);
         if leaving.len() > 1 {
-            // Keep the old group epoch, so that the request bumps it only once.
+            // Update `remaining` for the next member, but skip the record with the new group epoch. Every removal then
+            // writes the same epoch, so the request bumps it only once.
             for record in records.iter().filter(|record| !matches!(record, Record::ConsumerGroupMetadata { .. })) {
                 remaining.to_mut().apply(record);
             }
@@ -425,7 +427,7 @@ impl ConsumerGroup {
             }
         }
 
-        // A classic join can overwrite one non-classic member without writing a tombstone.
+        // Even without a tombstone, one non-classic member can disappear, because a classic join can overwrite it.
         let removed_count_max = usize::max(removed_count, 1);
         let non_classic_count = self.members.len() - self.classic_member_count;
         let has_classic_member = self.classic_member_count > 0 || writes_classic_member;

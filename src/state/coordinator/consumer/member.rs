@@ -15,8 +15,9 @@ use crate::state::coordinator::Record;
 use crate::state::coordinator::members::validation::NO_REBALANCE_TIMEOUT;
 use crate::types::{Authorizer, GroupId, MemberId, TopicName};
 
-/// The contents of a `ConsumerGroupHeartbeat` or a classic `JoinGroup` request. Except in `classic`, `None` means that
-/// the request omits the field and the value is unchanged.
+/// The contents of a `ConsumerGroupHeartbeat` or a classic `JoinGroup` request. An optional field is `None` if the
+/// request omits it, and the stored value then stays unchanged. The exception is `classic`, which always replaces the
+/// stored value.
 #[derive(Clone, Debug)]
 pub(in crate::state::coordinator) struct MemberRequest {
     pub(in crate::state::coordinator) member_id: String,

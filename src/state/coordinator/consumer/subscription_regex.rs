@@ -40,7 +40,8 @@ pub(super) fn resolve_if_stale(
     let stored = group.resolved_regexes.get(pattern);
     let resolved_versions = soft.and_then(|soft| soft.regex_versions.get(pattern));
     // Members can have different ACL versions: for example, a member that is allowed everything has `None`. Keep the
-    // newest version seen so far. Otherwise each such member would find the other's result stale and overwrite it.
+    // newest version seen so far. Otherwise two members with different versions would keep overwriting each other's
+    // result.
     let acls_lsn = authorizer.acl_lsn().max(resolved_versions.and_then(|versions| versions.acls_lsn));
     let versions = RegexVersions { topics_version: env.image.topics_version, acls_lsn };
     if stored.is_some() && resolved_versions == Some(&versions) {

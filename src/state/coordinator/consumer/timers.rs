@@ -45,7 +45,8 @@ pub(in crate::state::coordinator) fn fence_on_timeout(
         }
         _ => return Decision::empty(),
     };
-    if soft.timers.deadline(key).is_some() || !group.members.contains_key(member_id) {
+    let was_rearmed = soft.timers.deadline(key).is_some();
+    if was_rearmed || !group.members.contains_key(member_id) {
         return Decision::empty();
     }
     Decision { records: leave::fence_member(group, soft, env, group_id, member_id), ..Decision::empty() }

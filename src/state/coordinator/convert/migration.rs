@@ -65,7 +65,8 @@ pub(super) fn upgrade(
         }
     };
     let mut decision = consumer::heartbeat::decide(coordinator, soft, env, context, Ok(Some(&group)));
-    if decision.records.is_empty() {
+    let was_rejected = decision.records.is_empty();
+    if was_rejected {
         return decision;
     }
     records.append(&mut decision.records);
@@ -208,8 +209,8 @@ pub(in crate::state::coordinator) fn downgrade(
         members.iter().map(|member| (member.member_id.clone(), remaining.epoch_of(&member.member_id))).collect();
     let value = GroupMetadataValue {
         protocol_type: CONSUMER.to_owned(),
-        // The generation is the highest of the member epochs and the group epoch before `records`. A leave in `records`
-        // bumps the group epoch, but no member has seen that new epoch.
+        // The generation is the highest of the member epochs and the group epoch before `records`. If a leave in
+        // `records` bumps the group epoch, the new epoch is ignored because no member has seen it.
         generation: member_epochs.values().copied().fold(group.epoch(), i32::max),
         protocol,
         leader,

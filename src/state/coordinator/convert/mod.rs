@@ -25,7 +25,7 @@ use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId};
 
 /// If the records create a group under the id of an empty group of another type, prepends the tombstones of the old
-/// group.
+/// group. Nothing is prepended if the records already include one of the old group's type.
 pub(super) fn replace_empty_group(coordinator: &Coordinator, soft: &mut Soft, records: &mut Vec<Record>) {
     let creates_group = |record: &&Record| record.group_type().is_some() && !record.is_tombstone();
     let Some(first_record) = records.iter().find(creates_group) else { return };

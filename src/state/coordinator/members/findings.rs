@@ -45,7 +45,7 @@ pub(crate) struct ClassicConsumers {
 }
 
 impl NameSample {
-    /// Adds a name, unless it is already in `first`.
+    /// Counts a name, and keeps it if `first` is not full. Ignores a name that is already in `first`.
     pub(crate) fn add(&mut self, name: &str) {
         if self.first.iter().any(|existing| existing == name) {
             return;

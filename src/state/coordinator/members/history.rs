@@ -2,8 +2,8 @@
 //!
 //! The history is soft state and never influences a decision. Consumer and streams groups derive the causes from a
 //! decision's records and the prior state, so their decision code is unaware of the history. Classic and share groups
-//! add their entries directly. Classic groups must do so because they write no records for the events that lead to a
-//! new generation.
+//! add their entries directly. Classic groups cannot derive the causes, because they write no records for the events
+//! that lead to a new generation.
 
 use std::collections::VecDeque;
 

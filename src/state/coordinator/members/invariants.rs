@@ -34,8 +34,8 @@ impl EpochChanges {
 pub(in crate::state::coordinator) type Claims<'a, K> = [&'a PartitionEpochs<K>; 2];
 
 /// Checks that no partition or task gains a second owner when members drop the `released` claims and make the
-/// `acquired` claims. A partition may already have two owners, if the leader of a classic group assigned it twice
-/// before the group was upgraded.
+/// `acquired` claims. A partition that already has two owners is tolerated, because the leader of a classic group may
+/// have assigned it twice before the group was upgraded.
 pub(in crate::state::coordinator) fn check_claims<'a, K: PartitionKey + 'a, H: Ord + Clone>(
     holders: &Holders<K, H>,
     released: impl Iterator<Item = Claims<'a, K>>,

@@ -2,9 +2,9 @@
 
 use crate::types::TimestampMs;
 
-/// Whether the assignment interval has elapsed since the assignment at `last`. Also returns `true` in two special
-/// cases. If `last` is 0, the group has had no assignment since it was last empty. If `last` is later than the
-/// wall-clock time `wall`, the clock went backwards.
+/// Whether the assignment interval has elapsed since the assignment at `last`. Also returns `true` if `last` is 0,
+/// which means that the group has had no assignment since it was last empty, or if the wall clock (`wall`) has gone
+/// back to before `last`.
 pub(in crate::state::coordinator) fn is_interval_over(last: TimestampMs, interval_ms: i32, wall: TimestampMs) -> bool {
     if last == TimestampMs(0) || interval_ms == 0 {
         return true;

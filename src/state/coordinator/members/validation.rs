@@ -10,7 +10,7 @@ pub(in crate::state::coordinator) fn is_blank(text: &str) -> bool {
     text.trim().is_empty()
 }
 
-/// Rejects a request because of a blank field. `field` is the field's name in Kafka's schema.
+/// Rejects the request if `text` is blank. `field` is the field's name in Kafka's schema.
 pub(in crate::state::coordinator) fn check_not_blank(field: &str, text: &str) -> Result<(), GroupError> {
     if is_blank(text) {
         return invalid(format!("{field} can't be empty."));
@@ -18,7 +18,7 @@ pub(in crate::state::coordinator) fn check_not_blank(field: &str, text: &str) ->
     Ok(())
 }
 
-/// Rejects a request because of a blank field, but accepts a null field.
+/// Rejects the request if `text` is blank. A null field is accepted.
 pub(in crate::state::coordinator) fn check_null_or_not_blank(
     field: &str,
     text: Option<&str>,

@@ -133,7 +133,8 @@ impl<'a> CommitHandler<'a> {
         (response, accepted_offsets)
     }
 
-    /// Validates the committer's member id and epoch. An error is reported only on partitions that exist.
+    /// Validates the committer's member id and epoch. `evaluate` reports the resulting error only on partitions that
+    /// exist.
     pub(super) fn validate(&self, coordinator: &Coordinator, soft: &Soft) -> Result<(), ErrorCode> {
         let committer = Committer {
             member_id: &self.request.member_id,
@@ -215,8 +216,8 @@ fn topic_response(
     })
 }
 
-/// Whether `metadata` exceeds `offset.metadata.max.bytes`. Despite its name, Kafka applies that limit to the Java
-/// string length, in UTF-16 code units.
+/// Whether `metadata` exceeds `METADATA_BYTES_MAX` or `offset.metadata.max.bytes` (`units_max`). Despite that setting's
+/// name, Kafka applies it to the Java string length, in UTF-16 code units.
 fn is_metadata_too_large(metadata: &str, units_max: i32) -> bool {
     let units_max = usize::try_from(units_max).unwrap_or(0);
     metadata.len() > METADATA_BYTES_MAX || metadata.encode_utf16().count() > units_max

@@ -58,7 +58,8 @@ impl DrainedGroups {
     }
 
     /// Deletes as many drained groups as the step allows, and stops tracking the groups that still exist. A drained
-    /// group has no stored state, but readers of `__consumer_offsets` need its tombstone.
+    /// group has no stored state. It is deleted explicitly only because readers of `__consumer_offsets` need its
+    /// tombstone.
     pub(super) fn expire(&mut self, coordinator: &Coordinator, step: &mut Step) {
         while !step.is_exhausted() {
             let Some(id) = self.ids.pop_first() else { break };

@@ -8,8 +8,8 @@ use crate::types::{GroupId, TopicName};
 /// `OffsetDelete` fails with `UNKNOWN_SERVER_ERROR`, as it does in Kafka when the record batch is too large.
 pub(super) const ENTRY_BYTES_MAX: usize = 15 << 20;
 
-/// A request with many partitions may exceed `ENTRY_BYTES_MAX` if its records average at most this size, which is
-/// enough for names of typical length.
+/// An entry may exceed `ENTRY_BYTES_MAX` if its records average at most this size, which is enough for names of typical
+/// length.
 const RECORD_BYTES_ALLOWANCE: usize = 640;
 /// Maximum size of any entry. It fits 100,000 records of `RECORD_BYTES_ALLOWANCE` bytes and is well within the
 /// journal's own entry size limit.

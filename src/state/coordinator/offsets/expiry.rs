@@ -104,7 +104,7 @@ impl<'a> Sweep<'a> {
     }
 
     /// Expires one group's offsets, and deletes the group if it ends up empty. Returns the position to resume from if
-    /// the step's budget ran out.
+    /// the step's budget ran out. Returns `None` if the group is finished, or if none of its offsets may expire now.
     fn sweep_group(
         &self,
         id: &GroupId,
@@ -115,7 +115,7 @@ impl<'a> Sweep<'a> {
     ) -> Option<Position> {
         step.spend(1);
         let retention_start = group_rules::retention_start(group, live)?;
-        let records_before = step.records.len();
+        let initial_record_count = step.records.len();
         // Caches the result of `is_in_use` across the partitions of one topic.
         let mut last_topic: Option<(&TopicKey, bool)> = None;
         for (topic, offset) in group.offsets.iter_back(before) {
@@ -133,7 +133,7 @@ impl<'a> Sweep<'a> {
                 return Some(Position { topic: topic.clone(), partition: offset.partition });
             }
         }
-        let removed_count = step.records.len() - records_before;
+        let removed_count = step.records.len() - initial_record_count;
         let has_no_offsets_left = removed_count == group.offsets.len() && group.pending.is_empty();
         if has_no_offsets_left && group_rules::is_removable(group, live) {
             step.records.push(Record::GroupDeleted { group: id.clone() });

@@ -1,8 +1,8 @@
 //! `OffsetFetch`, versions 1 to 10 (KIP-709, KIP-848, KIP-1071; Kafka's `OffsetMetadataManager`).
 //!
 //! A partition without a committed offset returns -1 and no error, even if the group, topic or partition does not
-//! exist. An invalid member id or epoch must always produce an error, because the client would take -1 to mean "nothing
-//! committed" and reset its position.
+//! exist. An invalid member id or epoch must always produce an error, because without one the client would take -1 to
+//! mean "nothing committed" and reset its position.
 
 use std::borrow::Cow;
 
@@ -212,8 +212,8 @@ fn no_offset_response(partition: i32, code: ErrorCode) -> OffsetFetchResponsePar
     })
 }
 
-/// Builds a group-level error. Version 1 has no top-level error code, so the error goes on each partition. A version 1
-/// client would read an empty response as "nothing committed" (KAFKA-19439).
+/// Builds a group-level error. Version 1 has no top-level error code, so the error goes on each partition. Without
+/// those partitions, a version 1 client would read the empty response as "nothing committed" (KAFKA-19439).
 fn group_error_response(request: &OffsetFetchRequestGroup, version: i16, code: ErrorCode) -> OffsetFetchResponseGroup {
     let group_id = request.group_id.clone();
     if version >= FIRST_VERSION_WITH_TOP_LEVEL_ERROR {

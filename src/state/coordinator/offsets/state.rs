@@ -30,8 +30,8 @@ impl TopicKey {
 /// Group, topic and partition.
 pub(in crate::state::coordinator) type OffsetKey<'a> = (&'a GroupId, &'a TopicName, i32);
 
-/// One group's committed offsets, sorted by topic and partition. This is not a map because most groups consume few
-/// topics, and a B-tree's first node would be larger than their data.
+/// One group's committed offsets, sorted by topic and partition. The topics are not in a map, because most groups
+/// consume so few that a B-tree's first node would be larger than the data.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct GroupOffsets {
     topics: VecDeque<(TopicKey, TopicOffsets)>,

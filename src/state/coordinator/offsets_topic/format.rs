@@ -1,7 +1,7 @@
 //! Kafka's record format for `__consumer_offsets`: the schemas `OffsetCommitKey`, `OffsetCommitValue`,
 //! `GroupMetadataKey` and `GroupMetadataValue`.
 //!
-//! Values use the last versions without tagged fields, which are the ones that older lag monitors can decode too. An
+//! Values use the newest schema versions that have no tagged fields, so that older lag monitors can decode them. An
 //! encoder returns `None` if a string is too long for its length prefix.
 
 use bytes::{Buf, BufMut};

@@ -42,8 +42,9 @@ pub(crate) struct Cursor {
 pub(crate) struct SeenKeys {
     /// The keys whose last record has a value.
     with_value: BTreeSet<Vec<u8>>,
-    /// The groups that have had an offset record since their last group tombstone. Readers know these groups, although
-    /// most of them have no group record.
+    /// The groups that have had an offset record since their last group tombstone. Readers of the topic learn of a
+    /// group from its offsets, so these groups need a tombstone when they are deleted, even if they have no group
+    /// record.
     groups: BTreeSet<GroupId>,
     bytes: usize,
 }
@@ -198,8 +199,8 @@ impl Page {
         self.add(Key::Group(group), metadata.and_then(format::group_value).as_deref())
     }
 
-    /// Adds a record unless the page is full, in which case it returns `false`. Skips a key that Kafka's format cannot
-    /// represent.
+    /// Adds a record. Returns `false` if the page is already full. A key that Kafka's format cannot represent is
+    /// skipped and counts as added.
     fn add(&mut self, key: Key<'_>, value: Option<&[u8]>) -> bool {
         if self.is_full() {
             return false;

@@ -1,8 +1,8 @@
 //! The `simple` assignor (Kafka's `SimpleAssignor`). Every partition gets a member, every member gets a partition, and
 //! as few partitions as possible move.
 //!
-//! Topics with the same subscribers are assigned together. With M such members and P partitions, each partition has
-//! ⌈M/P⌉ slots for members, and the slots are spread evenly across the members.
+//! Topics with the same subscribers are assigned together. With M subscribers and P partitions in those topics, each
+//! partition has ⌈M/P⌉ slots for members, and the slots are spread evenly across the members.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -75,10 +75,11 @@ fn spread<'a>(
         }
     }
 
-    // Each member fills its quota with partitions that it does not have yet. If each partition has a single slot, no
-    // member has a free partition, so the search in `assigned` is skipped.
+    // Each member fills its quota with partitions that it does not have yet. If each partition has a single slot, a
+    // partition with a free slot cannot be in `assigned`, so that search is skipped.
     for (rank, (_, assigned)) in assignments.iter_mut().enumerate() {
-        let free = slots.0.keys().copied().filter(|free| slots_per_partition == 1 || !assigned.contains(free));
+        let free =
+            slots.0.keys().copied().filter(|partition| slots_per_partition == 1 || !assigned.contains(partition));
         let additional: Vec<_> = free.take(quota(rank) - assigned.len()).collect();
         for partition in additional {
             let was_free = slots.take(partition);

@@ -123,7 +123,7 @@ impl ShareGroup {
         Self::hash_with_initialized(metadata_hash(topics.iter().copied()), initialized)
     }
 
-    /// The value of a hash after `count` more partitions have been initialized.
+    /// Returns what a `hash` from `hash_of` becomes after `count` more partitions have been initialized.
     pub(super) fn hash_with_initialized(hash: i64, count: usize) -> i64 {
         hash.wrapping_add_unsigned(count as u64)
     }

@@ -180,20 +180,21 @@ impl<'a> Heartbeat<'a> {
         let member_cause = self.write_member();
         let subscription_changed = member_cause.is_some();
         let (epoch, cause) = self.write_epoch(soft, member_cause);
-        let is_assigned = epoch > group.target.assignment_epoch
+        let assigns_target = epoch > group.target.assignment_epoch
             && is_interval_over(group.target.assignment_timestamp, interval_ms, env.wall());
-        if cause.is_some() || is_assigned {
+        if cause.is_some() || assigns_target {
             let causes = vec![cause.unwrap_or(Cause::AssignmentDue)];
-            soft.history.push(HistoryEntry { at: env.now, epoch, causes, is_assigned });
+            soft.history.push(HistoryEntry { at: env.now, epoch, causes, is_assigned: assigns_target });
         }
 
         let is_outdated = subscription_changed || current.member_epoch != group.target.assignment_epoch;
-        if !is_assigned && !is_outdated {
+        if !assigns_target && !is_outdated {
             return None;
         }
 
-        let member_epoch = if is_assigned { epoch } else { group.target.assignment_epoch };
-        let assigned_partitions = if is_assigned { self.write_target(epoch) } else { self.subscribed_part_of_target() };
+        let member_epoch = if assigns_target { epoch } else { group.target.assignment_epoch };
+        let assigned_partitions =
+            if assigns_target { self.write_target(epoch) } else { self.subscribed_part_of_target() };
         let previous_member_epoch =
             if member_epoch == current.member_epoch { current.previous_member_epoch } else { current.member_epoch };
         let value =

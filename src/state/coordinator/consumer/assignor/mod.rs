@@ -86,15 +86,16 @@ impl GroupSpec<'_> {
     }
 }
 
-/// Returns the subscribers of each topic, in topic order. A subscriber is an index into `members`.
+/// Returns the subscribers of each topic, in topic order. `subscriptions` has one entry per member, and a subscriber is
+/// an index into it.
 fn subscribers<'a>(
     topics: &BTreeMap<TopicId, i32>,
-    members: impl Iterator<Item = &'a Arc<BTreeSet<TopicId>>>,
+    subscriptions: impl Iterator<Item = &'a Arc<BTreeSet<TopicId>>>,
 ) -> Vec<Vec<usize>> {
     let mut subscribers = vec![Vec::new(); topics.len()];
     let mut previous_subscription = None;
     let mut topic_indexes = Vec::new();
-    for (member, subscribed) in members.enumerate() {
+    for (member, subscribed) in subscriptions.enumerate() {
         // Members usually share one subscription set, so reuse the previous member's topic indexes.
         let is_same_as_previous = previous_subscription.is_some_and(|previous| Arc::ptr_eq(previous, subscribed));
         if !is_same_as_previous {

@@ -24,8 +24,8 @@ pub(super) fn assign(group: &GroupSpec<'_>) -> Assignment {
             assign_topic(&mut members, &all_members, *topic, *partition_count);
         }
     } else {
-        let subscribers = subscribers(&group.topics, members.iter().map(|member| &member.spec.subscribed));
-        for ((topic, partition_count), subscribers) in group.topics.iter().zip(&subscribers) {
+        let subscribers_by_topic = subscribers(&group.topics, members.iter().map(|member| &member.spec.subscribed));
+        for ((topic, partition_count), subscribers) in group.topics.iter().zip(&subscribers_by_topic) {
             assign_topic(&mut members, subscribers, *topic, *partition_count);
         }
     }

@@ -47,8 +47,8 @@ pub(super) fn resolve_member<'a>(
         static_members::check_not_fenced(&group.instances, instance_id, &request.member_id)?;
         return resolve_by_member_id(view, request);
     }
-    // The classic protocol cannot signal a temporary leave. The owner of the instance id is therefore replaced
-    // immediately if either member is classic.
+    // The classic protocol cannot signal a temporary leave. If the joining member or the owner of the instance id is
+    // classic, the owner is therefore replaced even though it has not left.
     if let Some(owner) = group.instances.get(instance_id)
         && (is_classic || group.is_classic_member(owner))
     {

@@ -93,10 +93,10 @@ impl Ownership {
     fn keep_up_to_quota(&mut self, group: &GroupSpec<'_>) {
         let (min_quota, mut extras) = self.quotas();
         for (member, spec) in group.members.values().enumerate() {
+            let quota = if extras > 0 { min_quota + 1 } else { min_quota };
             let mut kept = 0;
             for (topic, partition) in spec.assigned.into_iter().flat_map(Partitions::iter) {
-                let has_reached_quota = if extras > 0 { kept > min_quota } else { kept >= min_quota };
-                if has_reached_quota {
+                if kept >= quota {
                     break;
                 }
                 let Some(slot) = self.slot(*topic, partition) else { continue };
