@@ -31,7 +31,7 @@ impl Session {
         let mut missing = BTreeSet::new();
         for TopicArgument { topic, partitions: indexes } in topics {
             let existing: BTreeSet<i32> =
-                described.get(topic).map(|topic| topic.partitions.keys().copied().collect()).unwrap_or_default();
+                described.get(topic).map(|found| found.partitions.keys().copied().collect()).unwrap_or_default();
             let selected = if indexes.is_empty() { &existing } else { indexes };
             let partition = |index: &i32| TopicPartition::new(topic.as_str(), *index);
             missing.extend(selected.difference(&existing).map(partition));
@@ -93,8 +93,8 @@ impl Session {
         target: Option<ResetTarget>,
     ) -> Result<OffsetsByPartition, ToolError> {
         let earliest = self.log_offsets(partitions, OffsetSpec::Earliest).await?;
-        // Fetch the latest offset first, because the reset falls back to it if the timestamp lookup finds no record. In
-        // the opposite order, that fallback would skip a record written between the two lookups.
+        // The reset falls back to the latest offset if the timestamp lookup finds no record. So fetch the latest offset
+        // before that lookup. Otherwise the fallback would skip a record written between the two requests.
         let latest = self.log_offsets(partitions, OffsetSpec::Latest).await?;
         let at_time = match target {
             Some(ResetTarget::Time(ms)) => self.log_offsets(partitions, OffsetSpec::ForTimestamp(ms.max(0))).await?,

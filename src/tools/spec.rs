@@ -20,7 +20,7 @@ const ALIASES: [(&str, &str); 6] = [
     ("whitelist", "include"),
 ];
 /// The short options of native commands, as in kcat and rpk. Kafka's tools treat these letters as abbreviations
-/// instead.
+/// of long options.
 const SHORT_OPTIONS: [(&str, &str); 14] = [
     ("g", "group"),
     ("H", "header"),
@@ -196,14 +196,15 @@ impl OptionSpec {
         let short = short.map_or_else(String::new, |letter| format!("-{letter}, "));
         let usage = format!("  {short}--{}{value}", self.name);
         write!(f, "{usage:width$}", width = HELP_COLUMN - 1)?;
-        let mut len = usage.len().max(HELP_COLUMN - 1);
+
+        let mut line_len = usage.len().max(HELP_COLUMN - 1);
         for word in self.help.split(' ') {
-            if len + 1 + word.len() > LINE_WIDTH {
-                len = HELP_COLUMN - 1;
-                write!(f, "\n{:len$}", "")?;
+            if line_len + 1 + word.len() > LINE_WIDTH {
+                line_len = HELP_COLUMN - 1;
+                write!(f, "\n{:line_len$}", "")?;
             }
             write!(f, " {word}")?;
-            len += 1 + word.len();
+            line_len += 1 + word.len();
         }
         writeln!(f)
     }

@@ -16,7 +16,8 @@ pub(super) fn text(description: &TopologyDescription) -> String {
         let _ = writeln!(text, "   Sub-topology: {}", printable(id));
         write_nodes(&mut text, &nodes.iter().collect::<Vec<_>>());
     }
-    for ((source, processor), id) in description.global_stores.iter().zip(description.subtopologies.len()..) {
+    let first_global_id = description.subtopologies.len();
+    for ((source, processor), id) in description.global_stores.iter().zip(first_global_id..) {
         let _ = writeln!(text, "   Sub-topology: {id} for global store (will not generate tasks)");
         write_nodes(&mut text, &[source, processor]);
     }

@@ -94,8 +94,8 @@ pub(super) async fn import(session: &mut Session) -> Result<(), ToolError> {
 fn warn_new_groups(session: &mut Session, new_groups: &[String]) {
     let (listed, others) = new_groups.split_at(new_groups.len().min(NEW_GROUPS_LISTED));
     if !listed.is_empty() {
-        let others = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-        session.output.warning(format_args!("WARN Groups that did not exist before: {}{others}.", listed.join(", ")));
+        let suffix = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+        session.output.warning(format_args!("WARN Groups that did not exist before: {}{suffix}.", listed.join(", ")));
     }
 }
 

@@ -104,7 +104,8 @@ impl Backups {
         control.answered(40 + rng.below(120)).await;
 
         // The first backup goes to the directory, so that the directory always has a backup to verify.
-        let is_archive = self.duration > Duration::ZERO && rng.one_in(4);
+        let is_first = self.duration.is_zero();
+        let is_archive = !is_first && rng.one_in(4);
         let (command, path) = self.backup_command(if is_archive { Target::Archive } else { Target::Directory })?;
         random_sleep(rng, Duration::from_millis(5)).await;
         control.keep_mark();
@@ -119,7 +120,7 @@ impl Backups {
 /// Runs a command that must succeed.
 async fn run(mut command: Command) -> Result<(), RoundFailure> {
     let name = command.as_std().get_args().next().unwrap_or_default().to_string_lossy().into_owned();
-    // `Command::output` would replace the redirection of stdout.
+    // Avoid `Command::output`, which would capture stdout even if the caller has redirected it to an archive.
     let child = command.spawn().map_err(TortureError::io("run", Path::new(&name)))?;
     let output = child.wait_with_output().await.map_err(TortureError::io("wait for", Path::new(&name)))?;
     if output.status.success() {

@@ -16,16 +16,17 @@ impl Runner {
     pub(super) async fn back_up(&mut self, server: BrokerProcess, report: &mut Report) -> Result<(), RoundFailure> {
         let control = WorkloadControl::new();
         let address = server.address.clone();
-        let take = async {
+        let take_backup = async {
             let result = self.backups.take(&control, &mut self.rng, report).await;
             server.kill().await;
             result
         };
-        let limit = async {
+        let limit_workload = async {
             control.answered(OPERATIONS_MAX).await;
             control.stop();
         };
-        let (work_result, backup, ()) = tokio::join!(self.workload.work(&address, &control), take, limit);
+        let (work_result, backup, ()) =
+            tokio::join!(self.workload.work(&address, &control), take_backup, limit_workload);
         work_result?;
         let backup = backup?;
         self.after_crash(DiskState::Healthy)?;

@@ -125,15 +125,16 @@ impl Configuration {
     /// can begin. In power mode it also has synced durability, so that the clients' topics survive.
     pub(super) fn draw(rng: &mut WorkloadRng, mode: Mode, variation: Variation, startup: Startup) -> Self {
         let is_first = startup == Startup::First;
-        // The first startup checks that the broker loads the shim. `ulimit` needs a shell, which would load the shim
-        // itself and so pass that check.
+        // The first startup has no `ulimit`, because it must show that the broker loads the shim. `ulimit` needs a
+        // shell, and the shell would load the shim even if the broker did not.
         let has_ulimit = Os::CURRENT == Os::Linux && Path::new(SHELL).exists() && !is_first;
         // The allocator of the static binary reserves more address space than any small limit allows.
         let can_limit_memory = has_ulimit && !cfg!(target_env = "musl");
         let mut drawn = Self {
             is_dev: !rng.one_in(5) || is_first,
             is_relaxed: rng.one_in(3) && !(is_first && mode == Mode::Power),
-            // Each change to the registry syncs the journal, so a power loss loses little while the registry is on.
+            // The registry is sometimes off. Each of its changes syncs the journal, leaving little for a power loss to
+            // discard.
             has_registry: !rng.one_in(3) || is_first,
             has_backup: rng.one_in(5) && mode != Mode::DiskFull,
             has_dumps: rng.one_in(2),
@@ -156,7 +157,7 @@ impl Configuration {
         self.set("durability", if self.is_relaxed { "relaxed" } else { "synced" });
         self.set("checkpoint.interval.ms", rng.pick([1, 20, 30_000]));
         self.set("dump.interval.ms", u8::from(self.has_dumps));
-        // A disk-full round must write enough to grow the journal.
+        // Keep the journal small in a disk-full round, which must write enough to make the journal grow.
         let has_large_journal = rng.one_in(4) && mode != Mode::DiskFull;
         self.set("journal.max.bytes", if has_large_journal { 16 * MIB } else { MIB });
         self.set("journal.bypass.min.bytes", rng.pick([3_000, 196_608]));
@@ -167,7 +168,7 @@ impl Configuration {
         if rng.one_in(4) {
             self.set("memory.budget.bytes", 4 * MIB);
         }
-        // A small volume keeps the default.
+        // On a small volume, leave `disk.free.min.bytes` at its default.
         if self.free_bytes.is_none() {
             self.set("disk.free.min.bytes", if self.has_min_free { MIN_FREE_BYTES } else { 0 });
         }

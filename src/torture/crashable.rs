@@ -49,7 +49,8 @@ impl CrashableServer {
                 TortureError::NotStarted(violations.into_iter().map(|violation| violation.detail).collect())
             }
         })?;
-        let group = self.process.insert(process).process_group.as_ref();
+        let process = self.process.insert(process);
+        let group = process.process_group.as_ref();
         group.map(ProcessGroup::id).ok_or_else(|| TortureError::NotStarted("it has exited".to_owned()))
     }
 

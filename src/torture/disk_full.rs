@@ -35,7 +35,8 @@ impl Runner {
         report: &mut Report,
     ) -> Result<(), RoundFailure> {
         if self.workload.answered().values().any(|count| *count == 0) {
-            // Otherwise the disk could be full in every round before a slow client has written anything.
+            // Let every client complete an operation first. Otherwise a slow client could find the disk full in every
+            // round, and never write anything.
             self.run_each_client(&mut server, 0).await?;
         }
         let min_free_bytes = if self.configuration.has_min_free { MIN_FREE_BYTES } else { 0 };
@@ -111,7 +112,8 @@ impl Runner {
         self.run_each_client(server, OPERATIONS_AFTER_RECOVERY).await
     }
 
-    /// Checks that the broker serves every client while disk space is available, and at least `operations` in total.
+    /// Runs the workload while disk space is available. Checks that the broker serves every client, and that at least
+    /// `operations` operations succeed in total.
     async fn run_each_client(&mut self, server: &mut BrokerProcess, operations: u64) -> Result<(), RoundFailure> {
         const PLACE: &str = "with free disk space";
         let began = Instant::now();

@@ -38,6 +38,7 @@ pub(super) enum BrokerCommand {
 
 impl BrokerCommand {
     /// Uses `command` if given, and this binary otherwise. Also returns a port for the broker's schema registry.
+    /// For this binary, that port is 0, which lets the system choose.
     pub(super) fn new(command: Option<&str>) -> Result<(Self, u16), TortureError> {
         let Some(command) = command else {
             let path =
@@ -276,8 +277,8 @@ impl BrokerProcess {
     pub(super) async fn kill(mut self) {
         self.process_group.iter().for_each(ProcessGroup::kill);
         let _ = self.child.wait().await;
-        // We cannot wait on the shell's children, so poll for them. The deadline covers zombies that no init process
-        // reaps.
+        // We cannot wait on the shell's children, so poll until they are gone. Give up at a deadline, because without
+        // an init process they may remain as zombies.
         let deadline = Instant::now() + Duration::from_secs(2);
         while self.process_group.as_ref().is_some_and(ProcessGroup::is_running) && Instant::now() < deadline {
             sleep(POLL_INTERVAL).await;

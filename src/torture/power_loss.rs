@@ -113,26 +113,27 @@ impl PowerLoss<'_> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => String::new(),
             text => text?,
         };
-        let entry = |line: &str| {
+        let parse_entry = |line: &str| {
             let mut fields = line.splitn(3, ' ');
             let id = fields.next()?;
             let kind = fields.next()?;
             let name = fields.next()?;
             Some(Entry { id: id.to_owned(), is_dir: kind == "d", name: name.to_owned() })
         };
-        let mut entries: Vec<Entry> = text.lines().filter_map(entry).collect();
+        let mut entries: Vec<Entry> = text.lines().filter_map(parse_entry).collect();
         entries.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(entries)
     }
 
-    /// Writes a file's synced contents to `to`, with a random subset of its later pages and possibly its later length.
+    /// Writes a file's synced contents to `to`, with a random subset of the pages changed since the last fsync.
+    /// The length is either the synced or the current length.
     fn rebuild_file(&mut self, id: &str, to: &Path) -> io::Result<()> {
         let before = read_if_exists(&self.synced.join(id))?.unwrap_or_default();
-        let if_linked = match self.paths.get(id) {
+        let linked_contents = match self.paths.get(id) {
             Some(path) => read_if_exists(path)?,
             None => None,
         };
-        let current = if_linked.unwrap_or_else(|| before.clone());
+        let current = linked_contents.unwrap_or_else(|| before.clone());
         let len = if self.rng.percent(self.survival_percent) { current.len() } else { before.len() };
 
         let file = File::create_new(to)?;

@@ -71,8 +71,8 @@ impl CrashPoint {
     fn random(rng: &mut WorkloadRng, has_shim: bool, is_relaxed: bool) -> Self {
         match rng.below(8) {
             0 => Self::Idle,
-            // With relaxed durability, a shutdown syncs the acknowledged writes. Let it finish, or the test could not
-            // tell whether a power loss is allowed to lose them.
+            // With relaxed durability, a shutdown syncs the acknowledged writes. Let the shutdown finish. Otherwise the
+            // test could not tell whether a power loss is allowed to lose those writes.
             1 if has_shim && is_relaxed => Self::Stopped,
             1 => Self::Stopping,
             2 => Self::Starting,
@@ -221,7 +221,7 @@ impl Runner {
             let timeout = if self.host.command.is_own() { Duration::ZERO } else { WARM_UP_TIMEOUT };
             self.workload.check(&running.address, timeout).await?;
         }
-        // A startup makes everything durable that it has recovered.
+        // Set a mark, because the startup has made all recovered data durable.
         self.workload.mark();
         Ok(running)
     }
@@ -266,8 +266,10 @@ impl Runner {
     }
 
     /// Runs after the broker was killed: checks for a panic, simulates a power loss if the shim is loaded, and saves a
-    /// copy of the data directory. After a disk error the power loss is usually skipped, so that the next broker must
-    /// rewrite data that is in the page cache but not on disk. Returns whether the power was lost.
+    /// copy of the data directory. Returns whether the power was lost.
+    ///
+    /// After a disk error the power loss is usually skipped. The next broker then finds data that is in the page cache
+    /// but not on disk, and must write that data again.
     pub(super) fn after_crash(&mut self, disk: DiskState) -> Result<bool, RoundFailure> {
         // On a full disk, only panics in this crate count, not those in its dependencies.
         let location_prefix = if self.mode == Mode::DiskFull { "src/" } else { "" };
@@ -365,11 +367,11 @@ fn copy_dir(from: &Path, to: &Path) -> std::io::Result<()> {
     std::fs::create_dir(to)?;
     for entry in std::fs::read_dir(from)? {
         let entry = entry?;
-        let to = to.join(entry.file_name());
+        let target = to.join(entry.file_name());
         if entry.file_type()?.is_dir() {
-            copy_dir(&entry.path(), &to)?;
+            copy_dir(&entry.path(), &target)?;
         } else {
-            std::fs::copy(entry.path(), to)?;
+            std::fs::copy(entry.path(), target)?;
         }
     }
     Ok(())

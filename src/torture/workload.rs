@@ -112,7 +112,7 @@ impl WorkloadControl {
     }
 
     /// Allows retriable errors from now on, for a broker that is stopping or out of disk space. A client that receives
-    /// one stops.
+    /// such an error stops. This has no effect on a [`patient`](Self::patient) control, whose clients keep retrying.
     pub fn allow_refusals(&self) {
         self.settings.send_if_modified(|settings| {
             let is_changed = settings.on_retriable == RetryPolicy::Fail;
@@ -150,7 +150,7 @@ impl WorkloadControl {
 
     /// Waits until one client has stopped, and the others have completed `count` more operations or have stopped too.
     pub(super) async fn wait_after_first_stop(&self, count: u64) {
-        self.wait(|progress| progress.first_stop_at.is_some_and(|end| progress.completed >= end + count)).await;
+        self.wait(|progress| progress.first_stop_at.is_some_and(|at_stop| progress.completed >= at_stop + count)).await;
     }
 
     /// Whether a client has stopped because it could not connect, or got no response.
@@ -168,6 +168,7 @@ impl WorkloadControl {
         });
     }
 
+    /// Waits until `is_reached` holds or all clients have stopped. Returns whether `is_reached` holds.
     async fn wait(&self, is_reached: impl Fn(&Progress) -> bool) -> bool {
         let mut progress = self.progress.subscribe();
         let reached = progress.wait_for(|progress| progress.is_finished || is_reached(progress)).await;
@@ -270,7 +271,8 @@ impl Workload {
         starved.map(|client| client.role.name()).collect()
     }
 
-    /// Checks a broker that runs on the backup that began during the last call of [`Workload::work`].
+    /// Checks a broker that runs on a restored backup. The backup must have begun during the last call of
+    /// [`Workload::work`].
     pub(super) async fn check_backup(&self, address: &str) -> Result<(), Vec<Fault>> {
         let checks = self.clients.iter().map(|client| async {
             let violation = client.check_backup(address).await.err()?;

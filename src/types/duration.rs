@@ -23,7 +23,7 @@ const COMPONENTS: [(&str, i64); 4] =
 pub(crate) fn parse_ms(text: &str) -> Option<i64> {
     let parts = DURATION.captures(text)?;
     let has_component = COMPONENTS.iter().any(|(name, _)| parts.name(name).is_some());
-    // Also reject a `T` that no component follows, as in `P1DT`.
+    // The regex also matches `P` without a component, and a trailing `T` as in `P1DT`. Neither is valid.
     if !has_component || text.ends_with(['T', 't']) {
         return None;
     }

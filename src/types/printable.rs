@@ -47,7 +47,7 @@ pub(crate) fn printable_lines(text: &str) -> String {
     escape_except(text, &['\n', '\t'])
 }
 
-/// JSON allows some unsafe characters in strings. Escapes those, which does not change the document's value.
+/// Escapes the unsafe characters that JSON allows unescaped in strings. The document's value does not change.
 pub(crate) fn printable_json(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for char in json.chars() {

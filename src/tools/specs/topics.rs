@@ -89,7 +89,7 @@ const RULES: &[Rule] = &[
     Conflicts(UNDER_REPLICATED, ALL_BUT_DESCRIBE),
     Conflicts(UNDER_MIN_ISR, ALL_BUT_DESCRIBE),
     Conflicts(AT_MIN_ISR, ALL_BUT_DESCRIBE),
-    // The filters are mutually exclusive. Kafka's message names the later one first.
+    // The filters are mutually exclusive. Kafka's message names a pair in the reverse of the order above.
     Conflicts(UNAVAILABLE, &[OVERRIDES]),
     Conflicts(UNDER_REPLICATED, &[OVERRIDES, UNAVAILABLE]),
     Conflicts(UNDER_MIN_ISR, &[OVERRIDES, UNAVAILABLE, UNDER_REPLICATED]),

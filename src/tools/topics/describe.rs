@@ -25,9 +25,9 @@ pub(super) async fn run(session: &mut Session) -> Result<(), ToolError> {
     topics.retain(|topic| !(topic.is_internal && options.has("exclude-internal")));
 
     let names: Vec<&str> = topics.iter().map(|topic| topic.name.as_str()).collect();
-    let mut configs = all(session.admin.topic_configs(&names).await?)?;
+    let mut configs_by_topic = all(session.admin.topic_configs(&names).await?)?;
     for topic in &topics {
-        let configs = configs.remove(&topic.name).unwrap_or_default();
+        let configs = configs_by_topic.remove(&topic.name).unwrap_or_default();
         let overrides: Vec<&ConfigEntry> = configs.iter().filter(|config| !config.is_default).collect();
         let min_isr_config = configs.iter().find(|config| config.name == "min.insync.replicas");
         let min_isr_text = min_isr_config.and_then(|config| config.value.as_ref());
@@ -84,8 +84,9 @@ fn replication_factor(topic: &TopicDescription) -> usize {
 }
 
 fn topic_line(topic: &TopicDescription, configs: &[&ConfigEntry]) -> String {
-    let config = |config: &&ConfigEntry| format!("{}={}", config.name, config.value.as_deref().unwrap_or_default());
-    let configs: Vec<String> = configs.iter().map(config).collect();
+    let format_config =
+        |config: &&ConfigEntry| format!("{}={}", config.name, config.value.as_deref().unwrap_or_default());
+    let configs: Vec<String> = configs.iter().map(format_config).collect();
     format!(
         "Topic: {}\tTopicId: {}\tPartitionCount: {}\tReplicationFactor: {}\tConfigs: {}\n",
         topic.name,
@@ -110,7 +111,7 @@ fn comma_separated(items: &[impl Display]) -> String {
 fn to_json(topic: &TopicDescription, configs: &[&ConfigEntry], partitions: &[(&i32, &PartitionDescription)]) -> Value {
     let configs: Map<String, Value> =
         configs.iter().map(|config| (config.name.clone(), config.value.clone().into())).collect();
-    let partition = |(index, partition): &(&i32, &PartitionDescription)| {
+    let partition_json = |(index, partition): &(&i32, &PartitionDescription)| {
         json!({
             "partition": index,
             "leader": partition.leader.as_ref().map(|leader| leader.id),
@@ -124,6 +125,6 @@ fn to_json(topic: &TopicDescription, configs: &[&ConfigEntry], partitions: &[(&i
         "partition_count": topic.partitions.len(),
         "replication_factor": replication_factor(topic),
         "configs": configs,
-        "partitions": partitions.iter().map(partition).collect::<Vec<_>>(),
+        "partitions": partitions.iter().map(partition_json).collect::<Vec<_>>(),
     })
 }

@@ -150,8 +150,9 @@ async fn selected_topics(session: &mut Session) -> Result<Vec<TopicDescription>,
     let all_topics = session.admin.list_topics().await?;
     let mut topics = BTreeMap::new();
     for (argument, matched) in match_topics(all_topics, session.options.values("topic"))? {
-        // The empty argument stands for all topics, of which there may be none.
-        if matched.is_empty() && !session.options.has("if-exists") && !argument.is_empty() {
+        // The empty argument stands for all topics. A cluster without topics is not an error.
+        let must_match = !argument.is_empty() && !session.options.has("if-exists");
+        if must_match && matched.is_empty() {
             return Err(ToolError::failed(format!("Topic '{argument}' does not exist as expected")));
         }
         topics.extend(matched.into_iter().map(|topic| (topic.name.clone(), topic)));

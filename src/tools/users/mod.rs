@@ -1,6 +1,6 @@
 //! `streamkeeper users`, which manages SCRAM credentials.
 //!
-//! Errors do not quote positional arguments other than a valid user name, because one of them may be a password.
+//! A positional argument may be a password that was typed by mistake. So errors quote only a valid user name.
 
 mod password;
 
@@ -132,8 +132,8 @@ async fn set_password(session: &mut Session, selection: &Selection) -> Result<()
             None => is_create || current.contains_key(&mechanism),
         };
         if is_selected {
-            let iterations = selection.iterations.or(current.get(&mechanism).copied());
-            let iterations = iterations.unwrap_or(*NewCredential::ITERATIONS.start());
+            let current_iterations = current.get(&mechanism).copied();
+            let iterations = selection.iterations.or(current_iterations).unwrap_or(*NewCredential::ITERATIONS.start());
             let change = (mechanism, Some(NewCredential { password: password.clone(), iterations }));
             let altered = session.admin.alter_credentials(user, &[change]).await;
             if let Err(error) = altered {

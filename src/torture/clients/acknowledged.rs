@@ -105,8 +105,8 @@ impl<K: Ord, V: PartialEq> Acknowledged<BTreeMap<K, V>> {
         keys
     }
 
-    /// Builds the violation for a failed check. If every key has one of its two valid values, the request was partially
-    /// applied.
+    /// Builds the violation for a failed check. If every key has either its acknowledged or its in-doubt value, then
+    /// `actual` mixes the two states, so the request was partially applied.
     pub(super) fn violation(&self, location: String, actual: &BTreeMap<K, V>, detail: String) -> Fault {
         let mismatched = self.mismatched_keys(actual).len();
         let kind = if mismatched == 0 { FaultKind::HalfThere } else { FaultKind::Lost };

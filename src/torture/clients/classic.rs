@@ -153,7 +153,7 @@ impl ClassicMember {
             member_id: self.member_id.as_str().into(),
         });
         let response = broker.call(&request, 4).await?;
-        // If the member has to rejoin, this clears its generation, and the next step joins.
+        // Ignore the result: if the member has to rejoin, the call clears its generation, so the next step joins.
         self.has_to_rejoin(response.error_code)?;
         Ok(())
     }
@@ -195,7 +195,7 @@ impl ClassicMember {
         generation: i32,
         join_response: &JoinGroupResponse,
     ) -> Result<SyncGroupResponse, WorkerError> {
-        let assignment = |id: &str| {
+        let member_assignment = |id: &str| {
             let assignment = Self::assignment(id, generation);
             message!(SyncGroupRequestAssignment { member_id: id.into(), assignment: assignment })
         };
@@ -205,7 +205,7 @@ impl ClassicMember {
             member_id: self.member_id.as_str().into(),
             protocol_type: Some(PROTOCOL_TYPE.into()),
             protocol_name: Some(PROTOCOL.into()),
-            assignments: join_response.members.iter().map(|member| assignment(&member.member_id)).collect(),
+            assignments: join_response.members.iter().map(|member| member_assignment(&member.member_id)).collect(),
         });
         Ok(broker.call(&request, 5).await?)
     }
@@ -235,7 +235,8 @@ impl ClassicMember {
         Ok(())
     }
 
-    /// Starts over as a new member. The broker may have lost any join or leave, so every earlier member id leaves.
+    /// Starts over as a new member. The broker may have lost any join or leave, so this sends `LeaveGroup` for every
+    /// earlier member id.
     async fn start_over(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         self.offsets.roll_back(broker).await?;
         self.generations.remove(self.index);

@@ -17,7 +17,7 @@ use crate::types::ErrorCode;
 
 const MEMBERS_MIN: usize = 2;
 const MEMBERS_MAX: usize = 4;
-/// The errors for the leave of a member that is not in the group.
+/// The errors that a leave request gets if the member is not in the group.
 const ABSENT_MEMBER_ERRORS: [i16; 3] =
     [ErrorCode::UnknownMemberId.code(), ErrorCode::FencedInstanceId.code(), ErrorCode::GroupIdNotFound.code()];
 /// How long a member may take to revoke its partitions.
@@ -159,7 +159,7 @@ impl<D: GroupProtocol> Group<D> {
     async fn heartbeat(&mut self, broker: &mut Client, id: &str) -> Result<(), WorkerError> {
         let previous = self.members.get(id).cloned().unwrap_or_default();
         if previous.is_in_doubt && previous.epoch == JOIN_EPOCH && previous.instance_id.is_some() {
-            // The member may already own its instance id, and Kafka would then reject the join.
+            // The earlier join may have taken the instance id, and Kafka would then reject this join. So leave first.
             self.ensure_left(broker, id).await?;
         }
         self.members.insert(id.to_owned(), Member { is_in_doubt: true, ..previous.clone() });

@@ -80,12 +80,12 @@ pub(super) trait Worker: Send + Sync {
         true
     }
 
-    /// Sets the schema registry's address for the following steps and checks. It is empty if there is no registry.
+    /// Sets the schema registry's address for the following steps and checks. An empty address means no registry.
     fn set_registry(&mut self, _address: &str) {}
 }
 
 /// The kinds of clients that can be selected through the public API. [`Workload::of_all`](super::Workload::of_all) runs
-/// additional ones.
+/// additional kinds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientKind {
     /// An admin client that commits offsets.

@@ -19,7 +19,7 @@ use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs};
 
 /// The minimum number of most recent records that are read back after each restart.
 const READ_BACK_RECORDS: usize = 100;
-/// The errors for a sequence number that follows lost records.
+/// The errors with which a broker that has lost records rejects the next sequence number.
 const SEQUENCE_ERRORS: [i16; 2] = [ErrorCode::OutOfOrderSequenceNumber.code(), ErrorCode::UnknownProducerId.code()];
 
 /// The expected contents of a partition. This producer is its only writer, so it knows every record's offset.
@@ -45,7 +45,7 @@ impl Partition {
         self.start_offset + i64::try_from(self.acknowledged.len()).unwrap_or(i64::MAX)
     }
 
-    /// Forgets the records from offset `end` on. The producer continues with its sequence numbers, as a real one would.
+    /// Forgets the records from offset `end` on. The sequence numbers are not rewound, just as in a real producer.
     fn truncate(&mut self, end: i64) {
         self.sequence_start -= self.end() - end;
         self.has_sequence_gap = true;
@@ -254,11 +254,11 @@ impl Partition {
 
     /// Compares the values read from `start_offset` onwards with the expected ones.
     fn find_violation(&self, location: &str, values: &[Vec<u8>]) -> Option<Fault> {
-        let Some((old, new)) = values.split_at_checked(self.acknowledged.len()) else {
+        let Some((expected_part, extra)) = values.split_at_checked(self.acknowledged.len()) else {
             return Some(self.loss_violation(location, self.start_offset + i64::try_from(values.len()).unwrap_or(0)));
         };
         let mismatch_count =
-            old.iter().zip(&self.acknowledged).filter(|(value, acknowledged)| value != acknowledged).count();
+            expected_part.iter().zip(&self.acknowledged).filter(|(value, acknowledged)| value != acknowledged).count();
         if mismatch_count > 0 {
             let detail = format!(
                 "{mismatch_count} records at or after offset {} differ from those acknowledged",
@@ -266,10 +266,10 @@ impl Partition {
             );
             return Some(Fault::new(FaultKind::Strange, location, detail).of(mismatch_count));
         }
-        if new.is_empty() || new == self.in_doubt {
+        if extra.is_empty() || extra == self.in_doubt {
             return None;
         }
-        let detail = format!("found {} records of a batch of {}", new.len(), self.in_doubt.len());
+        let detail = format!("found {} records of a batch of {}", extra.len(), self.in_doubt.len());
         Some(Fault::new(FaultKind::HalfThere, location, detail))
     }
 }

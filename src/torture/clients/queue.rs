@@ -186,6 +186,7 @@ impl Queue {
             share_session_epoch: -1,
             max_records: 10
         });
+        // The stored epoch stays 0 until this fetch succeeds, so after a failure the next fetch opens a new session.
         let epoch = std::mem::take(&mut self.session_epoch);
         if epoch == 0 {
             // Close the session of an earlier connection, in case the broker still has it.
@@ -204,6 +205,7 @@ impl Queue {
         let partitions = vec![message!(FetchPartition { acknowledgement_batches: batches.collect() })];
         request.topics = vec![message!(FetchTopic { topic_id: wire_uuid(topic_id), partitions: partitions })];
         request.share_session_epoch = epoch;
+        // A released job is not done, so there is nothing to track for it.
         acks.retain(|_, ack_type| *ack_type != RELEASE);
         self.in_doubt.extend(&acks);
 
@@ -271,10 +273,10 @@ impl Queue {
         }
         // The broker counts a rejected job as done only once its dead-letter record is written. So the lower bound
         // includes a rejected job only if the share partition's start offset has passed it.
-        let done_min = |start_offset| {
+        let done_min_at = |start_offset| {
             self.done.iter().filter(|(offset, ack_type)| **ack_type == ACCEPT || **offset < start_offset).count()
         };
-        let start_offset = self.check_progress(broker, self.produced_end, done_min).await?;
+        let start_offset = self.check_progress(broker, self.produced_end, done_min_at).await?;
         self.check_dead_letters(broker, start_offset).await
     }
 
@@ -292,12 +294,12 @@ impl Queue {
     }
 
     /// Checks the number of produced jobs and the number of done jobs. Returns the share partition's start offset.
-    /// `done_min` maps that start offset to the minimum number of done jobs.
+    /// `done_min_at` maps that start offset to the minimum number of done jobs.
     async fn check_progress(
         &self,
         broker: &mut Client,
         produced_end: i64,
-        done_min: impl Fn(i64) -> usize,
+        done_min_at: impl Fn(i64) -> usize,
     ) -> Result<i64, WorkerError> {
         let end = end_offset(broker, TOPIC, 0).await?;
         if end < produced_end {
@@ -316,9 +318,10 @@ impl Queue {
 
         let (start_offset, lag) = match described {
             Some(partition) if partition.lag >= 0 => (partition.start_offset, partition.lag),
+            // The lag is unknown, so no job counts as done.
             _ => (0, end),
         };
-        let done_min = done_min(start_offset);
+        let done_min = done_min_at(start_offset);
         let done_max = self.done.len() + self.in_doubt.len();
         let done = end - lag;
         let is_in_range = usize::try_from(done).is_ok_and(|count| (done_min..=done_max).contains(&count));

@@ -69,7 +69,8 @@ pub(super) async fn read(
         let to_violation =
             |error: BatchError| Fault::new(FaultKind::Strange, &location, format!("offset {next}: {error}"));
         let end = collect_records(&data, next, &mut fetched).map_err(to_violation)?;
-        if end == next {
+        let has_no_more_records = end == next;
+        if has_no_more_records {
             let has_open_transaction = isolation == Isolation::Committed && next != data.last_stable_offset;
             if next != data.high_watermark || has_open_transaction {
                 let high_watermark = data.high_watermark;
@@ -97,8 +98,8 @@ fn collect_records(data: &PartitionData, from: i64, fetched: &mut Vec<FetchedRec
     for (header, batch) in split(&bytes).map_while(Result::ok) {
         header.check_crc(batch)?;
         if filter.accepts(&header) {
-            let bytes = records(&header, batch, BATCH_BYTES_MAX)?;
-            for record in RecordIter::new(&header, &bytes) {
+            let decompressed = records(&header, batch, BATCH_BYTES_MAX)?;
+            for record in RecordIter::new(&header, &decompressed) {
                 let record = record?;
                 let offset = header.base_offset.0 + i64::from(record.offset_delta);
                 if offset >= from {

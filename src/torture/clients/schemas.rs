@@ -48,7 +48,8 @@ struct ChangeRequest {
 
 #[derive(Clone, Debug, Default)]
 struct State {
-    /// The versions of each of the `SUBJECTS`, in ascending order. A reused number would replace or reorder entries.
+    /// The versions of each of the `SUBJECTS`, in ascending order. If the registry reused a version number, the
+    /// entries read from it would be replaced or reordered, and the check would fail.
     subjects: [Vec<Version>; 3],
     /// `None` stands for the registry's default, which may be any level.
     global_level: Option<String>,
@@ -189,6 +190,7 @@ impl Schemas {
         let mut after = self.expected.acked().clone();
         let index = self.rng.len_below(SUBJECTS.len());
         let Some((subject, versions)) = SUBJECTS.into_iter().zip(&mut after.subjects).nth(index) else { return Ok(()) };
+        // The number of leading versions that must not be deleted.
         let kept = usize::from(subject == CONFIGURED);
         let ChangeRequest { method, path, body } = if !versions.is_empty() && self.rng.one_in(5) {
             self.change_level(&mut after, subject)
@@ -248,8 +250,8 @@ impl Schemas {
     async fn register(&mut self, subject: &str, index: usize) -> Result<(), WorkerError> {
         let before = self.expected.acked().clone();
         let recent = self.last_serial.saturating_sub(self.rng.below(4));
-        let is_absent =
-            before.subjects.get(index).is_some_and(|all| all.iter().all(|version| version.serial != recent));
+        let subject_versions = before.subjects.get(index);
+        let is_absent = subject_versions.is_some_and(|versions| versions.iter().all(|known| known.serial != recent));
         self.last_serial += 1;
         let serial = if is_absent && self.rng.one_in(3) { recent } else { self.last_serial };
 
@@ -265,6 +267,7 @@ impl Schemas {
         self.expected.begin_write(with_version(None, None));
         let SchemaResponse { id, version, .. } =
             self.registry.send(&Method::POST, &format!("{path}/versions"), Some(&request)).await?;
+        // Add the number and the id from the response to the write before acknowledging it.
         self.expected.begin_write(with_version(version, id));
         self.expected.acknowledge();
         if let Some(id) = id {

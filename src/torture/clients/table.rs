@@ -21,7 +21,7 @@ use crate::types::TimestampMs;
 
 /// Compaction removes this topic's tombstones at once.
 pub(super) const TOPIC: &str = "balances";
-/// This topic keeps its tombstones, so a single read must be right, even during a compaction.
+/// This topic keeps its tombstones, so one read must return the latest values, even during a compaction.
 pub(super) const KEEPING_TOPIC: &str = "accounts";
 /// The number of keys in each partition.
 const KEY_COUNT: u32 = 12;
@@ -177,7 +177,7 @@ impl Partition {
         Ok(actual)
     }
 
-    /// Reads the partition until two reads agree, or only once if the topic keeps its tombstones.
+    /// Reads the partition until two reads agree. If the topic keeps its tombstones, one read is enough.
     ///
     /// A single read can return a deleted value: one fetch returns the value, and compaction removes its tombstone
     /// before the next fetch. A later read sees neither the value nor the tombstone.

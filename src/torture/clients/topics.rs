@@ -42,14 +42,14 @@ pub(super) async fn create(
     partition_count: i32,
     configs: &[(&str, &str)],
 ) -> Result<TopicId, WorkerError> {
-    let config = |(key, value): &(&str, &str)| {
+    let to_config = |(key, value): &(&str, &str)| {
         message!(CreatableTopicConfig { name: (*key).into(), value: Some((*value).into()) })
     };
     let topic = message!(CreatableTopic {
         name: name.into(),
         num_partitions: partition_count,
         replication_factor: 1,
-        configs: configs.iter().map(config).collect(),
+        configs: configs.iter().map(to_config).collect(),
     });
     let request = message!(CreateTopicsRequest { topics: vec![topic], timeout_ms: 30_000 });
     let response = broker.call(&request, 7).await?;
@@ -103,6 +103,7 @@ impl Topics {
             after.insert(name.clone(), Topic { id: None, partition_count });
             self.expected.begin_write(after.clone());
             let id = create(broker, &name, i32::try_from(partition_count).unwrap_or(1), &[]).await?;
+            // Add the id from the response to the write before acknowledging it.
             after.insert(name, Topic { id: Some(id), partition_count });
             self.expected.begin_write(after);
         } else if let Some((name, _)) = after.pop_first() {

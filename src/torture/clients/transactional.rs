@@ -64,7 +64,8 @@ impl TransactionalProducer {
         Ok(())
     }
 
-    /// Checks that the broker rejects this producer's commit. A broker that may have lost writes must fence it.
+    /// Checks that the broker rejects this producer's commit. A broker that may have lost writes must fence the
+    /// producer.
     pub(super) async fn check_fenced(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
         let Some(identity) = self.identity.take() else { return Ok(()) };
         let response = self.send_end(broker, identity, true).await?;

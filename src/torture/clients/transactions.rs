@@ -78,7 +78,7 @@ impl Transactions {
     }
 
     async fn transact(&mut self, broker: &mut Client) -> Result<(), WorkerError> {
-        let producer = self.producer.identity(broker).await?;
+        let identity = self.producer.identity(broker).await?;
         self.last_number += 1;
         let number = self.last_number;
         let partition_count = i32::try_from(self.partitions.len()).unwrap_or(i32::MAX);
@@ -87,8 +87,8 @@ impl Transactions {
             records.insert(index, if self.rng.one_in(3) { 3 } else { 1 });
         }
         self.open = Some(OpenTransaction { number, records: records.clone(), commit_sent: false });
-        self.write(broker, producer, number, &records).await?;
-        self.send_offsets(broker, producer, number, &records).await?;
+        self.write(broker, identity, number, &records).await?;
+        self.send_offsets(broker, identity, number, &records).await?;
 
         let is_commit = !self.rng.one_in(3);
         if let Some(open) = &mut self.open {
@@ -117,8 +117,8 @@ impl Transactions {
                 let record = NewRecord { timestamp, value: Some(&value), ..NewRecord::default() };
                 batch.push(&record).expect("a small record");
             }
-            let records = batch.build().expect("a small batch").freeze();
-            message!(PartitionProduceData { index: *index, records: Some(records) })
+            let encoded = batch.build().expect("a small batch").freeze();
+            message!(PartitionProduceData { index: *index, records: Some(encoded) })
         });
         let topic = message!(TopicProduceData { name: self.name.as_str().into(), partition_data: data.collect() });
         let request = message!(ProduceRequest {
@@ -202,8 +202,8 @@ impl Transactions {
         Ok(())
     }
 
-    /// Checks that the records and the offsets are exactly those of the transactions up to some number. No transaction
-    /// may be open.
+    /// Checks that the records and the offsets are exactly those of the transactions up to some number. The broker
+    /// must have no open transaction.
     async fn check_restored(&self, broker: &mut Client) -> Result<(), WorkerError> {
         let offsets = self.committed_offsets(broker).await?;
         let last = offsets.values().copied().fold(self.marked_number, i64::max);

@@ -99,6 +99,7 @@ impl Acls {
         name: &'a str,
     ) -> impl Iterator<Item = PatternAcls<'a>> {
         let literals = self.by_resource.get(&(resource_type, PatternType::Literal));
+        // Avoid looking up the wildcard twice.
         let own_name = if name == WILDCARD { None } else { Some(name) };
         let literal_names = own_name.into_iter().chain([WILDCARD]);
         let literal_matches = literal_names.filter_map(move |literal| literals?.get(literal));

@@ -96,8 +96,8 @@ impl Authorizer {
         })
     }
 
-    /// Clears the bits of denied operations in an authorized operations field (KIP-430). If the client did not request
-    /// the field, only the sign bit is set, so nothing is cleared.
+    /// Clears the bits of denied operations in an authorized operations field (KIP-430). A field that the client did
+    /// not request stays unchanged: it has only the sign bit set, which belongs to no operation.
     pub(crate) fn mask_operations(&self, operations: &mut i32, resource_type: ResourceType, name: &str) {
         for operation in (0..=Operation::TwoPhaseCommit.code()).filter_map(Operation::from_code) {
             let bit = 1 << operation.code();
