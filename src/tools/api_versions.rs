@@ -66,8 +66,9 @@ fn known_api(code: i16) -> Option<(&'static str, (i16, i16))> {
 fn format_lines(supported: &VersionRanges) -> BTreeMap<i16, String> {
     let stable_apis = ApiKey::ALL.iter().filter(|api| !api.is_unstable());
     let known = stable_apis.map(|api| (api.code(), api.name())).chain(TELEMETRY_APIS);
-    let missing = known.map(|(code, name)| (code, format!("{name}({code}): UNSUPPORTED")));
-    let mut lines: BTreeMap<i16, String> = missing.collect();
+    // Start with every known API marked as unsupported. The loop replaces the lines of the supported APIs.
+    let unsupported = known.map(|(code, name)| (code, format!("{name}({code}): UNSUPPORTED")));
+    let mut lines: BTreeMap<i16, String> = unsupported.collect();
     for (code, (min, max)) in supported {
         let versions = if min == max { min.to_string() } else { format!("{min} to {max}") };
         let line = match known_api(*code) {

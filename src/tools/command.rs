@@ -140,7 +140,8 @@ impl<'a> Runner<'a> {
         self.with_client(ClientKind::Admin, tool, options, output, execute)
     }
 
-    /// Like [`Runner::with_admin`], but applies the properties of the given kind of client.
+    /// Connects with the properties of the given kind of client, and calls `execute`. The result has the same form as
+    /// that of [`Runner::with_admin`].
     pub(super) fn with_client<T>(
         self,
         kind: ClientKind,

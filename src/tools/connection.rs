@@ -63,7 +63,7 @@ pub(super) async fn connect(client_id: &str, options: &Options) -> Result<Admin,
 /// Returns the timeout of each operation.
 fn timeout(style: Style, kind: ClientKind, options: &Options) -> Result<Duration, ToolError> {
     let is_producer = kind == ClientKind::Producer;
-    // In Kafka's console producer, `--timeout` is the time to wait for a batch to fill.
+    // Kafka's console producer uses `--max-block-ms` for this. Its `--timeout` is the time to wait for a batch to fill.
     let option = if is_producer && style == Style::Kafka { "max-block-ms" } else { "timeout" };
     let mut timeout = millis(options, option, "default.api.timeout.ms")?;
     if is_producer && !options.has(option) {

@@ -36,7 +36,7 @@ impl Session<GroupTool> {
         Ok(groups)
     }
 
-    /// Describes one group. Returns `None` if it does not exist, and an error if it has another type.
+    /// Describes one group. Returns `None` if it does not exist, and an error if this tool does not manage its type.
     pub(super) async fn describe_one(&mut self, group_id: &str) -> Result<Option<GroupDetails>, ToolError> {
         let mut described = self.describe(&[group_id.to_owned()]).await?;
         Ok(described.pop().and_then(|(_, details)| details))

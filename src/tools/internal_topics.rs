@@ -81,7 +81,7 @@ impl Application {
         let similar_ids: Vec<&str> = group_ids.filter(|other| has_prefix(other, id) || has_prefix(id, other)).collect();
         let described =
             session.admin.describe_groups_in_detail(&similar_ids, &DescribeGroupsOptions::default()).await?;
-        // A group that cannot be described is judged by its ID alone.
+        // A group that cannot be described gets an empty list of topics, so `ownership` judges it by its ID alone.
         let similar = described.into_iter().map(|(other, details)| (other, of(details.ok().as_ref()))).collect();
         Ok(Self { id: id.to_owned(), inputs, declared: of(details), similar })
     }
@@ -124,7 +124,7 @@ pub(super) fn check(session: &Session, groups: &[(String, Option<GroupDetails>)]
 }
 
 /// Returns the topics that `--delete-all-internal-topics` selects. As in Kafka, a topic of the topology is selected
-/// only if it is also named like an internal topic. With any other name, it may belong to another application.
+/// only if it is also named like an internal topic. A topic with any other name may belong to another application.
 pub(super) fn select_all(session: &mut Session, details: &GroupDetails) -> Vec<String> {
     let group_id = &details.group.group_id;
     let mut selected = Vec::new();

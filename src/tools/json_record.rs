@@ -31,7 +31,7 @@ pub(super) struct InputRecord {
 /// How an input line gives a key or value.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct InputForm {
-    /// Whether the record has the contents of a JSON string, without the quotes.
+    /// Whether the line gives a JSON string. The record then holds the string's contents, without the quotes.
     pub(super) is_string: bool,
     pub(super) schema: InputSchema,
     /// The Protobuf message.
@@ -53,6 +53,7 @@ pub(super) enum InputSchema {
 #[derive(Debug)]
 pub(super) struct Decoded {
     pub(super) json: String,
+    /// The id or GUID of the schema.
     pub(super) key: SchemaKey,
     /// The Protobuf message.
     pub(super) message: Option<String>,
@@ -101,7 +102,7 @@ fn write_part<M: SerializeMap>(
         Part::Key => ["key", "key_schema_id", "key_message"],
         Part::Value => ["value", "value_schema_id", "value_message"],
     };
-    let Some(Decoded { json, key, message }) = decoded.and_then(|parts| parts.get(part).as_ref()) else {
+    let Some(Decoded { json, key: schema_key, message }) = decoded.and_then(|parts| parts.get(part).as_ref()) else {
         match part {
             Part::Key => write_key(map, bytes)?,
             Part::Value => write_value(map, bytes)?,
@@ -115,7 +116,7 @@ fn write_part<M: SerializeMap>(
 
     let json: &RawValue = serde_json::from_str(json).map_err(M::Error::custom)?;
     map.serialize_entry(name, json)?;
-    match key {
+    match schema_key {
         SchemaKey::Id(id) => map.serialize_entry(id_name, id)?,
         SchemaKey::Guid(guid) => map.serialize_entry(id_name, &guid.to_string())?,
     }
@@ -217,7 +218,7 @@ pub(super) fn read(line: &[u8], now: TimestampMs) -> Result<InputRecord, String>
     Ok(InputRecord { topic: input.topic, partition: input.partition, record, forms })
 }
 
-/// The input is a single line, so this reports only the column.
+/// Formats a syntax error with its column. The line number is omitted, because the input is a single line.
 fn describe_syntax_error(error: &serde_json::Error) -> String {
     let message = abbreviated(&error.to_string(), 2 * EXCERPT_BYTES_MAX).into_owned();
     match message.rsplit_once(" at line 1 column ") {

@@ -117,7 +117,7 @@ async fn list_all(session: &mut Session) -> Result<(), ToolError> {
             groups.retain(|group| tool.manages(type_of(group), &group.protocol));
         }
     }
-    // All columns have the width of the longest value in any column.
+    // All columns have the width of the longest group ID or protocol.
     let lengths = groups.iter().map(|group| group.group_id.chars().count().max(group.protocol.chars().count()));
     let width = Width::Fixed(lengths.max().unwrap_or(0).max(20));
     let mut table = Table::new(&[("GROUP", width), ("TYPE", width), ("PROTOCOL", width)]);

@@ -30,8 +30,8 @@ pub(super) const COMMON_NAMES: [&str; 15] = [
 
 /// A parsed command line.
 ///
-/// In tests and unoptimized builds, using the name of an option that the command's spec lacks is a panic, because a
-/// misspelled name would look like an option that was not given.
+/// In tests and unoptimized builds, the methods panic on an option name that the command's spec lacks. Without that
+/// check, a misspelled name would look like an option that was not given.
 #[derive(Debug)]
 pub(super) struct Options {
     /// The values of each option on the command line. A flag has an empty list.

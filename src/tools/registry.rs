@@ -71,8 +71,10 @@ impl<T> Parts<T> {
     }
 }
 
-/// The registry of a native command. An application's properties file must not change what a command reads or writes,
-/// so `schema.registry.url` applies only if an option that needs a registry is given.
+/// Returns the registry of a native command. `needed_by` names a given option that needs a registry, if there is one.
+///
+/// The property `schema.registry.url` applies only with such an option. Otherwise an application's properties file
+/// could change what a command reads or writes.
 pub(super) fn native_config(options: &Options, needed_by: Option<&str>) -> Result<Option<RegistryConfig>, ToolError> {
     let client = options.client()?;
     let property = if needed_by.is_some() { client.text(RegistryConfig::URL) } else { None };
@@ -83,7 +85,8 @@ pub(super) fn native_config(options: &Options, needed_by: Option<&str>) -> Resul
     }
 }
 
-/// The registry of a console tool, from its formatter or reader properties. The registry's properties are removed.
+/// Returns the registry of a console tool. Takes the registry's settings out of `properties`, which are the tool's
+/// formatter or reader properties.
 pub(super) fn console_config(
     options: &Options,
     properties: &mut BTreeMap<String, String>,

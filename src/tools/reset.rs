@@ -161,7 +161,8 @@ async fn plan_groups(
         if is_relative || needs_committed { session.current_offsets(&group_ids).await? } else { ByGroup::new() };
     let named_partitions = session.partitions_of(&spec.topics).await?;
     let is_export = session.output.format() == Format::Csv && !session.options.has("execute");
-    // Named topics can initialize a new group. But a group that does not exist has no topics and no offsets to export.
+    // A reset of named topics can initialize a new group. The group must exist only if the command selects all of its
+    // topics or exports its current offsets.
     let needs_group = spec.selects_all_topics() || (is_export && is_relative);
 
     let mut selected = Vec::new();
@@ -190,10 +191,9 @@ async fn plan_groups(
     for SelectedGroup { group_id, partitions, current } in selected {
         let mut offsets = BTreeMap::new();
         for partition in partitions {
-            let partition_offsets = log_offsets.get(&partition).map(|position| PartitionOffsets {
-                committed: current.get(&partition).copied().flatten(),
-                ..*position
-            });
+            let partition_offsets = log_offsets
+                .get(&partition)
+                .map(|log| PartitionOffsets { committed: current.get(&partition).copied().flatten(), ..*log });
             if let Some(offset) = plan_offset(session, group_id, &partition, partition_offsets, spec)? {
                 offsets.insert(partition, offset);
             }

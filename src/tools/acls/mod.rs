@@ -34,11 +34,12 @@ pub(super) fn run(invocation: Invocation<'_>) -> ExitCode {
         Style::Kafka => Runner::new(invocation, "kafka-acls", only_cluster_name),
         Style::Native => Runner::new(invocation, "streamkeeper-acls", short_form),
     };
-    // `usage::check` checks the rules, because Kafka's tool looks for the address first. A failure of that lookup gets
-    // the same prefix as a failure of the command.
+    // Kafka's tool reports a missing address before any other usage error, so `usage::check` applies the spec's rules
+    // after it has found the address.
     runner.run_without_rules(|options, mut output| {
         let (mut output, result) = match usage::check(invocation, &options, &mut output) {
             Ok(action) => runner.with_admin(style, options, output, async |session| execute(session, &action).await)?,
+            // Report this below, with the same prefix as a failure of the command.
             Err(ToolError::Failed(failure)) => (output, Err(failure.text(style))),
             Err(usage) => return Err(usage),
         };
@@ -130,7 +131,7 @@ async fn list(
         let own = found.extract_if(.., |(_, entry)| entry.principal == *principal);
         session.output.data(&text::listing(&by_resource(own)));
     }
-    // If principals were given, the loop has taken every entry.
+    // This prints something only if no principals were given. Otherwise the loop has emptied `found`.
     session.output.data(&text::listing(&by_resource(found)));
     Ok(())
 }

@@ -53,7 +53,7 @@ pub(super) fn entry(entry: &AclEntry) -> String {
 
 /// Formats each entry as an indented line.
 pub(super) fn lines<'a>(entries: impl IntoIterator<Item = &'a AclEntry>) -> String {
-    entries.into_iter().flat_map(|line| ["\t".to_owned(), entry(line), "\n".to_owned()]).collect()
+    entries.into_iter().flat_map(|acl| ["\t".to_owned(), entry(acl), "\n".to_owned()]).collect()
 }
 
 /// The output of `kafka-acls --list`.
@@ -63,7 +63,7 @@ pub(super) fn listing(acls: &Acls) -> String {
     acls.iter().map(block).collect()
 }
 
-/// The confirmation prompt for removing `entries`, or all ACLs on the resource if there are none.
+/// The confirmation prompt for removing `entries`, or all ACLs on the resource if `entries` is empty.
 pub(super) fn removal_question(resource: &ResourcePattern, entries: &BTreeSet<AclEntry>) -> String {
     let pattern = pattern(resource);
     if entries.is_empty() {

@@ -76,8 +76,8 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
             has_no_principal && options.has("add"),
             "You must specify one of: --allow-principal, --deny-principal when trying to add ACLs.",
         )?;
-        // Without a principal, Kafka's tool ignores these options and removes every ACL on the resource. Reject them
-        // instead.
+        // Reject options that narrow a removal but come without a principal. Kafka's tool ignores them in that case,
+        // and removes every ACL on the resource.
         let narrowing = ["operation", "allow-host", "deny-host", "producer", "consumer"];
         if let Some(option) = options.given(&narrowing).first()
             && has_no_principal
@@ -90,7 +90,7 @@ pub(super) fn check(invocation: Invocation<'_>, options: &Options, output: &mut 
     };
 
     for (option, reason) in ignored(options, pattern) {
-        // Kafka's tool ignores these options, so existing scripts may pass them. A native command can reject them.
+        // Kafka's tool ignores these options, so existing scripts may pass them. Only native commands reject them.
         reject_if(style == Style::Native, &format!("--{option} cannot be used {reason}"))?;
         output.warning(format_args!("WARN --{option} has no effect {reason}"));
     }

@@ -79,7 +79,8 @@ async fn reset(session: &mut Session, request: &ResetRequest) -> Result<(), Tool
             .output
             .notice("----Dry run displays the actions which will be performed when running Streams Reset Tool----");
     }
-    // The offsets come first, because the commit fails if an instance has started in the meantime.
+    // Commit the offsets before deleting topics. If an instance has started in the meantime, the commit fails and the
+    // topics are kept.
     plan.apply(session, is_dry_run).await?;
     let selection = if request.internal_topics.is_empty() { "inferred" } else { "specified" };
     session.output.notice(format_args!("Deleting {selection} internal topics [{}]", internal.join(", ")));
@@ -129,8 +130,8 @@ async fn check_permissions(admin: &mut Admin, request: &ResetRequest, internal: 
     let read: BTreeSet<&str> =
         request.input_topics.iter().chain(&request.intermediate_topics).map(String::as_str).collect();
     let mut forbidden = admin.forbidden_topics(&read, AclOperation::Read).await;
-    // A client with all permissions on the cluster may delete any topic. Check each topic only if the client lacks
-    // `ClusterAction`, which is one of those permissions.
+    // A client with all permissions on the cluster may delete any topic, so it needs no check for each topic. The
+    // `ClusterAction` permission is taken as the sign of such a client.
     let lacks_cluster_action = admin.is_forbidden_on_cluster(AclOperation::ClusterAction).await;
     if lacks_cluster_action {
         let deleted = internal.iter().map(String::as_str).collect();

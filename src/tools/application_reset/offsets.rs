@@ -123,6 +123,7 @@ async fn log_offsets(
     partitions: &BTreeSet<TopicPartition>,
 ) -> Result<OffsetsByPartition, ToolError> {
     let is_shift = matches!(request.target, ResetTarget::ShiftBy(_));
+    // A shift starts from the initial position if no offset is committed, so look up that position.
     let lookup = if is_shift { request.initial_position } else { Some(request.target) };
     let mut logs = session.partition_offsets(partitions, lookup).await?;
     if let Some(partition) = partitions.iter().find(|partition| !logs.contains_key(*partition)) {

@@ -93,7 +93,7 @@ fn topic_list(options: &Options, name: &str) -> Result<Vec<String>, ToolError> {
     Ok(topics)
 }
 
-/// Reads the properties that affect the new offsets, because Kafka's tool computes those with a consumer.
+/// Reads `auto.offset.reset` and `isolation.level`. They apply because Kafka's tool finds offsets with a consumer.
 fn consumer_properties(options: &Options, now: TimestampMs) -> Result<(Option<ResetTarget>, Isolation), ToolError> {
     let client = options.client()?;
     let expected = "earliest, latest, none or a duration such as by_duration:PT1H";

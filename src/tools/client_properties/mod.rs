@@ -88,7 +88,7 @@ impl ClientProperties {
         })
     }
 
-    /// Returns a warning for each property that would change what Kafka's client does but has no effect here. Warnings never
+    /// Returns a warning for each property that affects Kafka's client but has no effect here. Warnings never
     /// contain values, which may be secrets.
     ///
     /// # Errors

@@ -109,7 +109,7 @@ fn parse_list(list: &str) -> Result<Vec<(&str, &str)>, ToolError> {
             ));
         };
         let value = without_brackets(value.trim()).trim();
-        // Kafka's tool drops brackets inside a value, and so stores a different password or regex. Reject them instead.
+        // Reject brackets inside a value. Kafka's tool drops them, and so stores a different password or regex.
         reject_if(
             value.contains(['[', ']']),
             "A value in --add-config cannot contain brackets, except for one pair around it; use --add-config-file",
@@ -142,7 +142,7 @@ fn without_brackets(value: &str) -> &str {
     value.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(value)
 }
 
-/// Rejects the names that a user, client or IP address cannot have.
+/// Rejects config names that do not apply to the entity, which is a user, client or IP address.
 fn check_names(entity: &Target, changes: &[Change]) -> Result<(), ToolError> {
     let (configs, plural) = if entity.entity_type == IPS {
         ("connection quota", "ips")

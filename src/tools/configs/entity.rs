@@ -154,7 +154,8 @@ impl Target {
 
         let mut names = long_form_names(options);
         names.extend(short.iter().map(|(_, name)| *name));
-        // Kafka's tool takes an empty name, such as an unset shell variable, to mean the defaults.
+        // An empty name may come from an unset shell variable. Kafka's tool takes it to mean the defaults, but native
+        // commands reject it.
         reject_if(style == Style::Native && names.contains(&Some("")), "The entity name is empty")?;
         let name_at = |index: usize| names.get(index).copied().map(entity_name);
         let second = types.get(1).map(|second| (*second, name_at(1)));

@@ -95,6 +95,7 @@ pub(super) async fn alter(
     changes: &[(String, Option<f64>)],
 ) -> Result<Option<String>, ToolError> {
     let parts = entity.quota_parts();
+    // Only a quota that exists can be deleted. Start with all deletions, and keep those that match no current quota.
     let mut missing: Vec<&str> =
         changes.iter().filter(|(_, value)| value.is_none()).map(|(key, _)| key.as_str()).collect();
     if !missing.is_empty() {

@@ -185,8 +185,9 @@ pub(super) async fn alter(
     if resource_type == ConfigResourceType::BrokerLogger {
         let mut described = session.admin.describe_configs(resource_type, &[name.to_owned()]).await?;
         let loggers = described.remove(name).transpose()?.unwrap_or_default();
-        let names = changes.iter().map(|(logger, _)| logger.as_str());
-        let unknown: Vec<&str> = names.filter(|name| !loggers.iter().any(|logger| *logger.name == **name)).collect();
+        let exists = |logger_name: &str| loggers.iter().any(|logger| *logger.name == *logger_name);
+        let changed_loggers = changes.iter().map(|(logger, _)| logger.as_str());
+        let unknown: Vec<&str> = changed_loggers.filter(|logger| !exists(logger)).collect();
         if !unknown.is_empty() {
             return Ok(Some(format!("Invalid broker logger(s): {}", unknown.join(","))));
         }

@@ -58,7 +58,7 @@ impl Decoder {
         Self { client, parts, has_key_subject: BTreeMap::new(), missing: None, suggests_options }
     }
 
-    /// Decodes the key and the value. Returns `None` for one that is null or has no schema.
+    /// Decodes the key and the value. A part is `None` if it is null, has no schema or is not to be decoded.
     pub(super) fn decode(&mut self, fetched: &FetchedRecord<'_>) -> Result<Parts<Option<Decoded>>, FormatError> {
         Parts::try_from_fn(|part| self.decode_part(fetched, part))
     }
@@ -73,14 +73,14 @@ impl Decoder {
         let location = || format!("{part} of {}, offset {}", fetched.partition, fetched.offset);
         let schema_header = fetched.record.headers.clone().filter(|(name, _)| *name == part.header()).last();
         let header = schema_header.and_then(|(_, value)| value);
-        let Some((key, payload)) = wire::split(data, header) else {
+        let Some((schema_key, payload)) = wire::split(data, header) else {
             if decoding == Decoding::Always {
                 return Err(FormatError::Invalid(format!("{}: it does not start with a schema id", location())));
             }
             return Ok(None);
         };
         // Ids start at 1, so a lower one indicates other data, such as a small long.
-        if decoding == Decoding::IfFramed && matches!(key, SchemaKey::Id(..=0)) {
+        if decoding == Decoding::IfFramed && matches!(schema_key, SchemaKey::Id(..=0)) {
             return Ok(None);
         }
 
@@ -96,12 +96,15 @@ impl Decoder {
             }
         }
 
-        let reason = match self.client.cached(key) {
-            None => return Err(self.defer(Missing::Schema(key), location())),
+        let reason = match self.client.cached(schema_key) {
+            None => return Err(self.defer(Missing::Schema(schema_key), location())),
             Some(Err(error)) => error.to_string(),
             Some(Ok(registered)) => match registered.schema.decode(&payload) {
-                Ok(json) => return Ok(Some(Decoded { json, key, message: registered.schema.message_name(&payload) })),
-                Err(error) => format!("cannot decode it with schema {key}: {error}"),
+                Ok(json) => {
+                    let message = registered.schema.message_name(&payload);
+                    return Ok(Some(Decoded { json, key: schema_key, message }));
+                }
+                Err(error) => format!("cannot decode it with schema {schema_key}: {error}"),
             },
         };
         let advice = if self.suggests_options && decoding == Decoding::IfFramed {
@@ -121,7 +124,7 @@ impl Decoder {
     pub(super) async fn load_missing(&mut self) -> Result<bool, String> {
         let Some((missing, location)) = self.missing.take() else { return Ok(false) };
         let error = match missing {
-            Missing::Schema(key) => self.client.schema(key).await.err(),
+            Missing::Schema(schema_key) => self.client.schema(schema_key).await.err(),
             Missing::KeySubject { topic } => {
                 let lookup = self.client.has_subject(&Part::Key.subject(&topic)).await;
                 if let Ok(exists) = lookup {

@@ -40,16 +40,17 @@ pub(super) async fn read(
     reader: &mut RecordReader,
     formatter: &mut RecordFormatter,
 ) -> Result<Vec<Vec<u8>>, ToolError> {
-    let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
+    let [log_starts, ends] =
+        earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
     let mut lookback = i64::try_from(limit).unwrap_or(i64::MAX);
     loop {
         let mut starts = BTreeMap::new();
-        for (partition, end) in &end {
-            let first = first.get(partition).copied().unwrap_or(0);
-            starts.insert(partition.clone(), end.saturating_sub(lookback).max(first));
+        for (partition, end) in &ends {
+            let log_start = log_starts.get(partition).copied().unwrap_or(0);
+            starts.insert(partition.clone(), end.saturating_sub(lookback).max(log_start));
         }
         reader.positions.clone_from(&starts);
-        reader.ends.clone_from(&end);
+        reader.ends.clone_from(&ends);
         let mut by_partition: BTreeMap<TopicPartition, PartitionStats> = BTreeMap::new();
         let mut newest_records: BTreeMap<SortKey, Vec<u8>> = BTreeMap::new();
         let mut failure = None;
@@ -90,7 +91,7 @@ pub(super) async fn read(
 
         let has_enough = |(partition, start): (&TopicPartition, &i64)| {
             let count = by_partition.get(partition).map_or(0, |entry| entry.count);
-            let is_read_in_full = first.get(partition).is_none_or(|log_start| start <= log_start);
+            let is_read_in_full = log_starts.get(partition).is_none_or(|log_start| start <= log_start);
             count >= limit || is_read_in_full
         };
         if starts.iter().all(has_enough) {

@@ -129,9 +129,10 @@ pub(super) async fn assign(
     committed: &BTreeMap<TopicPartition, i64>,
     reader: &mut RecordReader,
 ) -> Result<(), ToolError> {
-    let [first, end] = earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
-    // With `read_committed`, `end` is the last stable offset. A committed offset between `end` and the log end offset
-    // is valid, and clamping it would rewind the group. Fetch the log end offsets to recognize this case.
+    let [log_starts, ends] =
+        earliest_and_latest_offsets(admin, partitions, plan.isolation).await.map_err(admin_error)?;
+    // With `read_committed`, `ends` has the last stable offsets. A committed offset is valid up to the log end offset,
+    // and clamping it to the last stable offset would rewind the group. Fetch the log end offsets to avoid that.
     let mut log_ends = BTreeMap::new();
     if plan.isolation == Isolation::ReadCommitted && !plan.follows && !committed.is_empty() {
         [_, log_ends] =
@@ -144,7 +145,7 @@ pub(super) async fn assign(
     }
 
     for partition in partitions {
-        let (Some(first), Some(end)) = (first.get(partition), end.get(partition)) else { continue };
+        let (Some(first), Some(end)) = (log_starts.get(partition), ends.get(partition)) else { continue };
         let requested = match (committed.get(partition), plan.start) {
             (Some(offset), StartPosition::Committed) if offset >= first => *offset,
             (_, StartPosition::Committed) => return Err(no_reset_policy(partition)),

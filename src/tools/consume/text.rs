@@ -115,8 +115,10 @@ impl Deserializer {
         Ok(())
     }
 
+    /// Converts bytes to text. Returns `None` if this type cannot convert them, as when they have the wrong length.
     fn decode(self, bytes: &[u8]) -> Option<String> {
         Some(match self {
+            // These types are handled earlier: `print` copies text unchanged, and `Decoder` applies schemas.
             Self::Text | Self::Schema => return None,
             Self::Bytes => escape(bytes),
             Self::Boolean => (u8::from_be_bytes(bytes.try_into().ok()?) != 0).to_string(),
@@ -215,9 +217,9 @@ impl TextFormatter {
         decoded: Option<&Decoded>,
         out: &mut Vec<u8>,
     ) -> Result<(), String> {
-        if let Some(decoded) = decoded {
-            out.extend_from_slice(decoded.json.as_bytes());
-            self.print_schema_id(&decoded.key, out);
+        if let Some(Decoded { json, key: schema_id, .. }) = decoded {
+            out.extend_from_slice(json.as_bytes());
+            self.print_schema_id(schema_id, out);
             return Ok(());
         }
 

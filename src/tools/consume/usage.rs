@@ -337,7 +337,8 @@ fn console_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>
     Ok((RecordFormat::Text(text), registry.map(|registry| DecodePlan { registry, parts })))
 }
 
-/// Returns the deserializer of a key or value. The option overrides the property, which is removed in either case.
+/// Returns the deserializer of a key or value, and removes its entry from `properties`. The command-line option takes
+/// precedence over that entry.
 fn console_deserializer(
     options: &Options,
     properties: &mut BTreeMap<String, String>,

@@ -14,7 +14,7 @@ pub(super) struct Layout {
     pub(super) column_count: Option<usize>,
 }
 
-/// The accepted header names, lowercased and with non-letters removed. They include the headers that the tools print.
+// The accepted header names, lowercased and with non-letters removed. They include the headers that the tools print.
 const GROUP: &[&str] = &["group", "groupid", "consumergroup", "consumergroupid"];
 const TOPIC: &[&str] = &["topic", "topicname"];
 const PARTITION: &[&str] = &["partition", "partitionid"];

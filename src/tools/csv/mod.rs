@@ -49,8 +49,8 @@ pub(super) fn write_offsets(groups: &[GroupOffsets], with_group: bool) -> String
     text + "\n"
 }
 
-/// Returns the exported names that a spreadsheet may evaluate as formulas, so that the user can be warned. They cannot
-/// be made safe: some spreadsheets evaluate quoted cells, and the usual `'` prefix would make Kafka's tools import a
+/// Returns the exported names that a spreadsheet may evaluate as formulas, so that the user can be warned. Escaping is
+/// no remedy: some spreadsheets evaluate quoted cells, and the usual `'` prefix would make Kafka's tools import a
 /// different name.
 pub(super) fn formulas(groups: &[GroupOffsets], with_group: bool) -> BTreeSet<&str> {
     let ids = groups.iter().filter(|group| with_group && !group.offsets.is_empty()).map(|group| &group.group_id);

@@ -35,8 +35,8 @@ pub(super) fn describe(
         View::Members if group.members.is_empty() => output.warning(no_members_message(group_id)),
         View::Members => output.table(&members_table(group, verbose)),
         View::Offsets => {
-            // Unlike Kafka's tool, still show the offsets, because users want to see where a stopped application left
-            // off.
+            // Unlike Kafka's tool, show the offsets even if the group has no members. Users want to see where a
+            // stopped application left off.
             if group.members.is_empty() {
                 output.warning(no_members_message(group_id));
             }

@@ -90,15 +90,15 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
         // Nothing is left to process or to compare, as in a repartition topic that has been purged.
         return Ok(Alignment { translation: Translation { offset: target.log.end, ..Default::default() }, margin: 0 });
     }
-    // The index of the first target record with each content. In reverse order, an earlier index replaces a later one.
+    // Map each content to the index of its first copy on the target. Iterate in reverse, so that the lowest index wins.
     let first_copies: HashMap<u128, usize> =
         target.records.iter().enumerate().rev().map(|(index, record)| (record.content, index)).collect();
     let processed = source.count_before(committed);
     let progress = progress(source, target, &first_copies).filter(|progress| progress.mirrored >= processed);
     let Progress { mirrored, first_identical, target_len } = progress.ok_or(Mismatch::Behind)?;
 
-    // Match from the newest record backwards. Processed records are included only if the newest record is one of
-    // several identical ones, to check that the mirror has copied them all.
+    // Match the unprocessed records, from the newest mirrored record backwards. If a processed record is identical to
+    // the newest one, go back as far as that record, to check that the mirror has copied all of the identical records.
     let first = first_identical.min(processed);
     let mut translation = Translation { pending: source.records.len() - mirrored, ..Default::default() };
     let mut cursor = target_len;
@@ -112,7 +112,8 @@ pub(super) fn align(source: &Tail, committed: i64, target: &Tail, is_compacted: 
             is_superseded = !is_newest_of_key;
         }
         // Find the record's last copy before the cursor. `distance` is the number of target records in between.
-        let candidates = first_copies.get(&record.content).and_then(|first| target.records.get(*first..cursor));
+        let candidates =
+            first_copies.get(&record.content).and_then(|first_copy| target.records.get(*first_copy..cursor));
         let distance =
             candidates.and_then(|copies| copies.iter().rev().position(|copy| copy.content == record.content));
         match distance {
@@ -164,8 +165,9 @@ fn progress(source: &Tail, target: &Tail, first_copies: &HashMap<u128, usize>) -
     Some(Progress { mirrored: last + 1, first_identical, target_len: index + 1 })
 }
 
-/// Whether the target's tail starts before the unprocessed records. If it does, a record that the tail lacks has been
-/// compacted. If it does not, the record may lie just before the tail.
+/// Whether the target's tail starts before the unprocessed records: it is complete, or has a copy of a processed record
+/// before `resume_at`. Only then is it certain that a record missing from the tail has been compacted. Otherwise the
+/// record may lie just before the tail.
 fn reaches_processed(source: &Tail, processed: usize, target: &Tail, resume_at: usize) -> bool {
     let mut only_processed: HashSet<u128> =
         source.records.iter().take(processed).map(|record| record.content).collect();

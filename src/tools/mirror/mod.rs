@@ -82,7 +82,8 @@ pub(super) async fn copy(session: &mut Session) -> Result<(), ToolError> {
     }
     // Reading may have taken a while, so check the groups again.
     clusters.check_groups().await?;
-    // A consumer that assigns its own partitions is not a member of its group. Only its commits reveal it.
+    // Compare the offsets too. A consumer that assigns its own partitions is not a member of its group, so only its
+    // commits show that it is running.
     let latest_offsets = committed_offsets(clusters.source, &clusters.from).await?;
     if latest_offsets != all_offsets {
         return Err(ToolError::failed(format!("Group {} is still committing offsets; stop it first", clusters.from)));
@@ -128,7 +129,8 @@ impl<'a> Clusters<'a> {
         let target = self.target.describe_one(&self.to).await.map_err(on(Side::Target))?;
         if let Some(target) = target {
             check_inactive(&self.to, Some(&target)).map_err(on(Side::Target))?;
-            // An empty classic group changes its type when a member joins. Other groups keep theirs.
+            // An empty classic group changes its type when a member joins, so any classic consumer group will do. Other
+            // groups keep their type, which must therefore match the source's.
             let required = if target.group.group_type == GroupType::Classic { GroupTool::Consumer } else { tool };
             if !required.manages(target.group.group_type, &target.protocol) {
                 let reason = format!("group {} is not a {} group; delete it or use --to", self.to, tool.kind());
@@ -138,7 +140,7 @@ impl<'a> Clusters<'a> {
         Ok(source)
     }
 
-    /// Returns the partitions of the changelog and repartition topics that a Kafka Streams application takes along.
+    /// Returns the partitions of the changelog and repartition topics that hold a Kafka Streams application's state.
     async fn internal_partitions(&mut self, group: &GroupDetails) -> Result<BTreeSet<TopicPartition>, ToolError> {
         let mut topics = match group.group.group_type {
             GroupType::Classic => self.internal_topics_by_name(group).await?,

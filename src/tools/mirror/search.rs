@@ -33,7 +33,7 @@ pub(super) struct Search {
     pub(super) committed: i64,
     /// Whether the target topic is compacted.
     pub(super) is_compacted: bool,
-    /// The number of source records to read before the compared ones, if there are that many within the limit.
+    /// The number of source records to read before the compared ones, if there are that many within `limit`.
     pub(super) margin: u16,
     /// The maximum length of each tail, in offsets.
     pub(super) limit: i64,
@@ -47,6 +47,7 @@ impl Search {
             return Step::LimitReached;
         }
 
+        // The source's tail must reach back to the committed offset. A record before that offset proves that it does.
         if source.count_before(*committed) == 0
             && let Some(read) = self.extend(Side::Source, source)
         {

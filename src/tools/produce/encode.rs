@@ -13,7 +13,7 @@ use crate::schema::wire::{self, SchemaKey};
 use crate::tools::json_record::{InputForm, InputRecord, InputSchema};
 use crate::tools::registry::{Part, Parts};
 
-/// The schema that the command line selects. A subject of `None` is `TOPIC-key` or `TOPIC-value`.
+/// The schema that the command line selects. The *default subject* is `TOPIC-key` or `TOPIC-value`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum SchemaChoice {
     /// The schema that a JSON record names, or else the latest version of the default subject. Keys are not encoded if
@@ -23,6 +23,7 @@ pub(super) enum SchemaChoice {
     Plain,
     Id(i32),
     Version {
+        /// `None` means the default subject.
         subject: Option<String>,
         version: Version,
     },
@@ -86,7 +87,7 @@ impl Encoder {
         let choice = &self.parts.get(part).schema;
         let lookup = match (&form.schema, choice) {
             (InputSchema::Raw, _) | (_, SchemaChoice::Plain) | (InputSchema::None, SchemaChoice::Default) => None,
-            (InputSchema::Named(key), SchemaChoice::Default) => Some(self.client.schema(*key).await),
+            (InputSchema::Named(schema_key), SchemaChoice::Default) => Some(self.client.schema(*schema_key).await),
             (InputSchema::Unspecified | InputSchema::None, _) if data.is_none() => None,
             _ => self.resolve(topic, part).await.transpose(),
         };
@@ -98,7 +99,7 @@ impl Encoder {
             (None, _) => Cow::Borrowed("null"),
             (Some(Err(_)), _) => return Err("it is not UTF-8".to_owned()),
             (Some(Ok(text)), _) if form.is_string => serde_json::Value::from(text).to_string().into(),
-            // Serializers write no payload for null, and `consume` prints a tombstone as `null`.
+            // Write the text `null` as null data. Serializers do the same, and `consume` prints a tombstone as `null`.
             (Some(Ok(text)), InputSchema::Unspecified) if text.trim() == "null" => {
                 *data = None;
                 return Ok(());
@@ -106,16 +107,16 @@ impl Encoder {
             (Some(Ok(text)), _) => text.into(),
         };
 
-        let RegisteredSchema { key, schema, has_rules, .. } = &*registered;
+        let RegisteredSchema { key: schema_key, schema, has_rules, .. } = &*registered;
         if *has_rules {
-            return Err(format!("schema {key} has data contract rules, which this tool cannot apply"));
+            return Err(format!("schema {schema_key} has data contract rules, which this tool cannot apply"));
         }
         let own_message = if schema.schema_type() == SchemaType::Protobuf { form.message.as_deref() } else { None };
         let message = self.parts.get(part).message.as_deref().or(own_message);
-        let payload = schema.encode(&json, message).map_err(|error| format!("schema {key}: {error}"))?;
+        let payload = schema.encode(&json, message).map_err(|error| format!("schema {schema_key}: {error}"))?;
         // Remove any schema header that the input record has, because it would name another schema.
         record.headers.retain(|(name, _)| name != part.header());
-        *data = Some(match *key {
+        *data = Some(match *schema_key {
             SchemaKey::Id(id) => wire::frame(id, &payload).into(),
             SchemaKey::Guid(guid) => {
                 let (header, rest) = wire::header(guid, schema.schema_type(), &payload);

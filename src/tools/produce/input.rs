@@ -13,9 +13,9 @@ use crate::tools::json_record::InputRecord;
 
 /// The size of the read buffer.
 const READ_BYTES: usize = 256 * 1024;
-/// The maximum number of records per chunk. A short line takes far more memory once it is parsed.
+/// The maximum number of records per chunk. It bounds memory, because a short line is far larger once it is parsed.
 const CHUNK_LINES_MAX: usize = 4096;
-/// The capacity of the chunk channel. Each read produces at least one chunk, so this also bounds the buffered bytes.
+/// The capacity of the chunk channel. A chunk is sent after each read, so the capacity also bounds the buffered bytes.
 const CHUNKS_MAX: usize = 16;
 /// The maximum line length. With default settings, no broker accepts a larger request.
 const LINE_BYTES_MAX: usize = 100 * 1024 * 1024;

@@ -112,7 +112,8 @@ async fn write_all(session: &mut Session<ProducePlan>, progress: &mut Progress) 
                 flush(&mut producer, admin, progress).await?;
             }
         }
-        // With an encoder, the reader gets no limit, because a line's length says little about its encoded size.
+        // Send the topic's limit to the reader only if there is no encoder, because a line's length says little about
+        // its encoded size.
         if let Some(request) = chunk.topic_limit_request
             && error.is_none()
             && encoder.is_none()

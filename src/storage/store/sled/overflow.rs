@@ -15,7 +15,7 @@ use super::{STORE, StoreError, Writes, call_sled, corrupt};
 
 // sled rewrites a tree node as a whole, and the node must stay below a quarter of a 512 KiB segment. A leaf can briefly
 // hold 20 entries (16, plus those of a neighbour that merges into it), each a page or a part. An inner node holds up to
-// 320 keys, minus their common prefix. With these limits, a leaf takes at most 20 x 4 KiB and an inner node at most
+// 320 keys, minus their common prefix. With the limits below, a leaf takes at most 20 x 4 KiB and an inner node at most
 // 320 x 256 bytes, which is 80 KiB in each case.
 const MAX_INLINE_BYTES: usize = 4096;
 const MAX_INLINE_KEY_BYTES: usize = 256;
@@ -129,7 +129,7 @@ impl Overflow {
         }
 
         let replaced = self.locations.insert(key.clone(), Location { id, part_count, digest });
-        assert!(replaced.is_none(), "the parts of the previous value have been deleted");
+        assert!(replaced.is_none(), "the caller deletes the previous entry of a key first");
         self.digest = self.digest.plus(digest);
     }
 

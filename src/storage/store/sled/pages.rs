@@ -70,12 +70,12 @@ impl Pages {
         while let Some(&(key, _)) = edits.peek() {
             // A key below the first bound goes into the first page.
             let bound = self.bounds.range(..=key.clone()).next_back().or(self.bounds.first()).cloned();
-            let page = match &bound {
+            let stored = match &bound {
                 Some(bound) => read(dir, db, bound)?,
                 None => Bytes::new(),
             };
-            let opened = Page::open(dir, &page)?;
-            let old_entries = opened.entries()?;
+            let page = Page::open(dir, &stored)?;
+            let old_entries = page.entries()?;
 
             let next_bound = bound.as_ref().and_then(|bound| self.next_bound(bound));
             let is_in_page = |key: &Bytes| next_bound.as_ref().is_none_or(|next_bound| key < next_bound);
@@ -83,7 +83,7 @@ impl Pages {
             let entries = merge(&old_entries, page_edits);
             if entries != old_entries {
                 if let Some(bound) = &bound {
-                    self.digest = self.digest.minus(Digest::of(bound, &page));
+                    self.digest = self.digest.minus(Digest::of(bound, &stored));
                 }
                 self.replace(bound, &entries, writes);
             }
@@ -96,7 +96,7 @@ impl Pages {
     }
 
     /// Rewrites a page, splitting it if it has grown too large. The first resulting page keeps the old bound, unless
-    /// that bound is above its first key.
+    /// the page's first key is below that bound.
     fn replace(&mut self, old_bound: Option<Bytes>, entries: &[Pair<'_>], writes: &mut Writes) {
         let mut keeps_bound = false;
         for (index, (first, page)) in page::encode_pages(entries).into_iter().enumerate() {
