@@ -74,7 +74,7 @@ impl PendingDelete {
             Self::Dir(path) => ignore_not_found(disk.remove_dir_all(path), path),
             Self::MarkedDir(path) => {
                 ignore_not_found(disk.remove_dir_all(path), path)?;
-                // The directory must not outlive its marker.
+                // Make the removal durable before removing the marker, which the directory must not outlive.
                 disk.sync_dir(parent_of(path)).map_err(LogError::io("sync", parent_of(path)))?;
                 Self::Dir(with_delete_suffix(path)).run(disk)
             }

@@ -1,7 +1,9 @@
 //! The start offset of each leader epoch of a partition (Kafka's `LeaderEpochFileCache`).
 //!
-//! This list is an in-memory copy for readers. The durable copy is part of the partition state. Batches are stored
-//! without their leader epoch, which their checksum does not cover, and the epoch is filled in when they are read.
+//! This list is an in-memory copy for readers. The durable copy is part of the partition state.
+//!
+//! Batches are stored without their leader epoch, which is filled in when they are read. That is possible because a
+//! batch's checksum does not cover the epoch.
 
 use bytes::{Bytes, BytesMut};
 
@@ -61,7 +63,7 @@ impl LeaderEpochs {
         if is_stamped || are_all_of_epoch_0 {
             return batches;
         }
-        // The buffer is copied only if it is shared, as a single batch from the tail cache is.
+        // The buffer is copied only if it is shared, for example when it is a single batch from the tail cache.
         let mut stamped = batches.try_into_mut().unwrap_or_else(|shared| BytesMut::from(&shared[..]));
         self.stamp_in_place(&mut stamped);
         stamped.freeze()

@@ -15,6 +15,7 @@ impl PartitionLog {
     /// Like [`PartitionLog::read`], but omits empty batches and fills in leader epochs. If only empty batches remain
     /// before the end, they are returned so that the client's position can reach the end.
     pub(crate) fn fetch(&self, offset: Offset, limit: ReadLimit, upper: Offset) -> Result<ReadBatches, ReadError> {
+        // The last read that returned only empty batches. The next read continues after it.
         let mut skipped = ReadBatches::empty(offset);
         loop {
             let batches =
@@ -46,8 +47,8 @@ impl PartitionLog {
     }
 }
 
-/// Returns the batches that have records, and any trailing partial batch. Returns no bytes unless at least one complete
-/// batch has records.
+/// Returns the batches that have records, and any trailing partial batch. The result is empty if no complete batch has
+/// records.
 fn without_empty_batches(batches: &Bytes) -> Bytes {
     let mut kept_ranges = Vec::new();
     let mut range_start = 0;

@@ -18,7 +18,7 @@ impl LogWriter {
 
     /// Writes all buffered batches to their files.
     pub(crate) fn write_buffers(&mut self) -> Result<(), LogError> {
-        // Start with the last partition, because the background thread tends to start with the first.
+        // The background thread tends to start with the first partition, so start with the last to avoid waiting.
         while let Some(&partition) = self.buffered.last() {
             self.flush(partition, Flush::Now)?;
             self.buffered.pop_last();
@@ -44,12 +44,15 @@ impl LogWriter {
         Ok(())
     }
 
-    /// Starts writing all buffers, and completes the writes that are still queued. A batch is therefore written by the
-    /// second call after its append. The tail cache holds it at least that long, so the buffers take no extra memory.
+    /// Starts writing all buffers, and completes the writes that are still queued.
+    ///
+    /// The first call after an append queues the batch's write, and the second call completes it. The tail cache holds
+    /// the batch at least that long and shares its bytes, so the buffers take no extra memory.
     fn start_all_writes(&mut self) -> Result<(), LogError> {
         for partition in self.buffered.clone() {
             let buffer = self.active_segment(partition).map(|segment| &segment.buffer);
-            match buffer.filter(|buffer| buffer.unwritten().is_some()) {
+            let nonempty_buffer = buffer.filter(|buffer| buffer.unwritten().is_some());
+            match nonempty_buffer {
                 None => {
                     self.buffered.remove(&partition);
                 }

@@ -39,8 +39,8 @@ impl IndexEntry {
     pub(super) const START: Self = Self { relative_offset: 0, position: 0, largest_before: TimestampMs(-1) };
 }
 
-/// Returns the entry for the next batch appended to the segment. The writer rolls before the relative offset or the
-/// position exceeds 32 bits.
+/// Returns the entry for the next batch appended to the segment. Returns `None` if the relative offset or the position
+/// exceeds 32 bits, which the writer prevents by rolling the segment.
 pub(super) fn entry_after(info: &SegmentInfo) -> Option<IndexEntry> {
     let relative_offset = u32::try_from(info.next_offset.0.saturating_sub(info.base_offset.0)).ok()?;
     Some(IndexEntry {
@@ -50,8 +50,8 @@ pub(super) fn entry_after(info: &SegmentInfo) -> Option<IndexEntry> {
     })
 }
 
-/// Adds an entry for `batch`, which is about to be appended, if it is the first or is at least `interval_bytes` past
-/// the last entry.
+/// Call before `batch` is appended. Adds an entry if there is none yet, or if the batch starts at least
+/// `interval_bytes` past the last entry.
 pub(super) fn note_batch(entries: &mut Vec<IndexEntry>, info: &SegmentInfo, batch: &BatchSpan, interval_bytes: u32) {
     let Some(entry) = entry_after(&SegmentInfo { next_offset: batch.base_offset, ..*info }) else { return };
     let is_due = entries.last().is_none_or(|last| entry.position.saturating_sub(last.position) >= interval_bytes);
@@ -139,7 +139,9 @@ pub(super) fn decode_header(bytes: &[u8]) -> Option<(SegmentInfo, usize)> {
     if cursor.array()? != MAGIC {
         return None;
     }
-    Some((cursor.segment_info()?, cursor.u32()? as usize))
+    let info = cursor.segment_info()?;
+    let entry_count = cursor.u32()? as usize;
+    Some((info, entry_count))
 }
 
 /// Reads an index file. Returns `None` if it is missing, unreadable or invalid.

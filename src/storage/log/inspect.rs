@@ -67,7 +67,7 @@ pub(crate) fn check_logs(
     let exists = disk.exists(dir).map_err(LogError::io("check for", dir))?;
     let entries = if exists { disk.list(dir).map_err(LogError::io("list", dir))? } else { Vec::new() };
     let mut checker = LogChecker { disk, report };
-    // Each partition is removed from `recovered` when its directory is found.
+    // Each partition is removed from `unchecked` when its directory is found.
     let mut unchecked = expected;
     for entry in entries {
         let path = dir.join(&entry.name);
@@ -181,6 +181,7 @@ impl LogChecker<'_> {
                 Err(WalkError::Corrupt { reason, .. }) => reason,
                 Err(error) => return Err(error.in_file(&path)),
             };
+            // If the expected end is unknown, the segment may legitimately end here.
             if let Some(end) = end {
                 let details = format!("{message}; offsets from {offset} up to {end} are unreadable");
                 self.report_corruption(&path, Some(position), details);

@@ -143,7 +143,7 @@ impl IntactBatches {
         Ok(None)
     }
 
-    /// Finds the first bytes from `position` on that could be the header of a batch after the offset `after`.
+    /// Searches from `position` on for bytes that could be a batch header with a base offset above `after`.
     fn find_header(&self, mut position: u64, after: Offset) -> io::Result<Option<BatchPosition>> {
         let is_in_range = |span: &BatchSpan| span.base_offset > after && span.base_offset < self.offsets.end;
         while position + HEADER_BYTES as u64 <= self.bytes {

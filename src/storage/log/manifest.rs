@@ -91,7 +91,8 @@ impl Manifest {
         let lsn = Lsn(cursor.u64()?);
         let generation = cursor.u64()?;
         let mut partitions = BTreeMap::new();
-        for _ in 0..cursor.u32()? {
+        let partition_count = cursor.u32()?;
+        for _ in 0..partition_count {
             let topic_id = TopicId::from_bytes(cursor.array()?);
             let partition = TopicPartition { topic_id, partition: cursor.i32()? };
             let count = cursor.u32()? as usize;

@@ -225,8 +225,8 @@ impl Logs {
         }
     }
 
-    /// Notes that the KV store holds the log end offset `end`, although recovery has found later batches. Those must
-    /// not be compacted yet, because the log is truncated to `end` if an operator discards the journal.
+    /// Notes that the log end offset in the KV store is `end`. Recovery may have found later batches, which must not
+    /// be compacted yet: if an operator discards the journal, the log is truncated to `end`.
     pub(crate) fn note_checkpointed_end(&self, partition: TopicPartition, end: Offset) {
         if let Some(log) = self.get(partition) {
             log.note_checkpointed_end(end);

@@ -282,7 +282,7 @@ impl PartitionLog {
     /// Runs `sync`, which syncs one of the log's files or its directory. After a failure, every later call fails.
     ///
     /// The committer and the checkpointer may both sync a file, and the operating system reports a failed write to only
-    /// one of them. The other must not conclude that the data is durable.
+    /// one of them. Without this rule, the other would conclude that the data is durable.
     pub(super) fn sync_with(&self, sync: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
         let mut has_failed = self.has_failed_sync.lock();
         if *has_failed {

@@ -28,8 +28,8 @@ impl PartitionLog {
         self.read_with(offset, limit, upper, &|_| ())
     }
 
-    /// Like [`PartitionLog::read`], but passes batches that come from a file to `edit` while their buffer is still
-    /// mutable. Editing the result instead would require a copy.
+    /// Reads batches as [`PartitionLog::read`] does. If they come from a file, `edit` can change them while their
+    /// buffer is still mutable. Editing the result instead would require a copy.
     pub(super) fn read_with(
         &self,
         offset: Offset,
@@ -44,8 +44,8 @@ impl PartitionLog {
             let replacements = self.replacements();
             let end = upper.min(self.bounds_for(offset)?.high_watermark);
             let Some(segment) = self.segment_of(offset) else {
-                // The segment was removed after the bounds were checked, so the log start offset has advanced or the
-                // topic was deleted.
+                // The segment was removed after the bounds were checked. Check them again to tell whether the log
+                // start offset has advanced or the topic was deleted.
                 self.bounds_for(offset)?;
                 return Err(ReadError::Deleted);
             };

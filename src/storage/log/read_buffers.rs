@@ -97,8 +97,8 @@ impl ReadBuffers {
 
     /// The limit on the total size of the idle buffers, which is the free part of the fetch pool.
     ///
-    /// The limit is at most half of the pool, which holds the largest response. It is at least an eighth, so that a
-    /// full pool still reuses buffers.
+    /// The limit is at least an eighth of the pool, so that buffers are reused even when the pool is full. It is at
+    /// most half of the pool, because half is enough for the largest response.
     fn idle_bytes_max(&self) -> usize {
         let usage = self.fetch_pool.usage();
         let free_bytes = usage.capacity.saturating_sub(usage.used);

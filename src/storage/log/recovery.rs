@@ -34,8 +34,8 @@ use crate::types::{Lsn, Offset, TopicPartition};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecoveredOffsets {
     pub(crate) partition: TopicPartition,
-    /// Records below this offset are in the segments, and later ones are in the journal. It is the log end offset at
-    /// the checkpoint, or the end of the last batch that the journal refers to if that is higher.
+    /// Records below this offset are in the segments, and later ones are in the journal. It is the higher of the log
+    /// end offset at the checkpoint and the end of the last batch that the journal holds only a reference to.
     pub(crate) durable_end: Offset,
     /// The log start offset at the end of the journal. It may exceed `durable_end`.
     pub(crate) log_start: Offset,
@@ -80,8 +80,8 @@ struct PartitionPlan {
     segments: Vec<SegmentInfo>,
     /// The last segment's index, if it was built while planning.
     entries: Option<Vec<IndexEntry>>,
-    /// Files to truncate, with their new lengths. These can include closed segments: a truncation is not synced, so a
-    /// power loss may undo it after the segment has been rolled.
+    /// Files to truncate, with their new lengths. These can include closed segments, because an earlier recovery's
+    /// truncation is not synced, and a power loss may undo it after the segment has been rolled.
     truncate: Vec<(PathBuf, u64)>,
     remove: Vec<PathBuf>,
     /// Whether a compacted or trimmed segment may have replaced data that this plan removes or truncates. If so, the
@@ -195,6 +195,7 @@ impl RecoveryPlan {
         for offsets in recovered.into_values().filter(|candidate| dir_status(candidate.partition) == DirStatus::Live) {
             let name = dir_name(offsets.partition);
             let path = dir.join(&name);
+            // The directory was not listed, so it can only be opened if the file system ignores case.
             if lowercase_names.contains(&name.to_ascii_lowercase()) && disk.list(&path).is_ok() {
                 let reason =
                     "the name of another partition's directory differs only in case, which this file system ignores";
@@ -228,8 +229,8 @@ impl RecoveryPlan {
             pending_deletes.push(delete);
         }
 
-        // Give the writer most of the file handles. Few consumers read old batches, and closing a dirty file is best
-        // avoided.
+        // Give the writer most of the file handles, so that it rarely has to close a dirty file. Readers need fewer,
+        // because few consumers read old batches.
         let reader_files_max = options.open_files_max / 4;
         let writer_files_max = options.open_files_max - reader_files_max;
         let shared = Arc::new(Shared::new(options, reader_files_max));
@@ -242,8 +243,8 @@ impl RecoveryPlan {
             tail: TailBudget::new(options),
             manifests,
             dirty_dirs: BTreeSet::new(),
-            // Directory entries that an earlier process created but did not sync are visible, yet could still be lost
-            // in a power failure.
+            // Make the first checkpoint sync the root and its parent. An earlier process may have created entries in
+            // them without a sync, and a power loss could still undo that.
             is_root_dirty: true,
             is_root_new: true,
             pending_deletes,
@@ -385,9 +386,9 @@ impl PartitionPlan {
         let scanned = index::scan(file, start, end);
         let (info, entries) = scanned.map_err(|error| error.in_file(&path))?;
 
-        // Keep the index only if it is complete and belongs to the last segment, which becomes the active segment.
+        // Keep the index only for the last segment, which becomes active, and only if the scan began at its start.
         let is_last = end.offset == self.offsets.durable_end;
-        self.entries = if checkpointed.is_none() && is_last { Some(entries) } else { None };
+        self.entries = if is_last && checkpointed.is_none() { Some(entries) } else { None };
         let compactions = name.compacted.map_or(0, |compacted| compacted.compactions);
         Ok(SegmentInfo { compactions, ..info })
     }
@@ -405,7 +406,7 @@ impl PartitionPlan {
         // Remove the newest first, so that an interrupted recovery leaves no gap in the log.
         for name in files.logs.keys().rev().filter(|name| !kept.contains(name)) {
             self.remove.push(name.path(dir, FileKind::Log));
-            // A segment before the first retained one may be the original of a trimmed segment.
+            // A removed segment below the log end offset may have been replaced by a trimmed or compacted one.
             self.needs_dir_sync |= !kept.is_empty() && name.base_offset < self.offsets.durable_end;
         }
         self.remove.extend(files.unfinished.into_iter().map(|name| dir.join(name)));

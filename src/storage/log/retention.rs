@@ -27,8 +27,8 @@ impl PartitionLog {
         let mut surplus = retention.bytes.map_or(0, |max| total_bytes(&segments).saturating_sub(max));
 
         // A segment that extends past the high watermark is not fully durable yet and cannot expire.
-        let count = segments.iter().take_while(|segment| segment.next_offset <= bounds.high_watermark).count();
-        segments.truncate(count);
+        let durable_count = segments.iter().take_while(|segment| segment.next_offset <= bounds.high_watermark).count();
+        segments.truncate(durable_count);
 
         let mut expired_count = 0;
         for segment in &segments {
@@ -42,7 +42,7 @@ impl PartitionLog {
         if let Some(retention_ms) = retention.ms {
             // A segment with a timestamp in the future is retained.
             let age_ms = |segment: &Segment| now.0.saturating_sub(self.last_timestamp_of(segment).0);
-            let within_size_limit = handles.iter().take(count).skip(expired_count);
+            let within_size_limit = handles.iter().take(durable_count).skip(expired_count);
             expired_count += within_size_limit.take_while(|segment| age_ms(segment) > retention_ms).count();
         }
 

@@ -16,9 +16,9 @@ const ROLL_BYTES_MIN: u64 = 16 * 1024;
 impl PartitionLog {
     /// The active segment, if it is older than `segment.ms` or larger than `segment.bytes`.
     ///
-    /// The age is measured from the segment's creation until `now`, so that producing records with old timestamps does
-    /// not roll a segment at every check. For a segment created before the last restart, it is measured from the first
-    /// batch's timestamp until the wall-clock time `wall`.
+    /// The age is measured from the segment's creation until `now`. If record timestamps were used, producing records
+    /// with old timestamps would roll a segment at every check. The creation time is unknown after a restart, so a
+    /// recovered segment's age is measured from its first batch's timestamp until the wall-clock time `wall`.
     pub(crate) fn overdue_segment(
         &self,
         settings: &SegmentSettings,
@@ -38,9 +38,9 @@ impl PartitionLog {
 
     /// The active segment, if compacting it is worthwhile now that disk space is low.
     ///
-    /// Unless appends are being rejected, it is worthwhile only if the segment is at least an eighth of the log and
-    /// dirty closed segments are at most a tenth. This bounds both the number of segments and how often clean data is
-    /// rewritten.
+    /// The segment must have at least `ROLL_BYTES_MIN` bytes. While appends are rejected, that is the only condition.
+    /// Otherwise the segment must also be at least an eighth of the log, and dirty closed segments at most a tenth.
+    /// These fractions bound the number of segments and how often clean data is rewritten.
     pub(crate) fn segment_to_compact(&self, are_appends_rejected: bool) -> Option<Offset> {
         let active = self.active_segment()?.info();
         if active.bytes < ROLL_BYTES_MIN {

@@ -102,8 +102,8 @@ impl Segment {
         self.created
     }
 
-    /// Evicts the segment from the caches permanently. An open descriptor would keep a deleted file's disk space
-    /// allocated.
+    /// Evicts the segment from the caches permanently. Otherwise a cached descriptor would keep the deleted file's disk
+    /// space allocated.
     pub(super) fn retire(&self, shared: &Shared) {
         self.is_retired.store(true, Ordering::SeqCst);
         shared.files.remove(self.id);

@@ -64,8 +64,8 @@ impl PartitionLog {
 
             let aborted =
                 if options.is_read_committed { self.aborted_txns(from, read.next_offset) } else { Vec::new() };
-            // Aborted transactions below the log start offset are discarded, so `aborted` is only complete if the log
-            // start offset has not passed `from` in the meantime.
+            // Fail if the log start offset has passed `from` in the meantime. The log discards aborted transactions
+            // below its start offset, so `aborted` could be incomplete.
             self.bounds_for(from)?;
             let stamped = self.with_leader_epochs(read).bytes;
             for item in batch::split(&stamped) {
@@ -83,7 +83,7 @@ impl PartitionLog {
                     let bytes = if is_skipped { None } else { Some(stamped.slice_ref(batch)) };
                     batches.push(ShareBatch { offsets: header.base_offset.0..next_offset, bytes });
                 }
-                // Skip the ranges that end with this batch.
+                // Skip the ranges that do not extend past this batch.
                 while pending.next_if(|range| range.end <= next_offset).is_some() {}
             }
             read_bytes = read_bytes.saturating_mul(READ_GROWTH);

@@ -34,8 +34,8 @@ enum Target {
 
 impl LogWriter {
     /// Returns the syncs that make these partitions durable up to their log end offsets. The syncs may run in any
-    /// order. They omit what the syncs of earlier calls cover, so those must run too. If any sync fails, the process
-    /// must exit.
+    /// order. They cover only the changes since the previous call, so the syncs of earlier calls must run too. If any
+    /// sync fails, the process must exit.
     ///
     /// This does not rely on the dirty flags that checkpoints use, because a running checkpoint has cleared them but may
     /// not have synced the files yet.

@@ -50,8 +50,8 @@ impl TailBudget {
     pub(super) fn push(&mut self, log: &Arc<PartitionLog>, span: &BatchSpan, batch: &Bytes) {
         let weight = weight_of(batch);
         if weight > self.guaranteed_bytes() {
-            // Caching this batch would evict too much of the other partitions' tails. A tail must be contiguous, so it
-            // restarts after this batch.
+            // Skip this batch, because caching it would evict too much of the other partitions' tails. Clear its
+            // partition's tail too, because a tail must be contiguous.
             log.with_tail(Tail::clear);
             return;
         }

@@ -1,10 +1,11 @@
 //! Timestamp lookups for `ListOffsets`: the first record at or after a timestamp, and the record with the largest
 //! timestamp (Kafka's `UnifiedLog.fetchOffsetByTimestamp`).
 //!
-//! The index and the batch headers locate the batch, and only that batch is decompressed. Batches that are skipped
-//! because of their timestamp have their checksum verified. The result is always a readable record: below the upper
-//! bound, and at or above the log start offset. (Kafka may return an offset below the log start offset after
-//! `DeleteRecords`.)
+//! The index and the batch headers locate the batch, and only that batch is decompressed. A batch's checksum is
+//! verified before the batch is skipped because of its timestamp.
+//!
+//! The result is always a readable record: below the upper bound, and at or above the log start offset. (Kafka may
+//! return an offset below the log start offset after `DeleteRecords`.)
 
 use super::batch::{BatchPosition, BatchSpan, HeaderWalk, WALK_WINDOW_BYTES};
 use super::error::{LogError, ReadError};
@@ -60,16 +61,16 @@ impl PartitionLog {
             let mut best: Option<TimestampOffset> = None;
             for segment in self.segments_from(range.start) {
                 let info = segment.info();
-                let is_later = |timestamp| best.is_none_or(|best| timestamp > best.timestamp);
+                let beats_best = |timestamp| best.is_none_or(|best| timestamp > best.timestamp);
                 if info.base_offset >= range.end {
                     break;
                 }
                 let Some(largest) = info.largest else { continue };
-                if !is_later(largest.timestamp) {
+                if !beats_best(largest.timestamp) {
                     continue;
                 }
                 let Some(record) = self.largest_in(&segment, largest, range)? else { continue };
-                if is_later(record.timestamp) {
+                if beats_best(record.timestamp) {
                     best = Some(record);
                 }
             }

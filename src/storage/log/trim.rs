@@ -84,6 +84,7 @@ impl PartitionLog {
             return Ok(None);
         }
 
+        // Only whole batches are freed, so check again at the batch boundary.
         let Some((position, first_kept)) = self.batch_at(&segment, expired_bytes)? else { return Ok(None) };
         let new_start = first_kept.base_offset;
         let is_readable = bounds.log_start < new_start && new_start <= bounds.high_watermark;
@@ -115,7 +116,7 @@ impl PartitionLog {
         }
 
         let temp_path = unfinished_path(self.dir(), base_offset, FILE_NUMBER);
-        let name = SegmentInfo::empty(base_offset).name();
+        let copy_name = SegmentInfo::empty(base_offset).name();
         let result = match self.copy_from(&original, base_offset, &temp_path, proceed) {
             Ok((info, entries)) => self.install_copy(&original, &temp_path, info, &entries),
             Err(error) => Err(error),
@@ -123,7 +124,9 @@ impl PartitionLog {
 
         let obsolete = match result {
             Ok(()) => vec![original.log_path(self.dir()), original.index_path(self.dir())],
-            Err(_) => vec![temp_path, name.path(self.dir(), FileKind::Log), name.path(self.dir(), FileKind::Index)],
+            Err(_) => {
+                vec![temp_path, copy_name.path(self.dir(), FileKind::Log), copy_name.path(self.dir(), FileKind::Index)]
+            }
         };
         for path in obsolete {
             // Some of these files may not exist. Recovery removes any that cannot be removed now.
@@ -143,7 +146,7 @@ impl PartitionLog {
         let shared = self.location().shared;
         let path = info.name().path(self.dir(), FileKind::Log);
         let index_path = info.name().path(self.dir(), FileKind::Index);
-        // A missing or torn index is rebuilt on demand.
+        // Ignore errors, because a missing or torn index is rebuilt on demand.
         let _ = write_index_file(shared, &index_path, &index::encode(&info, entries));
         shared.disk.rename(temp_path, &path).map_err(LogError::io("rename", temp_path))?;
         shared.disk.sync_dir(self.dir()).map_err(LogError::io("sync", self.dir()))?;

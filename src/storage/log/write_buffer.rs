@@ -39,8 +39,8 @@ impl Buffered {
     }
 }
 
-/// A snapshot of the batches in a buffer. Writing the snapshot leaves later batches in the buffer, because its owner
-/// has only arranged a sync for the snapshot's batches.
+/// A snapshot of the batches in a buffer. Writing the snapshot leaves later batches in the buffer, because no sync has
+/// been arranged for them yet.
 #[derive(Clone)]
 pub(super) struct Unwritten {
     buffer: Arc<WriteBuffer>,
@@ -79,8 +79,8 @@ impl Unwritten {
         Ok(())
     }
 
-    /// Writes the batches for a caller that syncs the file next. No write-back is started for the bytes written so far,
-    /// now or later, because starting write-back for synced pages would evict them from the page cache.
+    /// Writes the batches for a caller that syncs the file next. The bytes written so far no longer count towards
+    /// write-back, because starting write-back for synced pages would evict them from the page cache.
     pub(super) fn write_before_sync(&self, file: &dyn DiskFile) -> io::Result<()> {
         let mut unflushed_bytes = self.buffer.writing.lock();
         *unflushed_bytes = 0;

@@ -148,9 +148,10 @@ impl LogWriter {
         Ok(location)
     }
 
-    /// Appends a batch to the segment's write buffer. Background writes start only if all buffers together exceed their
-    /// memory limit, whereas [`LogWriter::append`] also starts one for a single large buffer. The caller must write the
-    /// buffers or sync the partition next.
+    /// Appends a batch to the segment's write buffer. The caller must write the buffers or sync the partition next.
+    ///
+    /// Background writes start only if all buffers together exceed their memory limit. [`LogWriter::append`] also
+    /// starts a write when a single buffer is large.
     pub(crate) fn append_to_buffer(
         &mut self,
         partition: TopicPartition,
@@ -181,7 +182,7 @@ impl LogWriter {
         entry.next_offset = span.next_offset;
         self.buffered.insert(partition);
         if span.max_timestamp.0 < 0 {
-            // Retention dates a batch without a timestamp by its file's modification time.
+            // Write now, because retention dates a batch without a timestamp by its file's modification time.
             self.flush(partition, Flush::Now)?;
         }
 
@@ -241,9 +242,9 @@ impl LogWriter {
             if entry.has_dir {
                 let from = entry.log.dir();
                 self.is_root_dirty = true;
-                // The rename only simplifies recovery. Even if it fails, the directory must be deleted before the
-                // checkpoint drops the topic. Otherwise recovery would treat it as an unknown topic's directory and
-                // keep it forever.
+                // The rename only simplifies recovery, so delete the directory even if the rename fails. If the
+                // directory outlived the checkpoint that drops the topic, recovery would treat it as an unknown
+                // topic's directory and keep it forever.
                 let delete = PendingDelete::retire_dir(&*self.shared.disk, from).unwrap_or_else(|error| {
                     warn!(%error, dir = %from.display(), "cannot rename the directory of a deleted topic");
                     PendingDelete::Dir(from.to_owned())
@@ -335,9 +336,9 @@ impl LogWriter {
         let active = self.partitions.get_mut(&partition).and_then(|entry| entry.active.as_mut());
         if let Some(current) = active {
             if current.active_since.is_none() {
-                // An earlier process may have removed a segment without syncing the directory, so a power loss could
-                // bring that segment back. That is harmless while it lies past the log end offset, so the directory
-                // only needs a sync once the log grows.
+                // This is the first append since the restart, so have the directory synced. An earlier process may
+                // have removed a later segment without a sync, and a power loss could bring that segment back. It
+                // is harmless only while it lies past the log end offset, and the log is about to grow.
                 self.dirty_dirs.insert(partition);
             }
             let active_since = *current.active_since.get_or_insert(now);
@@ -383,10 +384,9 @@ impl LogWriter {
         let Some(ActiveSegment { segment, .. }) = entry.active.take() else { return Ok(()) };
         self.files.finish(segment.id);
 
-        // Readers use the in-memory entries until `close`, so they never see a half-written index file. The in-memory
-        // index is incomplete if the segment was recovered and none of its batches from before the restart has been
-        // read. In that case the first reader that needs the index builds it, which keeps that work off the writer
-        // thread.
+        // Write the index file before `close`. Until then readers use the in-memory index, so they never see a
+        // half-written file. A recovered segment's in-memory index may be incomplete, and then no file is written.
+        // The first reader that needs that index builds it, which keeps the work off the writer thread.
         if let Some(bytes) = segment.encoded_index() {
             let path = segment.index_path(entry.log.dir());
             match write_index_file(&self.shared, &path, &bytes) {

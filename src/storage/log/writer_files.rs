@@ -55,8 +55,8 @@ impl DirtyFile {
 
     /// Whether it is harmless if the file no longer exists under its name.
     ///
-    /// A segment can be marked dirty while a checkpoint syncs it. Once that checkpoint completes, compaction or trimming
-    /// may replace the segment and its index. Deleting a topic renames its directories.
+    /// Deleting a topic renames its directories. Compaction or trimming may replace a segment once a checkpoint covers
+    /// it. Such a segment is still dirty if it was marked again while that checkpoint was syncing it.
     fn may_be_removed(&self) -> bool {
         // An index can always be rebuilt.
         let Some(segment) = &self.segment else { return true };
@@ -157,8 +157,8 @@ impl WriterFiles {
 
     /// Returns all dirty files by id and marks them clean. If syncing them fails, the process must exit.
     pub(super) fn take_dirty(&mut self) -> BTreeMap<u64, DirtyFile> {
-        let dirty = self.files.iter().filter(|(_, entry)| entry.is_dirty);
-        let dirty = dirty.map(|(id, entry)| (*id, entry.file.clone())).collect();
+        let dirty_entries = self.files.iter().filter(|(_, entry)| entry.is_dirty);
+        let dirty = dirty_entries.map(|(id, entry)| (*id, entry.file.clone())).collect();
         self.files.retain(|_, entry| entry.is_active && entry.file.handle.is_some());
         for entry in self.files.values_mut() {
             entry.is_dirty = false;
@@ -168,7 +168,7 @@ impl WriterFiles {
     }
 
     fn insert(&mut self, id: u64, file: DirtyFile) {
-        // An index is complete when it is added.
+        // Only a segment's file is written to again. An index is complete when it is added.
         let is_active = file.segment.is_some();
         self.forget(id);
         if self.open_by_use.len() >= self.open_max {

@@ -11,7 +11,7 @@ pub(super) const TIME_FILE: &str = "LAST_BACKUP";
 /// Exists from the start of a backup until one completes, so that a crash counts as a failure.
 const INCOMPLETE_FILE: &str = "BACKUP_INCOMPLETE";
 
-/// Returns `None` if there has been no backup, or if the file is unreadable.
+/// The time at which the last complete backup began. `None` if there has been none, or if the file is unreadable.
 pub(crate) fn read(data_dir: &Path) -> Option<TimestampMs> {
     read_time(&data_dir.join(TIME_FILE))
 }

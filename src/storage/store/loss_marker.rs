@@ -87,7 +87,7 @@ fn write_durably(disk: &dyn Disk, data_dir: &Path, contents: &[u8]) -> io::Resul
     Ok(file)
 }
 
-/// Returns `None` if the marker is unreadable or was written through another cache.
+/// Reads the marker's LSN. Returns `None` if the marker is unreadable or was written through another cache.
 fn read_lsn(file: &dyn DiskFile, cache_id: &str) -> Option<Lsn> {
     let mut contents = vec![0; LSN_BYTES + cache_id.len()];
     if file.len().ok()? != contents.len() as u64 {

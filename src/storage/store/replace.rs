@@ -116,7 +116,7 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
         }
     }
 
-    // A segment may have been replaced under a new name. Report it as a missing file, so that the copy is retried.
+    // Trimming may have replaced a segment under a new name. Report that as a missing file, so the copy is retried.
     let is_new_segment = |path: &PathBuf| path.extension() == Some(OsStr::new("log")) && !paths.contains(path);
     let current_paths = paths_in(from)?;
     match current_paths.into_iter().find(is_new_segment) {

@@ -28,7 +28,7 @@ pub(crate) fn resume(disk: &dyn Disk, data_dir: &Path, now: TimestampMs) -> Opti
     }
 
     let latest_end = now.plus_ms(DURATION_MS);
-    // A broker must start on a full disk. If the file cannot be changed, the next startup tries again.
+    // Ignore write errors, because a broker must start on a full disk. The next startup tries again.
     match read_time(&path) {
         Some(end) if end <= now => {
             let _ = disk.remove_file(&path);

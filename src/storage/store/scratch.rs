@@ -1,7 +1,7 @@
 //! The KV store of an ephemeral broker: one file of sorted entries, which each checkpoint rewrites.
 //!
-//! sled cannot be kept from syncing its files. This store never syncs. It survives a simulated crash, but not a power
-//! loss.
+//! This store never syncs, whereas sled cannot be kept from syncing. It therefore survives a simulated crash, but not
+//! a power loss.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -46,6 +46,7 @@ impl ScratchStore {
 
     /// Returns the LSN of the last checkpoint and the stored entries.
     fn read(&self) -> io::Result<(Lsn, impl Iterator<Item = io::Result<(Bytes, Bytes)>> + use<>)> {
+        // A missing file is an empty store at LSN 0.
         let mut lsn = [0; 8];
         let file = match File::open(self.path()) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -109,8 +110,8 @@ impl<'a> Edits<'a> {
                     edits.values.insert(key, None);
                 }
                 Change::DeletePrefix { prefix } => {
-                    let later_values = edits.values.range_mut(&prefix[..]..);
-                    for (_, value) in later_values.take_while(|(key, _)| key.starts_with(prefix)) {
+                    let from_prefix = edits.values.range_mut(&prefix[..]..);
+                    for (_, value) in from_prefix.take_while(|(key, _)| key.starts_with(prefix)) {
                         *value = None;
                     }
                     edits.deleted_prefixes.insert(prefix);

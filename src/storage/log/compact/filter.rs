@@ -59,9 +59,9 @@ impl Filter<'_> {
     fn filter_batch(&self, batch: &Batch<'_>, ordinal: Ordinal) -> Result<Retained, BatchError> {
         let run = self.run;
         let header = &batch.header;
-        let end = ordinal.after(header).record;
-        let obsolete_count = self.marks.obsolete.count(ordinal.record..end);
-        if obsolete_count == end - ordinal.record {
+        let end_record = ordinal.after(header).record;
+        let obsolete_count = self.marks.obsolete.count(ordinal.record..end_record);
+        if obsolete_count == end_record - ordinal.record {
             return Ok(Retained::Nothing);
         }
 

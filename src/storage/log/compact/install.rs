@@ -26,6 +26,7 @@ impl CompactionRun<'_> {
         self.count_written(output.take_written_bytes());
         let (finished, mut log_file) = output.finish()?;
         let info = finished.info;
+        // The segment that is being split consists of the prefix and the output's offsets.
         let original_of = |prefix: &SegmentInfo| SegmentInfo { next_offset: info.next_offset, ..*prefix };
         if let Some((prefix, _)) = prefix {
             self.remove_leftovers(&original_of(prefix))?;

@@ -184,6 +184,8 @@ impl PartitionLog {
 
         let result = run.compact(&plan.segments, plan.txns);
         run.report_written();
+
+        // A failure is not a storage error if the topic or the first segment was deleted during the run.
         let was_first_segment_live = plan.log_start < first.next_offset;
         let is_first_segment_deleted = was_first_segment_live && self.bounds().log_start >= first.next_offset;
         if result.is_err() && (self.is_deleted() || is_first_segment_deleted) {
@@ -203,8 +205,8 @@ impl PartitionLog {
         self.run_compaction(self.plan_compaction(settings, now), proceed)
     }
 
-    /// The free space on the log's volume, or `u64::MAX` if unknown. In that case a full disk is only detected by a
-    /// failed write.
+    /// The free space on the log's volume. If the free space is unknown, this is `u64::MAX`, and only a failed write
+    /// reveals a full disk.
     fn free_bytes(&self) -> u64 {
         let shared = self.location().shared;
         shared.disk.volume(&shared.dir).map_or(u64::MAX, |volume| volume.usable_bytes)
@@ -364,8 +366,7 @@ impl CompactionRun<'_> {
         }
     }
 
-    /// Whether `offset` is below the first offset that could not be compacted. Only then may a tombstone at `offset`
-    /// expire.
+    /// Whether nothing at or below `offset` has been skipped. Only then may a tombstone at `offset` expire.
     fn is_before_skipped(&self, offset: Offset) -> bool {
         self.skipped_from.get().is_none_or(|skipped| offset < skipped)
     }

@@ -61,8 +61,8 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// The record number used for every record after the segments being marked. Such a record can supersede others but
-    /// is never marked itself.
+    /// The record number of every record that comes after the segments being marked. Such a record can supersede others
+    /// but is never marked itself.
     pub(super) const LATER: u64 = (1 << 39) - 1;
 }
 

@@ -91,7 +91,8 @@ impl SegmentRewriter<'_> {
             is_space_tight = is_space_tight && self.space_for(largest_output) > self.run.space_guard().limit();
             if is_space_tight && self.marks.obsolete_in(&source) > 0 {
                 let space_needed = self.rewrite_in_pieces(&mut source, Horizons::Defer)?;
-                if space_needed.is_none() {
+                let is_rewritten = space_needed.is_none();
+                if is_rewritten {
                     continue;
                 }
             }
@@ -130,8 +131,8 @@ impl SegmentRewriter<'_> {
     fn group_len(&self, sources: &[SourceSegment], limit: u64) -> usize {
         let Some(first) = sources.first() else { return 0 };
         let mut count = 0;
-        let mut bytes = 0;
-        let mut bytes_max = 0;
+        let mut kept_bytes = 0;
+        let mut estimated_bytes = 0;
         let mut end = first.info.base_offset;
         for source in sources {
             let is_adjacent = end == source.info.base_offset;
@@ -141,11 +142,11 @@ impl SegmentRewriter<'_> {
             }
 
             end = source.info.next_offset;
-            bytes += self.kept_bytes(source);
-            bytes_max += self.estimate_output_bytes(source);
+            kept_bytes += self.kept_bytes(source);
+            estimated_bytes += self.estimate_output_bytes(source);
             let offsets_fit = i32::try_from(end.0 - first.info.base_offset.0).is_ok();
-            let fits_in_segment = offsets_fit && bytes <= self.run.settings.segment_bytes;
-            if !fits_in_segment || self.space_for(bytes_max) > limit {
+            let fits_in_segment = offsets_fit && kept_bytes <= self.run.settings.segment_bytes;
+            if !fits_in_segment || self.space_for(estimated_bytes) > limit {
                 break;
             }
             count += 1;
@@ -186,9 +187,10 @@ impl SegmentRewriter<'_> {
         Ok(true)
     }
 
-    /// Rewrites one segment in as few pieces as the free space allows, last piece first. If even the smallest piece
-    /// does not fit, returns the free space required and leaves `source` describing the part that has not been
-    /// rewritten.
+    /// Rewrites one segment in as few pieces as the free space allows, last piece first.
+    ///
+    /// Returns `None` once the whole segment is rewritten. If even the smallest piece does not fit, returns the free
+    /// space required. `source` then describes the part that has not been rewritten.
     ///
     /// `horizons` must be `Defer` if an earlier segment is still waiting to be rewritten.
     fn rewrite_in_pieces(
@@ -211,7 +213,7 @@ impl SegmentRewriter<'_> {
             };
             let has_prefix = index > 0;
 
-            // The prefix may hold records that this piece's tombstones delete.
+            // Defer the horizons if the prefix may still hold records that this piece's tombstones delete.
             let piece_horizons = if has_prefix && has_obsolete { Horizons::Defer } else { horizons };
             let mut output = self.run.begin_output(start.prefix.next_offset, end.output_bytes - start.output_bytes)?;
             match self.copy(source, &start, piece_horizons, &mut output, guard) {

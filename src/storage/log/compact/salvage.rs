@@ -84,7 +84,7 @@ pub(crate) fn salvage(
     }
 
     disk.create_dir_all(&partition_dir).map_err(LogError::io("create", &partition_dir))?;
-    // The manifests describe the old segments. Without them, recovery reads the segment info from the files.
+    // Remove the manifests, because they describe the old segments. Recovery then reads the info from the files.
     for slot in Slot::BOTH {
         remove(&**disk, &slot.path(dir))?;
     }
@@ -117,6 +117,7 @@ fn expected_segments(
 
     let mut segments = files.live();
     segments.retain(|(name, _)| name.base_offset < offsets.durable_end);
+    // Drop the segments before the one that contains the log start offset.
     let after = segments.partition_point(|(name, _)| name.base_offset <= offsets.log_start);
     segments.drain(..after.saturating_sub(1));
 

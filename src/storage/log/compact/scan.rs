@@ -15,8 +15,8 @@ use crate::storage::log::batch_reader::Batch;
 use crate::storage::log::error::LogError;
 use crate::storage::log::segment_info::SegmentInfo;
 
-/// The maximum number of passes over the log that are made to avoid a large spill file. If the records are well
-/// compressed, the spill file can be much larger than the log itself.
+/// If the records are well compressed, a spill file can be much larger than the log itself. Up to this many passes
+/// over the log are made to avoid such a file.
 const PASSES_MAX: u64 = 16;
 /// A batch's keys are inserted in chunks of this many entries.
 const CHUNK_ENTRIES: usize = 4096;
@@ -104,6 +104,7 @@ impl CompactionRun<'_> {
                     Ok(true)
                 }
                 Err(error) if is_lack_of_space(&error) => {
+                    // Retry with a smaller slice and no spill file.
                     may_spill = false;
                     Ok(false)
                 }
@@ -231,7 +232,7 @@ impl KeyPass<'_> {
                 run.skip_batch(info, batch, &error);
                 return Ok(true);
             }
-            records => records.map_err(unreadable)?,
+            opened => opened.map_err(unreadable)?,
         };
 
         let may_expire = run.is_past_horizon(header) && run.is_before_skipped(header.base_offset);
@@ -240,7 +241,7 @@ impl KeyPass<'_> {
             let number = ordinal.map_or(Entry::LATER, |start| start.record + index);
             index += 1;
             if !record.has_key {
-                // A record without a key was written before compaction was enabled for the topic.
+                // Remove a record without a key. It was written before compaction was enabled for the topic.
                 marks.obsolete.insert(number);
                 continue;
             }

@@ -59,7 +59,7 @@ impl TxnTracker {
         let producer = batch.producer_id;
         if batch.attributes.is_control() {
             // Fetch responses list an aborted transaction for as long as the log tracks it, and consumers then skip the
-            // producer's records until they see the marker. So the marker must be retained for just as long.
+            // producer's records until they see the marker. So keep the marker while the log tracks the transaction.
             let aborted = self.aborted.remove(&producer);
             let has_committed_batches = self.committed.remove(&producer);
             let is_needed = aborted.is_some() || has_committed_batches;
@@ -83,7 +83,7 @@ impl TxnTracker {
     }
 
     /// Returns the marker offsets of aborted transactions that had no batches left. Fetch responses no longer need to
-    /// list them. Once the log stops tracking them, their markers become unused too.
+    /// list these transactions. Once the log stops tracking a transaction, its marker becomes unused.
     pub(super) fn into_empty_aborts(self) -> Vec<Offset> {
         self.empty_aborts
     }

@@ -80,7 +80,7 @@ pub(crate) fn encode_after_key<T: Serialize>(
     lsn: Lsn,
     value: &T,
 ) -> (Bytes, Bytes) {
-    let key_bytes = out.len();
+    let key_len = out.len();
     let payload_bytes = codec().serialized_size(value).expect("a record has a known length");
     let payload_bytes = usize::try_from(payload_bytes).expect("a record fits in memory");
     put_header(out, record_type, version, lsn, payload_bytes);
@@ -90,7 +90,7 @@ pub(crate) fn encode_after_key<T: Serialize>(
     codec().serialize_into(payload, value).expect("the buffer has the measured size");
     let crc = crc32c::crc32c(out);
     out.extend_from_slice(&crc.to_be_bytes());
-    (out.split_to(key_bytes).freeze(), out.split().freeze())
+    (out.split_to(key_len).freeze(), out.split().freeze())
 }
 
 /// Appends a value's payload to `out`. [`wrap`] can complete it later.

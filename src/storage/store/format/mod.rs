@@ -148,6 +148,7 @@ impl DataDir {
     /// Locks an existing data directory without initializing or migrating it. Writes nothing except the process id in
     /// `LOCK`.
     pub(crate) fn open_existing(path: &Path) -> Result<Self, StoreError> {
+        // `None` if `path` is not a data directory.
         let existing_format = match check_path(path) {
             Err(StoreError::NotADirectory { .. } | StoreError::NotADataDirectory { .. }) => None,
             Err(error) => return Err(error),
@@ -206,7 +207,7 @@ impl DataDir {
 
     /// Whether `path` is a data directory that no running process has locked.
     pub(crate) fn is_abandoned(path: &Path) -> bool {
-        // Opening a named pipe would block.
+        // Accept only regular files, because opening a named pipe would block.
         if !path.join(LOCK_FILE).is_file() || !Self::exists(path) {
             return false;
         }
@@ -307,8 +308,8 @@ fn write_error(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> S
 
 fn lock(path: &Path) -> Result<FileLock, StoreError> {
     let lock_path = path.join(LOCK_FILE);
-    let open = platform::fs::open(private::options().read(true).write(true).create(true).truncate(false), &lock_path);
-    let mut lock = open.map_err(write_error("open the lock file in", path))?;
+    let opened = platform::fs::open(private::options().read(true).write(true).create(true).truncate(false), &lock_path);
+    let mut lock = opened.map_err(write_error("open the lock file in", path))?;
     match lock.try_lock() {
         Ok(()) => {}
         Err(TryLockError::WouldBlock) => {

@@ -30,9 +30,10 @@ pub(crate) const TRANSACTIONS: u8 = 0x03;
 pub(crate) const PARTITIONS: u8 = 0x04;
 /// `space | group id, escaped | rank | suffix`
 pub(crate) const GROUPS: u8 = 0x05;
-/// `space | group id, escaped | topic id | partition | rank`. Checkpoints assume that no deleted prefix starts with
-/// another. In the groups' space, `Key::share_prefix` would start with `Key::group_prefix`, so share partitions have
-/// their own space.
+/// `space | group id, escaped | topic id | partition | rank`
+///
+/// Share partitions have their own space, because checkpoints assume that no deleted prefix starts with another. In
+/// the groups' space, `Key::share_prefix` would start with `Key::group_prefix`.
 pub(crate) const SHARE_PARTITIONS: u8 = 0x06;
 /// `space | rank | suffix`
 const REGISTRY: u8 = 0x07;

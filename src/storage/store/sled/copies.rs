@@ -27,8 +27,8 @@ const ACTIVE_SUFFIX: &str = ".whole";
 const UNSYNCED: &str = "unsynced";
 /// The suffix given to a corrupt copy that `repair` has replaced.
 const REPLACED_SUFFIX: &str = ".damaged";
-/// The extension of a partial snapshot, left by a crash while sled was opening. sled cannot open a database that has
-/// one.
+/// The extension of a partial snapshot, left by a crash while sled was opening. sled cannot open a database that
+/// contains a partial snapshot.
 const PARTIAL_SNAPSHOT: &str = "generating";
 
 /// The minimum space that the broker needs before it can delete data: a few journal writes and a checkpoint.
@@ -55,9 +55,10 @@ struct Listing {
 }
 
 impl WorkingCopy {
-    /// Creates a working copy from the active copy, and removes the inactive copies. If no copy is active, the working
-    /// copy starts empty. In that case the existing copies are kept until the working copy is activated, because one of
-    /// them may be intact and have lost only its marker file.
+    /// Removes the inactive copies, and creates a working copy from the active copy.
+    ///
+    /// If no copy is active, the working copy starts empty, and the existing copies are kept until it is activated.
+    /// One of them may be intact and have lost only its marker file.
     pub(super) fn begin(parent: &Path) -> Result<Self, StoreError> {
         let listing = Listing::read(parent)?;
         let active = listing.active(parent)?;
@@ -82,8 +83,8 @@ impl WorkingCopy {
         match active {
             Some(active) => {
                 let from = parent.join(active.to_string());
-                // Make the active copy durable first, because the journal entries that its checkpoint covers may now be
-                // discarded.
+                // Make the active copy durable first, because this process may discard the journal entries that the
+                // copy's checkpoint covers.
                 if is_unsynced {
                     let file = from.join("db");
                     rewrite_in_place(&file).map_err(StoreError::io("write", &file))?;

@@ -154,6 +154,7 @@ impl SledStore {
 
     fn delete(&mut self, key: &Bytes, edits: &mut Edits, writes: &mut Writes) {
         self.overflow.delete(key, writes);
+        // A key that is too long to be stored inline is never in a page.
         if overflow::fits_inline(key, 0) {
             edits.insert(key.clone(), None);
         }
