@@ -37,9 +37,9 @@ pub(super) enum PendingResponse {
 pub(super) struct BrokerChannel {
     pub(super) writer: Writer,
     pending: mpsc::Sender<PendingResponse>,
-    /// Cancelled when the connection to the client or to the broker ends.
+    /// Cancelled when the request loop or the response loop has ended. The other loop then stops too.
     pub(super) closed: CancellationToken,
-    /// Cancelled when the client disconnects. Requests that it has already sent are still handled.
+    /// Cancelled when the client stops sending while a handler runs. Requests that it has already sent are still handled.
     pub(super) client_closed: CancellationToken,
 }
 

@@ -29,25 +29,9 @@ impl Rules {
         let mut rules = Vec::new();
         let mut rest = text.trim();
         while !rest.is_empty() {
-            let invalid = || format!("'{rest}' begins with neither DEFAULT nor RULE:pattern/replacement/[L|U]");
-            let (parts, tail) = match rest.strip_prefix("RULE:") {
-                Some(rule) => {
-                    let (pattern, tail) = until_slash(rule).ok_or_else(invalid)?;
-                    let (replacement, tail) = until_slash(tail).ok_or_else(invalid)?;
-                    (Some((pattern, replacement)), tail)
-                }
-                None => (None, rest),
-            };
-            let (word, tail) = tail.split_once(',').unwrap_or((tail, ""));
-            match (parts, word.trim()) {
-                (None, "") => {}
-                (None, "DEFAULT") => rules.push(Rule::Default),
-                (Some(parts), "") => rules.push(replace_rule(parts, str::to_owned)?),
-                (Some(parts), "L") => rules.push(replace_rule(parts, str::to_lowercase)?),
-                (Some(parts), "U") => rules.push(replace_rule(parts, str::to_uppercase)?),
-                _ => return Err(invalid()),
-            }
-            rest = tail.trim_start();
+            let (rule, after_rule) = parse_rule(rest)?;
+            rules.extend(rule);
+            rest = after_rule.trim_start();
         }
         Ok(Self(rules))
     }
@@ -106,7 +90,31 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-fn replace_rule((java, replacement): (&str, &str), convert_case: fn(&str) -> String) -> Result<Rule, String> {
+/// Parses the first entry of a comma-separated list, and returns it with the rest of the list. An empty entry has no rule.
+fn parse_rule(list: &str) -> Result<(Option<Rule>, &str), String> {
+    let invalid = || format!("'{list}' begins with neither DEFAULT nor RULE:pattern/replacement/[L|U]");
+    let Some(body) = list.strip_prefix("RULE:") else {
+        let (keyword, rest) = list.split_once(',').unwrap_or((list, ""));
+        return match keyword.trim() {
+            "" => Ok((None, rest)),
+            "DEFAULT" => Ok((Some(Rule::Default), rest)),
+            _ => Err(invalid()),
+        };
+    };
+
+    let (pattern, after_pattern) = until_slash(body).ok_or_else(invalid)?;
+    let (replacement, after_replacement) = until_slash(after_pattern).ok_or_else(invalid)?;
+    let (case_flag, rest) = after_replacement.split_once(',').unwrap_or((after_replacement, ""));
+    let convert_case = match case_flag.trim() {
+        "" => str::to_owned,
+        "L" => str::to_lowercase,
+        "U" => str::to_uppercase,
+        _ => return Err(invalid()),
+    };
+    Ok((Some(replace_rule(pattern, replacement, convert_case)?), rest))
+}
+
+fn replace_rule(java: &str, replacement: &str, convert_case: fn(&str) -> String) -> Result<Rule, String> {
     let translated = java_regex::translate(java).map_err(|reason| format!("'{java}': {reason}"))?;
     let compile = |pattern: &str| {
         Regex::new(pattern).map_err(|error| format!("'{java}': {}", error.to_string().lines().last().unwrap_or("")))

@@ -34,9 +34,9 @@ pub(crate) struct NativeCommand {
 pub(crate) enum Place {
     /// After `streamkeeper`. The texts describe the command and its arguments in the CLI's help.
     Top { about: &'static str, arguments: &'static str },
-    /// Directly after this command.
+    /// Directly after the named parent command.
     After(&'static str),
-    /// After this command and any of its options.
+    /// After the named parent command and any of the parent's options.
     AfterOptionsOf(&'static str),
 }
 
@@ -264,7 +264,7 @@ impl NativeTool {
         for (index, argument) in arguments.iter().enumerate() {
             let Some(subcommand) = subcommands.iter().find(|tool| tool.command.name == argument) else { continue };
             let is_in_place = match subcommand.command.place {
-                Place::AfterOptionsOf(_) => self.command.has_only_options_before(arguments, index),
+                Place::AfterOptionsOf(_) => self.command.may_have_subcommand_at(arguments, index),
                 Place::After(_) | Place::Top { .. } => index == 0,
             };
             if is_in_place {
@@ -288,7 +288,7 @@ impl NativeCommand {
     /// Whether the argument at `index` is the first positional argument, and no option selects an action.
     ///
     /// Only then does the argument name a subcommand. In `--topic offsets` or `--delete offsets`, it names a topic.
-    fn has_only_options_before(&self, arguments: &[String], index: usize) -> bool {
+    fn may_have_subcommand_at(&self, arguments: &[String], index: usize) -> bool {
         let (before, _) = arguments.split_at(index);
         let is_first_word = self.spec.parse(before).is_ok_and(|options| options.positional.is_empty());
         let has_action = self.spec.parse(arguments).is_ok_and(|options| options.has_any(self.actions));

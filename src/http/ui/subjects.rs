@@ -15,7 +15,7 @@ use crate::runtime::Handle;
 use crate::schema::wire::SchemaKey;
 use crate::state::registry::{CompatibilityLevel, Deleted, RegistryImage};
 
-/// Maximum number of subject versions listed as using a schema, and as referring to it.
+/// Maximum length of each of a schema's two lists: the versions that use it, and the versions that refer to it.
 const USAGES_MAX: usize = 50;
 
 pub(in crate::http) const NAME: Parameter<String> = Parameter::new("name");

@@ -177,7 +177,7 @@ impl ClusterMetadata {
         self.reusable_ids = ids;
     }
 
-    /// Builds a decision from a reply and its records. The reply depends on the latest metadata change.
+    /// Builds a decision from a reply and its records. The reply is held until the latest metadata change is durable.
     fn respond(&self, (to, response): (ReplyTo, CheckedResponse), records: Vec<Record>) -> Decision<Self> {
         Decision { records, ..Decision::reply(to, response, self.image.lsn) }
     }

@@ -81,8 +81,8 @@ impl PendingDelete {
         }
     }
 
-    /// Whether a startup after the checkpoint would delete the file or directory too. The exception is a directory that
-    /// was neither renamed nor marked, which the startup would quarantine.
+    /// Whether recovery would redo this deletion. It would not for a directory that was neither renamed nor marked.
+    /// Recovery quarantines such a directory.
     pub(super) fn is_repeated_by_recovery(&self) -> bool {
         match self {
             Self::File(_) | Self::MarkedDir(_) => true,

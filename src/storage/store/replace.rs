@@ -119,10 +119,9 @@ fn copy_dir(from: &Path, to: &Path) -> Result<(), StoreError> {
     // Trimming may have replaced a segment under a new name. Report that as a missing file, so the copy is retried.
     let is_new_segment = |path: &PathBuf| path.extension() == Some(OsStr::new("log")) && !paths.contains(path);
     let current_paths = paths_in(from)?;
-    match current_paths.into_iter().find(is_new_segment) {
-        Some(path) => Err(StoreError::io("copy", &path)(io::ErrorKind::NotFound.into())),
-        None => Ok(()),
-    }
+    let Some(path) = current_paths.into_iter().find(is_new_segment) else { return Ok(()) };
+    let not_found = io::Error::from(io::ErrorKind::NotFound);
+    Err(not_found).map_err(StoreError::io("copy", &path))
 }
 
 fn paths_in(dir: &Path) -> Result<BTreeSet<PathBuf>, StoreError> {

@@ -151,12 +151,14 @@ fn native_format(options: &Options) -> Result<(RecordFormat, Option<DecodePlan>)
         _ => None,
     };
     let is_json = options.has("json");
+    let prints_key = text.key || is_json;
     let parts = Parts {
-        key: if text.key || is_json { decoding(text.key_type, options.has("key-as")) } else { Decoding::Never },
+        key: if prints_key { decoding(text.key_type, options.has("key-as")) } else { Decoding::Never },
         value: decoding(text.value_type, options.has("value-as")),
     };
-    let decoding = registry::native_config(options, needed_by)?.map(|registry| DecodePlan { registry, parts });
-    Ok((if is_json { RecordFormat::Json } else { RecordFormat::Text(text) }, decoding))
+    let decode_plan = registry::native_config(options, needed_by)?.map(|registry| DecodePlan { registry, parts });
+    let format = if is_json { RecordFormat::Json } else { RecordFormat::Text(text) };
+    Ok((format, decode_plan))
 }
 
 /// How a printed key or value is decoded if there is a registry. `is_chosen` says whether the user has set its type.
@@ -248,15 +250,19 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
     let partition: Option<i32> = options.number("partition")?;
     let group = console_group(options)?;
 
-    let start = match (options.value("offset"), offset_reset(client, now)?) {
-        (Some(offset), _) => console_offset(offset)?,
-        (None, None | Some(StartPosition::Beginning)) if options.has("from-beginning") => StartPosition::Beginning,
-        (None, _) if options.has("from-beginning") => {
+    let reset = offset_reset(client, now)?;
+    let start = if let Some(offset) = options.value("offset") {
+        console_offset(offset)?
+    } else if options.has("from-beginning") {
+        if !matches!(reset, None | Some(StartPosition::Beginning)) {
             return Err(usage_error("--from-beginning contradicts auto.offset.reset; remove one of them."));
         }
+        StartPosition::Beginning
+    } else if partition.is_some() && matches!(reset, Some(StartPosition::Committed)) {
         // With --partition, Kafka's tool seeks to the end and so needs no committed offset.
-        (None, Some(StartPosition::Committed)) if partition.is_some() => StartPosition::End,
-        (None, reset) => reset.unwrap_or(StartPosition::End),
+        StartPosition::End
+    } else {
+        reset.unwrap_or(StartPosition::End)
     };
     let (format, decoding) = console_format(options)?;
     Ok(ConsumePlan {
