@@ -23,13 +23,13 @@ pub(super) type Writer = WriteHalf<Box<dyn Stream>>;
 pub(super) enum PendingResponse {
     /// Forward the broker's response unchanged.
     Forward,
-    /// Forward the broker's response unchanged and send a copy to the channel.
+    /// Forward the broker's response unchanged, and pass a copy to the `Sender`.
     Copy(oneshot::Sender<Bytes>),
     /// Forward the broker's response with the gateway's addresses and API versions.
     Rewrite(ApiKey, i16),
     /// Deliver the broker's response to the handler that sent the request, not to the client.
     Internal(oneshot::Sender<Bytes>),
-    /// Send a response built by the gateway, then notify the channel.
+    /// Send a response built by the gateway, then signal the `Sender`.
     Local(Bytes, oneshot::Sender<()>),
 }
 

@@ -90,7 +90,7 @@ fn until_slash(text: &str) -> Option<(&str, &str)> {
     None
 }
 
-/// Parses the first entry of a comma-separated list, and returns it with the rest of the list. An empty entry has no rule.
+/// Returns the first rule of a comma-separated list, and the rest of the list. An empty entry yields `None`.
 fn parse_rule(list: &str) -> Result<(Option<Rule>, &str), String> {
     let invalid = || format!("'{list}' begins with neither DEFAULT nor RULE:pattern/replacement/[L|U]");
     let Some(body) = list.strip_prefix("RULE:") else {
@@ -149,8 +149,7 @@ fn translate_replacement(java: &str, pattern: &Regex) -> Result<String, String> 
             if is_group(&number) {
                 out.extend(["${", &number, "}"]);
             } else if pattern.captures_len() > 1 {
-                // Kafka keeps a reference to a nonexistent group as literal text, unless the pattern has no groups at
-                // all.
+                // Kafka treats `$n` as literal text if group n does not exist, but fails if the pattern has no groups.
                 out.extend(["$$", &number]);
             } else {
                 return Err(format!("the pattern has no group {number}"));

@@ -13,7 +13,7 @@ use super::{
 /// A tool, which is a native command, a replacement for one of Kafka's scripts, or both.
 struct Tool {
     native: Option<NativeCommand>,
-    /// The spec for calls under the name of Kafka's script. The spec's `command` field holds that name.
+    /// The spec to use when the binary is invoked as a Kafka script. Its `command` field holds the script's name.
     kafka: Option<&'static CommandSpec>,
     handler: Handler,
 }
@@ -224,7 +224,7 @@ pub(crate) struct NativeTool {
     handler: Handler,
 }
 
-/// Returns the native tools below the command `parent`, or those at the top if there is no parent.
+/// Returns the native subcommands of `parent`, or the top-level tools for `None`.
 pub(crate) fn native_tools(parent: Option<&str>) -> Vec<NativeTool> {
     let mut tools = Vec::new();
     for tool in TOOLS {

@@ -68,7 +68,10 @@ pub(in crate::http) fn schema(call: &Call<'_>) -> HttpResult {
         return Err(HttpError::not_found(format!("schema {id} does not exist")));
     };
     let usages = |id| image.usages(id, Deleted::Included);
+    // A referrer is the id of a schema, which is then mapped to the versions that use it.
     let referrer_ids = usages(id).flat_map(|(subject, version)| image.referrers(subject, version, Deleted::Included));
+    let referring_versions = referrer_ids.flat_map(usages);
+
     let row = |(subject, version)| json!({ "subject": subject, "version": version });
     Ok(ok(&json!({
         "id": id,
@@ -77,7 +80,7 @@ pub(in crate::http) fn schema(call: &Call<'_>) -> HttpResult {
         "text": value.text,
         "references": value.references,
         "used_by": usages(id).take(USAGES_MAX).map(row).collect::<Vec<_>>(),
-        "referenced_by": referrer_ids.flat_map(usages).take(USAGES_MAX).map(row).collect::<Vec<_>>(),
+        "referenced_by": referring_versions.take(USAGES_MAX).map(row).collect::<Vec<_>>(),
     })))
 }
 

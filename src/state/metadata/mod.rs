@@ -172,7 +172,7 @@ impl ClusterMetadata {
         image.node_id = node_id;
     }
 
-    /// Assigns these ids to the next topics created under these names. Each id is used once.
+    /// When a topic named in `ids` is next created, it gets the mapped id. Each id is used once.
     pub(crate) fn reuse_ids(&mut self, ids: BTreeMap<TopicName, TopicId>) {
         self.reusable_ids = ids;
     }

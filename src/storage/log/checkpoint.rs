@@ -74,15 +74,15 @@ impl PendingDelete {
             Self::Dir(path) => ignore_not_found(disk.remove_dir_all(path), path),
             Self::MarkedDir(path) => {
                 ignore_not_found(disk.remove_dir_all(path), path)?;
-                // Make the removal durable before removing the marker, which the directory must not outlive.
+                // Sync the removal first. Otherwise a crash could leave the directory without its marker.
                 disk.sync_dir(parent_of(path)).map_err(LogError::io("sync", parent_of(path)))?;
                 Self::Dir(with_delete_suffix(path)).run(disk)
             }
         }
     }
 
-    /// Whether recovery would redo this deletion. It would not for a directory that was neither renamed nor marked.
-    /// Recovery quarantines such a directory.
+    /// Whether recovery would redo this deletion. Recovery deletes a directory only if it was renamed or marked, and
+    /// quarantines it otherwise.
     pub(super) fn is_repeated_by_recovery(&self) -> bool {
         match self {
             Self::File(_) | Self::MarkedDir(_) => true,

@@ -1,5 +1,5 @@
-//! Empties a data directory or replaces its data with a copy of another's. Used by the test controls for resets and
-//! snapshots.
+//! Empties a data directory or replaces its data with a copy from another directory. Test control uses this for
+//! resets and snapshots.
 //!
 //! A marker file exists while a replacement is in progress. If startup finds the marker, it empties the directory,
 //! because partially copied data would look like corruption.
@@ -27,7 +27,7 @@ const COPY_ATTEMPTS_MAX: usize = 100;
 
 impl DataDir {
     /// Turns the empty directory `to` into a data directory with the cluster id of `from`, and copies the data if
-    /// `with_data` is set. Nothing is fsynced. Only trimming may write to `from` during the copy.
+    /// `with_data` is set. Nothing is fsynced. The caller must stop all writes to `from`, except trimming.
     pub(crate) fn copy(from: &Path, to: &Path, with_data: bool) -> Result<(), StoreError> {
         // `LOCK` is not copied, because Windows does not allow reading a locked file.
         private::create_file(&to.join(LOCK_FILE)).map_err(StoreError::io("create", &to.join(LOCK_FILE)))?;

@@ -172,18 +172,18 @@ fn decoding(kind: Deserializer, is_chosen: bool) -> Decoding {
 
 /// Warns about options and properties that have no effect in combination with the other options.
 fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool) {
-    let warn = |name: &str, reason: &str| output::eprint_now(format_args!("WARN {name} has no effect {reason}"));
+    let warn = |name: &str, problem: &str| output::eprint_now(format_args!("WARN {name} {problem}"));
 
     let is_json = options.has("json");
     let uses_key_type = options.has("key-separator") || (is_json && has_registry);
     if options.has("key-as") && !uses_key_type {
-        warn("--key-as", "without --key-separator");
+        warn("--key-as", "has no effect without --key-separator");
     }
     if options.has("value-as") && is_json && !has_registry {
-        warn("--value-as", "with --json");
+        warn("--value-as", "has no effect with --json");
     }
     if client.text(RegistryConfig::URL).is_some() && !has_registry {
-        warn(RegistryConfig::URL, "here; decode values with --value-as schema");
+        warn(RegistryConfig::URL, "has no effect here; decode values with --value-as schema");
     }
 
     if options.has("group") {
@@ -191,11 +191,11 @@ fn warn_unused(options: &Options, client: &ClientProperties, has_registry: bool)
     }
     // Inspecting a topic with an application's properties file must not commit offsets for that application's group.
     if client.text("group.id").is_some() {
-        warn("group.id", "here; join a group with --group");
+        warn("group.id", "has no effect here; join a group with --group");
     }
     let has_reset = client.text("auto.offset.reset").is_some_and(|reset| reset != "earliest");
     if has_reset && !options.has_any(&["from", "from-beginning", "last"]) {
-        warn("auto.offset.reset", "without --group; use --from");
+        warn("auto.offset.reset", "has no effect without --group; use --from");
     }
 }
 
@@ -282,7 +282,7 @@ pub(super) fn console(options: &Options, now: TimestampMs) -> Result<ConsumePlan
     })
 }
 
-/// Returns the group of `kafka-console-consumer`, on which `--group` and every `group.id` must agree.
+/// Returns the console consumer's group id. Fails if `--group` and the `group.id` properties disagree.
 pub(in crate::tools) fn console_group(options: &Options) -> Result<Option<&str>, ToolError> {
     let properties = options.client()?.all("group.id").filter(|id| !id.is_empty());
     let mut groups = options.value("group").into_iter().chain(properties);

@@ -54,7 +54,7 @@ pub struct MemberSpec {
     pub task_offsets: TaskOffsets,
     /// The changelog end offsets of the same tasks, as last reported.
     pub task_end_offsets: TaskOffsets,
-    /// Whether the member cannot report task offsets, like clients before Kafka 4.4. An assignor should not wait for
+    /// True if the member cannot report task offsets. Clients before Kafka 4.4 cannot. An assignor should not wait for
     /// such a member to catch up.
     pub is_silent: bool,
 }
