@@ -4,6 +4,7 @@
 //! to fix it. The exit code is 1 for a failure and 2 for a usage error.
 
 mod backup;
+mod chaos;
 mod command_tree;
 mod completions;
 mod copy_schemas;
@@ -60,6 +61,8 @@ enum Command {
     Backup(backup::BackupArguments),
     #[command(flatten)]
     Offline(offline::OfflineCommand),
+    /// Run a test suite with each fault at each request, and find the fewest faults that break it.
+    Chaos(chaos::ChaosArguments),
     /// Crash a broker repeatedly and verify that it loses no acknowledged data.
     Torture(torture::TortureArguments),
     /// Print the completion script for a shell.
@@ -104,6 +107,10 @@ fn run() -> ExitCode {
         Command::Health(arguments) => health::run(arguments).map_err(|error| error.to_string()),
         Command::Backup(arguments) => backup::run(&arguments).map_err(|error| error.to_string()),
         Command::Offline(command) => offline::run(&command).map_err(|error| error.to_string()),
+        Command::Chaos(arguments) => match chaos::run(arguments) {
+            Ok(code) => return code,
+            Err(error) => Err(error.to_string()),
+        },
         Command::Torture(arguments) => torture::run(arguments).map_err(|error| error.to_string()),
         Command::Completions(arguments) => {
             completions::run(Arguments::command(), &arguments).map_err(|error| error.to_string())

@@ -293,12 +293,12 @@ impl ServerBuilder {
             registry_listener.as_ref().map(|listener| (listener.address, listener.auth.url(listener.address)));
         let requires_auth = http.as_ref().is_some_and(|http| http.auth.requires_auth());
 
-        let faults = Arc::<Faults>::default();
+        let faults = builder.faults();
         let connections = Arc::<ConnectionRegistry>::default();
         let replacement = Arc::default();
         let mut control = None;
         let mut command_receiver = None;
-        if builder.has_test_control || builder.config.test_control_enable {
+        if builder.is_under_test_control() {
             let (sender, receiver) = commands::channel(http_address, requires_auth)?;
             command_receiver = Some(receiver);
             control = Some(Control {
@@ -353,6 +353,19 @@ impl ServerBuilder {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
         Ok(Server { host, addresses, http_address, schema_registry, http_tasks })
+    }
+
+    fn is_under_test_control(&self) -> bool {
+        self.has_test_control || self.config.test_control_enable
+    }
+
+    /// Only a broker with test control takes faults from `streamkeeper chaos`.
+    fn faults(&self) -> Arc<Faults> {
+        let faults = Arc::<Faults>::default();
+        if self.is_under_test_control() {
+            faults.chaos.join_exploration();
+        }
+        faults
     }
 
     /// Binds the schema registry's listener, if the registry is enabled. Also stores the effective address in the
@@ -564,6 +577,7 @@ impl Server {
     /// # Errors
     /// Returns [`ServerFailed`] if a write has failed.
     pub async fn stop(self) -> Result<(), ServerFailed> {
+        self.host.faults().end_observation();
         self.host.close();
         for task in self.http_tasks {
             // If the task panicked, the panic has already been reported.

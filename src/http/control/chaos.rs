@@ -1,12 +1,22 @@
-//! The JSON API for chaos mode: `/test/v1/chaos`.
+//! The JSON API for chaos mode: `/test/v1/chaos`, and `/test/v1/tests`, where fixtures announce their tests.
 
 use serde::Deserialize;
+use serde_json::json;
 
 use super::enabled;
 use crate::http::body::NoFields;
 use crate::http::call::Call;
-use crate::http::responses::{HttpError, HttpResult, ok};
+use crate::http::parameters::Parameter;
+use crate::http::responses::{HttpError, HttpResult, done, ok};
+use crate::server::chaos::exploration::{Language, TestOutcome};
+use crate::server::chaos::plan::parse_plan;
 use crate::server::chaos::{Chaos, ChaosIntensity, ChaosKind};
+use crate::types::printable::abbreviated;
+
+/// The length to which a test's name is abbreviated.
+const NAME_BYTES_MAX: usize = 1_000;
+
+pub(in crate::http) const TEST_ID: Parameter<u64> = Parameter::new("id").label("test id").description("The test's id.");
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -14,6 +24,25 @@ struct StartBody {
     seed: u64,
     intensity: Option<ChaosIntensity>,
     kinds: Option<Vec<ChaosKind>>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ReplayBody {
+    faults: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct BeginBody {
+    name: String,
+    language: Option<Language>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct EndBody {
+    outcome: TestOutcome,
 }
 
 pub(in crate::http) fn report(call: &Call<'_>) -> HttpResult {
@@ -46,4 +75,33 @@ pub(in crate::http) fn resume(call: &Call<'_>) -> HttpResult {
         ));
     }
     report(call)
+}
+
+pub(in crate::http) fn replay(call: &Call<'_>) -> HttpResult {
+    let ReplayBody { faults } = call.body.parse()?;
+    let plan = parse_plan(&faults).map_err(HttpError::bad_request)?;
+    enabled(call.context)?.faults.chaos.replay(plan).map_err(HttpError::bad_request)?;
+    report(call)
+}
+
+pub(in crate::http) fn begin_test(call: &Call<'_>) -> HttpResult {
+    let BeginBody { name, language } = call.body.parse()?;
+    if name.is_empty() {
+        return Err(HttpError::bad_request("name is empty; give each test a name that is the same in every run"));
+    }
+    let name = abbreviated(&name, NAME_BYTES_MAX).into_owned();
+    let id = enabled(call.context)?.faults.begin_test(name, language);
+    Ok(ok(&json!({ "id": id })))
+}
+
+pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
+    let id = call.get(&TEST_ID)?;
+    let EndBody { outcome } = call.body.parse()?;
+    let faults = &enabled(call.context)?.faults;
+    if !faults.end_test(id, outcome) {
+        return Err(HttpError::not_found(format!("test {id} does not exist")));
+    }
+    // The test's last request may have triggered a crash.
+    faults.chaos.recovered().await;
+    Ok(done())
 }

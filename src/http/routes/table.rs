@@ -274,6 +274,23 @@ pub(super) static ROUTES: &[Route] = &[
         .summary("resumeChaos", "Continues the schedule of chaos mode.")
         .body("Empty")
         .responses(&[CHAOS_REPORT, error(400, "Chaos is off.")]),
+    Route::post("/test/v1/chaos/replay", EXCLUSIVE, Plain(chaos::replay))
+        .summary("replayChaos", "Injects chosen faults at chosen requests, in place of a seed's faults.")
+        .description(
+            "Requests are counted from `beginTest`. If no test is running and chaos is off, they are counted from now.",
+        )
+        .body("ReplayRequest")
+        .responses(&[CHAOS_REPORT, error(400, "A fault is invalid.")]),
+    Route::post("/test/v1/tests", EXCLUSIVE, Plain(chaos::begin_test))
+        .summary("beginTest", "Announces a test, so that `streamkeeper chaos` can choose faults for it.")
+        .description("Unless another test is running, requests are counted from now, and a seed's schedule restarts.")
+        .body("TestRequest")
+        .responses(&[json(200, "TestId", "The test is running.")]),
+    Route::post("/test/v1/tests/{id}/end", EXCLUSIVE, Async(|call| chaos::end_test(call).boxed()))
+        .summary("endTest", "Reports a test's outcome, and ends its replay.")
+        .parameters(&[&chaos::TEST_ID])
+        .body("TestEndRequest")
+        .responses(&[DONE, error(404, "The test does not exist.")]),
     // Backups.
     Route::post(crate::backup::ROUTE, Access::Backup, Async(|call| backup::begin(call).boxed()))
         .summary("beginBackup", "Begins a session.")

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use chaos::ChaosControl;
+use chaos::exploration::{Language, TestOutcome};
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
 pub(crate) use fault::{FaultEffect, FaultTarget};
@@ -173,8 +174,27 @@ impl Faults {
     pub(super) async fn intercept(&self, context: &Context, request: Request) -> Option<InjectedFault> {
         match self.take_matching(context, &request) {
             Some(fault) => Some(fault),
-            None => self.chaos.intercept(context, &request).await,
+            None => self.chaos.intercept(context, &request).await?.injected,
         }
+    }
+
+    /// Begins a test, and returns its id.
+    pub(crate) fn begin_test(&self, name: String, language: Option<Language>) -> u64 {
+        let begun = self.chaos.begin_test(name, language);
+        if begun.is_new_run {
+            tracing::debug!(id = begun.id, "a test began");
+        }
+        begun.id
+    }
+
+    /// Ends a test. Returns false if no test had this id.
+    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome) -> bool {
+        self.chaos.end_test(id, outcome, self.chaos.report().to_string())
+    }
+
+    /// Tells `streamkeeper chaos` what the broker observed outside the announced tests.
+    pub(crate) fn end_observation(&self) {
+        self.chaos.log_observed(self.chaos.report().to_string());
     }
 
     /// Consumes one occurrence of the first pending fault that matches a request.

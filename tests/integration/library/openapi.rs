@@ -378,6 +378,12 @@ async fn run_chaos(api: &mut Api) {
     let all_kinds = api.post("/test/v1/chaos", &json!({ "seed": u64::MAX }))["kinds"].take();
     assert_eq!(all_kinds, api.document["components"]["schemas"]["ChaosKind"]["enum"]);
     api.post("/test/v1/chaos/pause", &json!({}));
+
+    let id = api.post("/test/v1/tests", &json!({ "name": "bills", "language": "rust" }))["id"].take();
+    api.post("/test/v1/chaos/replay", &json!({ "faults": "Produce#2:lost_response" }));
+    api.expect(400, "POST /test/v1/chaos/replay", &json!({ "faults": "Produce" }));
+    api.post(&format!("/test/v1/tests/{id}/end"), &json!({ "outcome": "passed" }));
+    api.expect(404, "POST /test/v1/tests/999/end", &json!({ "outcome": "passed" }));
 }
 
 fn control_the_broker(api: &mut Api) {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::options::ChaosKind;
+use super::plan::ChaosFault;
 use crate::protocol::apis::{Traffic, WorkloadRequest};
 use crate::protocol::batch::BatchHeader;
 use crate::protocol::member_epoch::JOIN_EPOCH;
@@ -27,6 +28,7 @@ const FATAL_LATE_COMMIT_SINCE: i16 = 5;
 
 /// A fault and its description.
 pub(super) struct Action {
+    pub(super) fault: ChaosFault,
     pub(super) effect: Effect,
     pub(super) detail: String,
 }
@@ -55,60 +57,103 @@ pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
     if is_periodic { chance / 4 } else { chance }
 }
 
-/// Returns a fault of this kind for a request, or `None` if it has none. The random `choice` selects among several.
-pub(super) fn action(kind: ChaosKind, request: &Request, version: i16, choice: u64) -> Option<Action> {
-    let (workload, traffic) = request.as_workload()?;
-    let exposure = Exposure::of(workload, request.api(), version)?;
-    let fault = Fault::of(request.api());
-    let (effect, detail) = match kind {
-        ChaosKind::Error => match pick(&exposure.errors, choice)? {
-            Failure::Rejected(error) => (Effect::Inject(fault.error(error)), error.name().to_owned()),
-            Failure::InDoubt(error) => {
-                let detail = format!("{} after the request was processed", error.name());
-                (Effect::Inject(fault.error(error).processed()), detail)
-            }
-        },
-        ChaosKind::Delay => {
-            let ms = pick(&DELAYS_MS, choice)?;
-            (Effect::Inject(fault.delay(Duration::from_millis(ms))), format!("delayed the response by {ms} ms"))
+/// Returns the faults of one kind from which a seed chooses for a request.
+pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<ChaosFault> {
+    let Some(exposure) = Exposure::of_request(request, version) else { return Vec::new() };
+    let is_write = request.api().traffic().is_some_and(Traffic::is_write);
+    match kind {
+        ChaosKind::Error => exposure.errors,
+        ChaosKind::Delay => DELAYS_MS.map(Duration::from_millis).map(ChaosFault::Delay).to_vec(),
+        ChaosKind::LostResponse if is_write => vec![ChaosFault::LostResponse],
+        ChaosKind::Disconnect => vec![ChaosFault::Disconnect],
+        ChaosKind::Crash => DOWNTIMES_MS.map(Duration::from_millis).map(ChaosFault::Crash).to_vec(),
+        ChaosKind::Fence if exposure.member.is_some() => vec![ChaosFault::Fence],
+        ChaosKind::Abort if exposure.ending_transaction.is_some() => vec![ChaosFault::Abort],
+        ChaosKind::LostResponse | ChaosKind::Fence | ChaosKind::Abort => Vec::new(),
+    }
+}
+
+/// Returns the faults that `streamkeeper chaos` tries at a request. The command sets the length of an outage.
+pub(super) fn explored_faults(request: &Request, version: i16) -> Vec<ChaosFault> {
+    let mut explored = Vec::new();
+    for &kind in ChaosKind::ALL {
+        let choices = faults(kind, request, version);
+        match kind {
+            // These differ only in length, and the last is the longest.
+            ChaosKind::Delay | ChaosKind::Crash => explored.extend(choices.last()),
+            _ => explored.extend(choices),
         }
-        ChaosKind::LostResponse if !traffic.is_write() => return None,
-        ChaosKind::LostResponse => {
-            (Effect::Inject(fault.lost_response()), "closed the connection after the request was processed".to_owned())
+    }
+    if outage(request).is_some() {
+        explored.push(ChaosFault::Outage(Duration::ZERO));
+    }
+    explored
+}
+
+/// Returns how a request fails during an outage, or `None` if it does not.
+pub(super) fn outage(request: &Request) -> Option<Fault> {
+    let error = match request {
+        Request::Produce(request) if request.acks == ACKS_ALL => NotEnoughReplicas,
+        Request::Produce(request) if request.acks != 0 => NotLeaderOrFollower,
+        _ => return None,
+    };
+    Some(Fault::of(ApiKey::Produce).error(error))
+}
+
+/// Returns how to inject a fault, or `None` if it does not apply to the request.
+pub(super) fn action(fault: ChaosFault, request: &Request, version: i16) -> Option<Action> {
+    let choices = faults(fault.kind(), request, version);
+    let is_applicable = match fault {
+        ChaosFault::Outage(_) => true,
+        ChaosFault::Delay(_) | ChaosFault::Crash(_) => !choices.is_empty(),
+        _ => choices.contains(&fault),
+    };
+    if !is_applicable {
+        return None;
+    }
+
+    let blank = Fault::of(request.api());
+    let (effect, detail) = match fault {
+        ChaosFault::Error(error) => (Effect::Inject(blank.error(error)), error.name().to_owned()),
+        ChaosFault::ErrorAfterWrite(error) => {
+            let detail = format!("{} after the request was processed", error.name());
+            (Effect::Inject(blank.error(error).processed()), detail)
         }
-        ChaosKind::Disconnect => {
-            (Effect::Inject(fault.disconnect()), "closed the connection before the request was processed".to_owned())
+        ChaosFault::Outage(length) => {
+            let detail = format!("failed all Produce requests with a retriable error for {} ms", length.as_millis());
+            (Effect::Inject(outage(request)?), detail)
         }
-        ChaosKind::Crash => {
-            let ms = pick(&DOWNTIMES_MS, choice)?;
-            (Effect::Crash(Duration::from_millis(ms)), format!("crashed the broker, with {ms} ms of downtime"))
+        ChaosFault::Delay(delay) => {
+            (Effect::Inject(blank.delay(delay)), format!("delayed the response by {} ms", delay.as_millis()))
         }
-        ChaosKind::Fence => {
-            let Member { group, member } = exposure.member?;
+        ChaosFault::LostResponse => {
+            (Effect::Inject(blank.lost_response()), "closed the connection after the request was processed".to_owned())
+        }
+        ChaosFault::Disconnect => {
+            (Effect::Inject(blank.disconnect()), "closed the connection before the request was processed".to_owned())
+        }
+        ChaosFault::Crash(downtime) => {
+            (Effect::Crash(downtime), format!("crashed the broker, with {} ms of downtime", downtime.as_millis()))
+        }
+        ChaosFault::Fence => {
+            let Member { group, member } = Exposure::of_request(request, version)?.member?;
             let detail = format!("fenced member {} of group {}", quoted(member), quoted(group));
             (Effect::Expire(Expiry::Session(GroupId::from(group), MemberId::from(member))), detail)
         }
-        ChaosKind::Abort => {
-            let id = exposure.ending_transaction?;
+        ChaosFault::Abort => {
+            let id = Exposure::of_request(request, version)?.ending_transaction?;
             let detail = format!("aborted the transaction of {}", quoted(id));
             (Effect::Expire(Expiry::Transaction(TransactionalId::from(id))), detail)
         }
     };
-    Some(Action { effect, detail })
-}
-
-#[derive(Clone, Copy)]
-enum Failure {
-    /// The request is not processed.
-    Rejected(ErrorCode),
-    /// The request is processed. Kafka returns the error if replication fails after the leader's append.
-    InDoubt(ErrorCode),
+    Some(Action { fault, effect, detail })
 }
 
 /// The errors of a request that adds to a transaction, in addition to those of every coordinator.
-const TRANSACTION_ERRORS: &[Failure] = &[Failure::Rejected(ConcurrentTransactions)];
+const TRANSACTION_ERRORS: &[ChaosFault] = &[ChaosFault::Error(ConcurrentTransactions)];
 /// The errors of a commit, in addition to those of every coordinator.
-const COMMIT_ERRORS: &[Failure] = &[Failure::InDoubt(CoordinatorNotAvailable), Failure::InDoubt(NotCoordinator)];
+const COMMIT_ERRORS: &[ChaosFault] =
+    &[ChaosFault::ErrorAfterWrite(CoordinatorNotAvailable), ChaosFault::ErrorAfterWrite(NotCoordinator)];
 
 struct Member<'a> {
     group: &'a str,
@@ -119,7 +164,7 @@ struct Member<'a> {
 #[derive(Default)]
 struct Exposure<'a> {
     /// The retriable errors that Kafka can return.
-    errors: Vec<Failure>,
+    errors: Vec<ChaosFault>,
     /// The member that can be fenced: the sender of a heartbeat or an offset commit.
     member: Option<Member<'a>>,
     /// The transaction that can be aborted. Set only for requests that occur once in a transaction. If each Produce
@@ -128,6 +173,11 @@ struct Exposure<'a> {
 }
 
 impl<'a> Exposure<'a> {
+    fn of_request(request: &'a Request, version: i16) -> Option<Self> {
+        let (workload, _traffic) = request.as_workload()?;
+        Self::of(workload, request.api(), version)
+    }
+
     /// Returns `None` if a fault would stall the group for a session timeout. There are two such cases:
     ///
     /// - The member is leaving. Clients do not retry that request.
@@ -178,12 +228,12 @@ impl<'a> Exposure<'a> {
         Some(exposure)
     }
 
-    fn with_errors(errors: Vec<Failure>) -> Self {
+    fn with_errors(errors: Vec<ChaosFault>) -> Self {
         Self { errors, ..Self::default() }
     }
 
     fn rejected_with(error: ErrorCode) -> Self {
-        Self::with_errors(vec![Failure::Rejected(error)])
+        Self::with_errors(vec![ChaosFault::Error(error)])
     }
 
     /// Adds the request's sender, unless it is not a member.
@@ -206,41 +256,43 @@ impl<'a> Exposure<'a> {
 }
 
 /// The errors of a coordinator that has moved, is loading or is unavailable, followed by `others`.
-fn coordinator_errors(api: ApiKey, version: i16, others: &[Failure]) -> Vec<Failure> {
+fn coordinator_errors(api: ApiKey, version: i16, others: &[ChaosFault]) -> Vec<ChaosFault> {
     let mut errors = Vec::new();
     for state in [CoordinatorState::Moved, CoordinatorState::Loading] {
         if state.affects(api) {
-            errors.push(Failure::Rejected(state.error(api, version)));
+            errors.push(ChaosFault::Error(state.error(api, version)));
         }
     }
-    errors.push(Failure::Rejected(CoordinatorNotAvailable));
+    errors.push(ChaosFault::Error(CoordinatorNotAvailable));
     errors.extend(others);
     errors
 }
 
-fn fetch_errors(request: &FetchRequest) -> Vec<Failure> {
+fn fetch_errors(request: &FetchRequest) -> Vec<ChaosFault> {
     if request.session_epoch > 0 {
-        vec![Failure::Rejected(FetchSessionIdNotFound)]
+        vec![ChaosFault::Error(FetchSessionIdNotFound)]
     } else if request.topics.is_empty() {
         Vec::new()
     } else {
-        vec![Failure::Rejected(NotLeaderOrFollower)]
+        vec![ChaosFault::Error(NotLeaderOrFollower)]
     }
 }
 
-fn produce_errors(request: &ProduceRequest) -> Vec<Failure> {
+fn produce_errors(request: &ProduceRequest) -> Vec<ChaosFault> {
     let mut errors = Vec::new();
     if request.acks == ACKS_ALL {
-        errors.extend([RequestTimedOut, NotEnoughReplicasAfterAppend, NotLeaderOrFollower].map(Failure::InDoubt));
+        errors.extend(
+            [RequestTimedOut, NotEnoughReplicasAfterAppend, NotLeaderOrFollower].map(ChaosFault::ErrorAfterWrite),
+        );
     }
     // Never reject a producer's first batch. A partition accepts any sequence number from a new producer, so a second
     // batch in flight would overtake the rejected batch. No client can prevent that.
     if request.acks == 0 || has_first_batch_of_producer(request) {
         return errors;
     }
-    errors.push(Failure::Rejected(NotLeaderOrFollower));
+    errors.push(ChaosFault::Error(NotLeaderOrFollower));
     if request.acks == ACKS_ALL {
-        errors.push(Failure::Rejected(NotEnoughReplicas));
+        errors.push(ChaosFault::Error(NotEnoughReplicas));
     }
     errors
 }
@@ -249,15 +301,6 @@ fn has_first_batch_of_producer(request: &ProduceRequest) -> bool {
     let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
     let mut headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_ref()?).ok());
     headers.any(|header| header.has_producer() && header.base_sequence == 0)
-}
-
-/// Selects one of the values by a random `choice`. Returns `None` if there are none.
-fn pick<T: Copy>(values: &[T], choice: u64) -> Option<T> {
-    if values.is_empty() {
-        return None;
-    }
-    let index = usize::try_from(choice % values.len() as u64).expect("the remainder is below a `usize` length");
-    values.get(index).copied()
 }
 
 fn quoted(name: &str) -> String {

@@ -1,24 +1,31 @@
-//! Chaos mode: keeps injecting the faults of a real cluster, on a schedule that a seed fixes (see `docs/chaos.md`).
+//! Chaos mode: injects the faults of a real cluster, by a plan or on a schedule that a seed fixes (see `docs/chaos.md`).
 //!
 //! Every fault is triggered by a request. Even a short test therefore gets faults, and they hit the active clients.
 //! This module only requests a crash. The server's host executes it.
 
 mod catalog;
+mod controller;
+pub(crate) mod exploration;
 mod options;
+pub(crate) mod plan;
 mod report;
+mod run;
 mod schedule;
 
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
-use tokio::time::Instant;
 
 use catalog::{Action, Effect};
+use controller::{BegunTest, Controller};
+use exploration::{DIRECTORY_VARIABLE, Exploration, Language, TestEvent, TestOutcome};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
+use plan::PlannedFault;
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
-use schedule::{Schedule, Scheduled};
+use run::Run;
 
 use super::fault::Fault;
 use super::injected::InjectedFault;
@@ -34,10 +41,9 @@ const CRASH_WAIT: Duration = Duration::from_secs(10);
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct ChaosControl {
-    /// `None` if chaos is off.
-    run: Mutex<Option<Run>>,
-    /// Whether the state is [`ChaosState::Running`]. While this is false, requests skip the lock.
-    is_running: AtomicBool,
+    controller: Mutex<Controller>,
+    /// A copy of [`Controller::is_active`]. While this is false, requests skip the lock.
+    is_active: AtomicBool,
     /// The downtime of the crash that is due or in progress.
     crash: watch::Sender<Option<Duration>>,
 }
@@ -45,17 +51,25 @@ pub struct ChaosControl {
 // This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
 impl std::panic::RefUnwindSafe for ChaosControl {}
 
-#[derive(Debug)]
-struct Run {
-    started: Instant,
-    schedule: Schedule,
-    report: ChaosReport,
+/// What chaos mode does to one request.
+pub(super) struct Triggered {
+    /// The fault that begins with this request. `None` if the request only meets an outage that began earlier.
+    #[allow(dead_code, reason = "read by the observer")]
+    pub(super) event: Option<ChaosEvent>,
+    /// `None` if the request itself is processed normally.
+    pub(super) injected: Option<InjectedFault>,
+}
+
+/// The fault that is due at a request.
+enum Due {
+    New { planned: PlannedFault, effect: Effect, event: ChaosEvent },
+    Outage(Fault),
 }
 
 impl ChaosControl {
     /// Starts chaos from the beginning of its schedule, with an empty report.
     pub fn start(&self, chaos: Chaos) {
-        self.reset(Some(chaos));
+        self.update(|controller| controller.start(chaos));
     }
 
     /// Stops injecting faults, and waits until a crash in progress has ended. Does nothing if chaos is off.
@@ -72,31 +86,55 @@ impl ChaosControl {
     /// Returns the faults that were injected since chaos started.
     #[must_use]
     pub fn report(&self) -> ChaosReport {
-        match &*self.run.lock() {
-            Some(run) => ChaosReport { skipped: run.schedule.skipped, ..run.report.clone() },
-            None => ChaosReport::default(),
-        }
+        self.controller.lock().run.as_ref().map(Run::current_report).unwrap_or_default()
+    }
+
+    /// Injects these faults in place of any seed's. Requests are counted from the start of the test, or else from now.
+    pub(crate) fn replay(&self, faults: Vec<PlannedFault>) -> Result<(), String> {
+        self.update(|controller| controller.replay(faults))
     }
 
     /// Starts chaos with these options, or turns it off.
     pub(crate) fn reset(&self, chaos: Option<Chaos>) {
-        let mut run = self.run.lock();
-        *run = chaos.map(|chaos| {
-            tracing::info!(seed = chaos.seed, intensity = chaos.intensity.name(), "chaos started");
-            let schedule = Schedule::new(chaos.clone());
-            let report = ChaosReport { state: ChaosState::Running, options: Some(chaos), ..ChaosReport::default() };
-            Run { started: Instant::now(), schedule, report }
-        });
-        self.is_running.store(run.is_some(), Ordering::Relaxed);
+        self.update(|controller| controller.reset(chaos));
     }
 
     /// Pauses or resumes chaos. Returns false if it is off.
     pub(crate) fn set_paused(&self, is_paused: bool) -> bool {
-        let mut run = self.run.lock();
-        let Some(run) = run.as_mut() else { return false };
-        run.report.state = if is_paused { ChaosState::Paused } else { ChaosState::Running };
-        self.is_running.store(!is_paused, Ordering::Relaxed);
-        true
+        self.update(|controller| controller.set_paused(is_paused))
+    }
+
+    /// Follows the plan of `streamkeeper chaos`, if this process runs under that command.
+    pub(crate) fn join_exploration(&self) {
+        let Some(directory) = std::env::var_os(DIRECTORY_VARIABLE) else { return };
+        let directory = Path::new(&directory);
+        match Exploration::join(directory) {
+            Ok(exploration) => self.update(|controller| controller.join(exploration)),
+            Err(error) => tracing::error!(
+                "no faults are injected, because the plan of `streamkeeper chaos` in {} cannot be used: {error}",
+                directory.display()
+            ),
+        }
+    }
+
+    pub(super) fn begin_test(&self, name: String, language: Option<Language>) -> BegunTest {
+        self.update(|controller| controller.begin_test(name, language))
+    }
+
+    pub(super) fn end_test(&self, id: u64, outcome: TestOutcome, observed: String) -> bool {
+        self.update(|controller| controller.end_test(id, outcome, observed))
+    }
+
+    /// Passes the account of the faults and their consequences to `streamkeeper chaos`.
+    pub(super) fn log_observed(&self, observed: String) {
+        self.controller.lock().log(TestEvent::Observed(observed));
+    }
+
+    fn update<T>(&self, change: impl FnOnce(&mut Controller) -> T) -> T {
+        let mut controller = self.controller.lock();
+        let result = change(&mut controller);
+        self.is_active.store(controller.is_active(), Ordering::Relaxed);
+        result
     }
 
     /// Waits until a crash is due and returns its downtime. The caller executes the crash, then calls
@@ -117,56 +155,78 @@ impl ChaosControl {
         let _ = self.crash.subscribe().wait_for(Option::is_none).await;
     }
 
-    /// Whether requests of this API may currently get a fault.
+    /// Whether requests of this API are currently counted, and may get a fault.
     pub(super) fn covers(&self, api: ApiKey) -> bool {
-        self.is_running.load(Ordering::Relaxed) && api.traffic().is_some()
+        self.is_active.load(Ordering::Relaxed) && api.traffic().is_some()
     }
 
-    /// Triggers the fault that is scheduled for a request. Returns the part that applies to the request itself.
-    pub(super) async fn intercept(&self, context: &Context, request: &Request) -> Option<InjectedFault> {
-        let (effect, event) = self.next_fault(context, request)?;
-        let fault = match effect {
-            Effect::Inject(fault) => Some(fault),
-            Effect::Crash(_) => Some(Fault::of(request.api()).lost_response().delay(CRASH_WAIT)),
-            Effect::Expire(timer) => {
-                // The member or the transaction may be gone already.
-                let Ok(existed) = context.handle().expire_now(timer).await else { return None };
-                if !existed {
-                    return None;
-                }
-                // The request itself is processed normally.
-                None
+    /// Triggers the fault that is due at a request.
+    pub(super) async fn intercept(&self, context: &Context, request: &Request) -> Option<Triggered> {
+        let inject = |fault: Fault| InjectedFault::whole(&fault, context, request);
+        match self.next_fault(context, request)? {
+            Due::Outage(fault) => Some(Triggered { event: None, injected: inject(fault) }),
+            Due::New { planned, effect, event } => {
+                let injected = match effect {
+                    Effect::Inject(fault) => inject(fault),
+                    Effect::Crash(_) => inject(Fault::of(request.api()).lost_response().delay(CRASH_WAIT)),
+                    Effect::Expire(timer) => {
+                        let existed = context.handle().expire_now(timer).await;
+                        if !matches!(existed, Ok(true)) {
+                            // The member or the transaction is gone already.
+                            return None;
+                        }
+                        None
+                    }
+                };
+                self.record(planned, &event);
+                Some(Triggered { event: Some(event), injected })
             }
-        };
-        // Chaos may have been turned off meanwhile.
-        let mut guard = self.run.lock();
-        let run = guard.as_mut()?;
-        run.report.record(event);
-        drop(guard);
-
-        let fault = fault?;
-        InjectedFault::whole(&fault, context, request)
+        }
     }
 
-    /// Advances the schedule. A crash is requested under the lock, so that a pause cannot miss it.
-    fn next_fault(&self, context: &Context, request: &Request) -> Option<(Effect, ChaosEvent)> {
-        let mut run = self.run.lock();
-        if !self.covers(request.api()) {
+    /// Counts a request. A crash is requested under the lock, so that a pause cannot miss it.
+    fn next_fault(&self, context: &Context, request: &Request) -> Option<Due> {
+        let api = request.api();
+        let mut controller = self.controller.lock();
+        if !self.covers(api) {
             return None;
         }
-        let run = run.as_mut()?;
-        let now = run.started.elapsed();
-        let Scheduled { kind, request: number, action } = run.schedule.next(request, context.version, now)?;
-        let Action { effect, detail } = action;
+        let number = controller.run.as_mut()?.count(api);
+        controller.record(request, context.version, number);
+
+        let run = controller.run.as_mut()?;
+        if run.is_in_outage()
+            && let Some(fault) = catalog::outage(request)
+        {
+            return Some(Due::Outage(fault));
+        }
+        let Action { fault, effect, detail } = run.take_fault(request, context.version, number)?;
         if let Effect::Crash(downtime) = effect {
-            let was_crashing = self.crash.send_replace(Some(downtime)).is_some();
-            if was_crashing {
+            if self.crash.borrow().is_some() {
                 return None;
             }
+            self.crash.send_replace(Some(downtime));
         }
 
-        let at_ms = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
-        let client_id = abbreviated(&context.client_id, EXCERPT_BYTES_MAX).into_owned();
-        Some((effect, ChaosEvent { at_ms, kind, api: request.api().name(), request: number, client_id, detail }))
+        let planned = PlannedFault { api, request: number, fault };
+        let event = ChaosEvent {
+            at_ms: u64::try_from(run.elapsed().as_millis()).unwrap_or(u64::MAX),
+            kind: fault.kind(),
+            api: api.name(),
+            request: number,
+            client_id: abbreviated(&context.client_id, EXCERPT_BYTES_MAX).into_owned(),
+            detail,
+            fault: planned.to_string(),
+        };
+        Some(Due::New { planned, effect, event })
+    }
+
+    fn record(&self, fault: PlannedFault, event: &ChaosEvent) {
+        let mut controller = self.controller.lock();
+        // Chaos may have been turned off meanwhile.
+        let Some(run) = &mut controller.run else { return };
+        run.report.record(event.clone());
+        let description = format!("{} (client {:?})", event.detail, event.client_id);
+        controller.log(TestEvent::Injected { fault, description });
     }
 }

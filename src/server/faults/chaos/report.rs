@@ -30,7 +30,7 @@ pub enum ChaosState {
 pub struct ChaosReport {
     /// Whether faults are being injected.
     pub state: ChaosState,
-    /// The options, unless chaos is off.
+    /// The options, if a seed chooses the faults.
     #[serde(flatten)]
     pub options: Option<Chaos>,
     /// The number of faults of each kind that has occurred.
@@ -39,6 +39,9 @@ pub struct ChaosReport {
     pub skipped: u64,
     /// The last 1,000 faults, oldest first.
     pub events: VecDeque<ChaosEvent>,
+    /// The faults of a replay that have not been injected: their request has not arrived, or they do not apply to it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub planned: Vec<String>,
 }
 
 /// One injected fault.
@@ -57,6 +60,8 @@ pub struct ChaosEvent {
     pub client_id: String,
     /// A description of the fault.
     pub detail: String,
+    /// The fault in the form that a replay accepts, such as `Produce#2:lost_response`.
+    pub fault: String,
 }
 
 impl ChaosReport {
@@ -73,7 +78,17 @@ impl ChaosReport {
 
 impl fmt::Display for ChaosReport {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Some(Chaos { seed, intensity, kinds }) = &self.options else { return out.write_str("chaos is off") };
+        if self.state == ChaosState::Off {
+            return out.write_str("chaos is off");
+        }
+        let Some(Chaos { seed, intensity, kinds }) = &self.options else {
+            let injected: u64 = self.injected.values().sum();
+            write!(out, "chaos injected {injected} of the planned faults")?;
+            if !self.planned.is_empty() {
+                write!(out, ", and had no request for: {}", self.planned.join(" "))?;
+            }
+            return Ok(());
+        };
         let count = |kind: &ChaosKind| format!("{} {}", kind.name(), self.injected.get(kind).unwrap_or(&0));
         let counts = kinds.iter().map(count).collect::<Vec<_>>().join(", ");
         write!(out, "chaos with seed {seed} at {} intensity injected: {counts}", intensity.name())

@@ -7,8 +7,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::catalog::{self, Action};
-use super::{Chaos, ChaosKind};
+use super::catalog;
+use super::options::{Chaos, ChaosKind};
+use super::plan::ChaosFault;
 use crate::protocol::{ApiKey, Request};
 use crate::types::Rng;
 
@@ -37,19 +38,10 @@ impl RateLimit {
     }
 }
 
-/// The fault for one request.
-pub(super) struct Scheduled {
-    pub(super) kind: ChaosKind,
-    /// The number of the request among those of its API, from 1.
-    pub(super) request: u64,
-    pub(super) action: Action,
-}
-
 /// The position in a seed's schedule.
 #[derive(Debug)]
 pub(super) struct Schedule {
     options: Chaos,
-    requests: BTreeMap<ApiKey, u64>,
     /// The time at which each token bucket is full again.
     full_at: BTreeMap<(ChaosKind, Option<ApiKey>), Duration>,
     /// The number of faults that exceeded a rate limit.
@@ -58,15 +50,12 @@ pub(super) struct Schedule {
 
 impl Schedule {
     pub(super) fn new(options: Chaos) -> Self {
-        Self { options, requests: BTreeMap::new(), full_at: BTreeMap::new(), skipped: 0 }
+        Self { options, full_at: BTreeMap::new(), skipped: 0 }
     }
 
-    /// Counts a request and returns its fault, if it has one. `now` is the time since chaos started.
-    pub(super) fn next(&mut self, request: &Request, version: i16, now: Duration) -> Option<Scheduled> {
+    /// Returns the fault for the request with this number, if it has one. `now` is the time since chaos started.
+    pub(super) fn fault(&mut self, request: &Request, version: i16, number: u64, now: Duration) -> Option<ChaosFault> {
         let api = request.api();
-        let count = self.requests.entry(api).or_default();
-        *count += 1;
-        let number = *count;
 
         // Hash the seed first, so that consecutive seeds do not give shifted copies of one schedule.
         let stream = Rng::from_seed(self.options.seed).next_u64() ^ (u64::from(api.code().unsigned_abs()) << 48);
@@ -80,10 +69,10 @@ impl Schedule {
             if roll >= u64::from(chance) || !self.options.kinds.contains(&kind) {
                 continue;
             }
-            let Some(action) = catalog::action(kind, request, version, choice) else { continue };
+            let Some(fault) = pick(&catalog::faults(kind, request, version), choice) else { continue };
             let is_within_rate_limit = self.take_token(kind, api, now);
             if is_within_rate_limit {
-                return Some(Scheduled { kind, request: number, action });
+                return Some(fault);
             }
         }
         None
@@ -106,4 +95,13 @@ impl Schedule {
         }
         has_token
     }
+}
+
+/// Selects one of the faults by a random `choice`. Returns `None` if there are none.
+fn pick(faults: &[ChaosFault], choice: u64) -> Option<ChaosFault> {
+    if faults.is_empty() {
+        return None;
+    }
+    let index = usize::try_from(choice % faults.len() as u64).expect("the remainder is below a `usize` length");
+    faults.get(index).copied()
 }

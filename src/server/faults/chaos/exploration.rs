@@ -1,0 +1,123 @@
+//! The files through which `streamkeeper chaos` directs the brokers of one run of a test suite.
+//!
+//! The command writes a [`RunPlan`] into a directory, which it names in an environment variable. Each broker with test
+//! control inherits the variable, reads the plan, and appends [`LogEntry`] lines to its own file in that directory. An
+//! entry is written when it happens, because a test suite may kill its brokers.
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::io::{self, Write};
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use super::options::ChaosKind;
+use super::plan::PlannedFault;
+use crate::protocol::ApiKey;
+use crate::protocol::apis::Traffic;
+
+/// The environment variable with the directory.
+pub(crate) const DIRECTORY_VARIABLE: &str = "STREAMKEEPER_CHAOS_DIR";
+pub(crate) const PLAN_FILE: &str = "plan.json";
+/// The start of the name of each broker's log.
+pub(crate) const LOG_PREFIX: &str = "broker-";
+/// The name of the test that gets the requests outside all announced tests.
+pub(crate) const WHOLE_COMMAND: &str = "";
+
+/// The faults for one run of the test suite.
+#[derive(Debug, Default, Deserialize, Serialize)]
+pub(crate) struct RunPlan {
+    /// Log the faults that apply to each request.
+    pub(crate) is_recording: bool,
+    /// Count all requests towards [`WHOLE_COMMAND`], even if tests are announced.
+    pub(crate) is_one_test: bool,
+    /// The faults by the name of the test. The other tests get none.
+    pub(crate) trials: BTreeMap<String, Trial>,
+}
+
+/// The faults for one run of one test.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub(crate) enum Trial {
+    Faults(Vec<PlannedFault>),
+    Seed { seed: u64, kinds: Vec<ChaosKind> },
+}
+
+/// The language of a test's fixture.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum Language {
+    Python,
+    Java,
+    /// Java, in a test that has no field with the fixture.
+    Spring,
+    Node,
+    Go,
+    Rust,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum TestOutcome {
+    Passed,
+    Failed,
+    Skipped,
+}
+
+/// One line of a broker's log.
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) struct LogEntry {
+    pub(crate) test: String,
+    pub(crate) event: TestEvent,
+}
+
+#[derive(Debug, Deserialize, Serialize)]
+pub(crate) enum TestEvent {
+    Began(Option<Language>),
+    /// The test began while another was running on the same broker.
+    Overlapped,
+    /// A request arrived to which these faults apply.
+    Request(Vec<PlannedFault>),
+    /// The API with this name had more requests than the limit of those that are recorded.
+    Truncated {
+        api: String,
+        limit: u64,
+    },
+    Injected {
+        fault: PlannedFault,
+        description: String,
+    },
+    /// The broker's account of the faults and their consequences.
+    Observed(String),
+    Ended(TestOutcome),
+}
+
+/// The number of an API's requests that are recorded for one test.
+pub(super) fn recorded_max(api: ApiKey) -> u64 {
+    // The number of these requests depends on how long the test waits, and not on what it does.
+    let is_sent_while_idle =
+        matches!(api, ApiKey::Heartbeat | ApiKey::Metadata) || api.traffic().is_some_and(Traffic::is_periodic);
+    if is_sent_while_idle { 5 } else { 200 }
+}
+
+/// A broker's side of the directory.
+#[derive(Debug)]
+pub(super) struct Exploration {
+    pub(super) plan: RunPlan,
+    log: File,
+}
+
+impl Exploration {
+    pub(super) fn join(directory: &Path) -> io::Result<Self> {
+        let plan = serde_json::from_slice(&std::fs::read(directory.join(PLAN_FILE))?)?;
+        let (log, _path) = tempfile::Builder::new().prefix(LOG_PREFIX).tempfile_in(directory)?.keep()?;
+        Ok(Self { plan, log })
+    }
+
+    pub(super) fn log(&mut self, test: &str, event: TestEvent) {
+        let entry = LogEntry { test: test.to_owned(), event };
+        let line = serde_json::to_string(&entry).expect("an entry has only strings and numbers") + "\n";
+        if let Err(error) = self.log.write_all(line.as_bytes()) {
+            tracing::error!("cannot write to the directory in {DIRECTORY_VARIABLE}: {error}");
+        }
+    }
+}

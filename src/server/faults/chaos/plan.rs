@@ -1,0 +1,215 @@
+//! Chosen faults at chosen requests, and their text form, such as `Produce#2:lost_response`.
+
+use std::fmt;
+use std::str::FromStr;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::options::ChaosKind;
+use crate::protocol::ApiKey;
+use crate::types::ErrorCode;
+use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+
+/// The longest delay, downtime or outage.
+pub(crate) const DURATION_MAX: Duration = Duration::from_mins(10);
+/// The maximum number of faults in a plan.
+pub(super) const PLANNED_MAX: usize = 1_000;
+
+/// What chaos mode does to a request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ChaosFault {
+    /// The request fails and is not processed.
+    Error(ErrorCode),
+    /// The request is processed. Kafka returns such an error if replication fails after the leader's append.
+    ErrorAfterWrite(ErrorCode),
+    /// This Produce request and all later ones fail with a retriable error, for this long.
+    Outage(Duration),
+    Delay(Duration),
+    LostResponse,
+    Disconnect,
+    /// The broker crashes while it processes the request, and stays down for this long.
+    Crash(Duration),
+    Fence,
+    Abort,
+}
+
+impl ChaosFault {
+    pub(crate) const fn kind(self) -> ChaosKind {
+        match self {
+            Self::Error(_) | Self::ErrorAfterWrite(_) | Self::Outage(_) => ChaosKind::Error,
+            Self::Delay(_) => ChaosKind::Delay,
+            Self::LostResponse => ChaosKind::LostResponse,
+            Self::Disconnect => ChaosKind::Disconnect,
+            Self::Crash(_) => ChaosKind::Crash,
+            Self::Fence => ChaosKind::Fence,
+            Self::Abort => ChaosKind::Abort,
+        }
+    }
+}
+
+/// A fault at one request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+#[serde(try_from = "String", into = "String")]
+pub(crate) struct PlannedFault {
+    pub(crate) api: ApiKey,
+    /// The number of the request among those of its API, from 1.
+    pub(crate) request: u64,
+    pub(crate) fault: ChaosFault,
+}
+
+/// Parses faults that are separated by spaces or commas.
+pub(crate) fn parse_plan(text: &str) -> Result<Vec<PlannedFault>, String> {
+    let words = text.split(|char: char| char.is_whitespace() || char == ',').filter(|word| !word.is_empty());
+    let mut plan: Vec<PlannedFault> = Vec::new();
+    for word in words {
+        if plan.len() == PLANNED_MAX {
+            return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
+        }
+        let planned: PlannedFault = word.parse()?;
+        if let Some(other) = plan.iter().find(|other| other.is_at(planned.api, planned.request)) {
+            return Err(format!("{other} and {planned} name the same request, which can get only one fault"));
+        }
+        plan.push(planned);
+    }
+    if plan.is_empty() {
+        return Err("no fault is named; expected a list such as \"Produce#2:lost_response\"".to_owned());
+    }
+    Ok(plan)
+}
+
+impl PlannedFault {
+    pub(crate) fn is_at(&self, api: ApiKey, request: u64) -> bool {
+        self.api == api && self.request == request
+    }
+}
+
+impl fmt::Display for PlannedFault {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(out, "{}#{}:", self.api.name(), self.request)?;
+        match self.fault {
+            ChaosFault::Error(error) => write!(out, "error={}", error.name()),
+            ChaosFault::ErrorAfterWrite(error) => write!(out, "error_after_write={}", error.name()),
+            ChaosFault::Outage(length) => write!(out, "outage={}ms", length.as_millis()),
+            ChaosFault::Delay(length) => write!(out, "delay={}ms", length.as_millis()),
+            ChaosFault::Crash(length) => write!(out, "crash={}ms", length.as_millis()),
+            ChaosFault::LostResponse | ChaosFault::Disconnect | ChaosFault::Fence | ChaosFault::Abort => {
+                out.write_str(self.fault.kind().name())
+            }
+        }
+    }
+}
+
+impl FromStr for PlannedFault {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        parse_planned(text)
+            .map_err(|reason| format!("invalid fault {:?}: {reason}", abbreviated(text, EXCERPT_BYTES_MAX)))
+    }
+}
+
+impl TryFrom<String> for PlannedFault {
+    type Error = String;
+
+    fn try_from(text: String) -> Result<Self, String> {
+        text.parse()
+    }
+}
+
+impl From<PlannedFault> for String {
+    fn from(planned: PlannedFault) -> Self {
+        planned.to_string()
+    }
+}
+
+fn parse_planned(text: &str) -> Result<PlannedFault, String> {
+    const EXPECTED: &str = "expected API#NUMBER:FAULT, such as Produce#2:lost_response";
+
+    let (place, fault) = text.split_once(':').ok_or(EXPECTED)?;
+    let (api, request) = place.split_once('#').ok_or(EXPECTED)?;
+    let api = parse_api(api)?;
+    let Ok(request @ 1..) = request.parse::<u64>() else {
+        return Err("the number of the request must be 1 or more".to_owned());
+    };
+    let fault = parse_fault(fault)?;
+    if matches!(fault, ChaosFault::Outage(_)) && api != ApiKey::Produce {
+        return Err("an outage begins at a Produce request".to_owned());
+    }
+    Ok(PlannedFault { api, request, fault })
+}
+
+fn parse_api(name: &str) -> Result<ApiKey, String> {
+    let apis = || ApiKey::ALL.iter().copied().filter(|api| api.traffic().is_some());
+    apis().find(|api| api.name() == name).ok_or_else(|| {
+        let names: Vec<&str> = apis().map(ApiKey::name).collect();
+        format!("the API must be one of {}", names.join(", "))
+    })
+}
+
+fn parse_fault(text: &str) -> Result<ChaosFault, String> {
+    const EXPECTED: &str = "the fault must be one of error=NAME, error_after_write=NAME, outage=TIME, delay=TIME, \
+        crash=TIME, lost_response, disconnect, fence, abort";
+
+    match text.split_once('=') {
+        Some(("error", name)) => parse_error(name).map(ChaosFault::Error),
+        Some(("error_after_write", name)) => parse_error(name).map(ChaosFault::ErrorAfterWrite),
+        Some(("outage", time)) => parse_time(time).map(ChaosFault::Outage),
+        Some(("delay", time)) => parse_time(time).map(ChaosFault::Delay),
+        Some(("crash", time)) => parse_time(time).map(ChaosFault::Crash),
+        None if text == "lost_response" => Ok(ChaosFault::LostResponse),
+        None if text == "disconnect" => Ok(ChaosFault::Disconnect),
+        None if text == "fence" => Ok(ChaosFault::Fence),
+        None if text == "abort" => Ok(ChaosFault::Abort),
+        _ => Err(EXPECTED.to_owned()),
+    }
+}
+
+fn parse_error(name: &str) -> Result<ErrorCode, String> {
+    let error = ErrorCode::ALL.iter().copied().find(|error| error.name() == name && !error.is_none());
+    error.ok_or_else(|| "expected the name of a Kafka error, such as NOT_LEADER_OR_FOLLOWER".to_owned())
+}
+
+fn parse_time(text: &str) -> Result<Duration, String> {
+    let time = match text.strip_suffix("ms") {
+        Some(ms) => ms.parse().ok().map(Duration::from_millis),
+        None => text.strip_suffix('s').and_then(|seconds| seconds.parse().ok()).map(Duration::from_secs),
+    };
+    match time {
+        Some(time) if time <= DURATION_MAX => Ok(time),
+        _ => Err("expected a time of at most 10 minutes, such as 200ms or 5s".to_owned()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_fault_is_parsed_as_it_is_printed() {
+        let text = "Produce#1:error=NOT_ENOUGH_REPLICAS Produce#2:error_after_write=REQUEST_TIMED_OUT \
+            Produce#3:outage=5000ms Fetch#1:delay=50ms Fetch#2:crash=0ms EndTxn#1:lost_response Metadata#9:disconnect \
+            OffsetCommit#1:fence EndTxn#2:abort";
+        let printed: Vec<String> = parse_plan(text).unwrap().iter().map(ToString::to_string).collect();
+        assert_eq!(printed.join(" "), text);
+        assert_eq!(parse_plan(" Produce#3:outage=5s,\n"), parse_plan("Produce#3:outage=5000ms"));
+    }
+
+    #[test]
+    fn an_invalid_plan_is_rejected_with_the_reason() {
+        for (text, reason) in [
+            ("", "no fault is named"),
+            ("Produce", "expected API#NUMBER:FAULT"),
+            ("Produce#0:fence", "1 or more"),
+            ("CreateTopics#1:disconnect", "the API must be one of Produce, Fetch"),
+            ("Produce#1:explode", "the fault must be one of"),
+            ("Produce#1:error=NONE", "the name of a Kafka error"),
+            ("Produce#1:delay=601s", "at most 10 minutes"),
+            ("Fetch#1:outage=1s", "at a Produce request"),
+            ("Fetch#1:disconnect Fetch#1:delay=1s", "the same request"),
+        ] {
+            let error = parse_plan(text).unwrap_err();
+            assert!(error.contains(reason), "{text}: {error}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! One run of chaos mode: counts the requests, and finds the fault for each in a plan or in a seed's schedule.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::catalog::{self, Action};
+use super::options::Chaos;
+use super::plan::{ChaosFault, PLANNED_MAX, PlannedFault};
+use super::report::{ChaosReport, ChaosState};
+use super::schedule::Schedule;
+use crate::protocol::{ApiKey, Request};
+
+#[derive(Debug)]
+pub(super) struct Run {
+    started: Instant,
+    requests: BTreeMap<ApiKey, u64>,
+    schedule: Option<Schedule>,
+    /// The planned faults that have not been injected.
+    plan: Vec<PlannedFault>,
+    /// The time since the start at which the latest outage ends.
+    outage_end: Duration,
+    /// While the state is [`ChaosState::Off`], the run only counts requests.
+    pub(super) report: ChaosReport,
+}
+
+impl Run {
+    /// A run that only counts requests, so that a later [`Run::replay`] can refer to them.
+    pub(super) fn counting() -> Self {
+        Self {
+            started: Instant::now(),
+            requests: BTreeMap::new(),
+            schedule: None,
+            plan: Vec::new(),
+            outage_end: Duration::ZERO,
+            report: ChaosReport::default(),
+        }
+    }
+
+    pub(super) fn seeded(chaos: Chaos) -> Self {
+        tracing::info!(seed = chaos.seed, intensity = chaos.intensity.name(), "chaos started");
+        let schedule = Some(Schedule::new(chaos.clone()));
+        let report = ChaosReport { state: ChaosState::Running, options: Some(chaos), ..ChaosReport::default() };
+        Self { schedule, report, ..Self::counting() }
+    }
+
+    pub(super) fn planned(plan: Vec<PlannedFault>) -> Self {
+        let report = ChaosReport { state: ChaosState::Running, ..ChaosReport::default() };
+        Self { plan, report, ..Self::counting() }
+    }
+
+    /// Adds faults to the plan, and ends any seed's schedule.
+    pub(super) fn replay(&mut self, faults: Vec<PlannedFault>) -> Result<(), String> {
+        if self.plan.len() + faults.len() > PLANNED_MAX {
+            return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
+        }
+        self.plan.extend(faults);
+        self.schedule = None;
+        self.report.options = None;
+        if self.report.state == ChaosState::Off {
+            self.report.state = ChaosState::Running;
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_seeded(&self) -> bool {
+        self.schedule.is_some()
+    }
+
+    pub(super) fn elapsed(&self) -> Duration {
+        self.started.elapsed()
+    }
+
+    pub(super) fn current_report(&self) -> ChaosReport {
+        let skipped = self.schedule.as_ref().map_or(0, |schedule| schedule.skipped);
+        let planned = self.plan.iter().map(ToString::to_string).collect();
+        ChaosReport { skipped, planned, ..self.report.clone() }
+    }
+
+    /// Counts a request and returns its number.
+    pub(super) fn count(&mut self, api: ApiKey) -> u64 {
+        let count = self.requests.entry(api).or_default();
+        *count += 1;
+        *count
+    }
+
+    pub(super) fn is_in_outage(&self) -> bool {
+        self.elapsed() < self.outage_end
+    }
+
+    /// Returns the fault for the request with this number, if it has one.
+    pub(super) fn take_fault(&mut self, request: &Request, version: i16, number: u64) -> Option<Action> {
+        let now = self.elapsed();
+        if let Some(schedule) = &mut self.schedule {
+            let fault = schedule.fault(request, version, number, now)?;
+            return catalog::action(fault, request, version);
+        }
+
+        let index = self.plan.iter().position(|planned| planned.is_at(request.api(), number))?;
+        let fault = self.plan.get(index)?.fault;
+        let action = catalog::action(fault, request, version)?;
+        self.plan.remove(index);
+        if let ChaosFault::Outage(length) = fault {
+            self.outage_end = now + length;
+        }
+        Some(action)
+    }
+}
