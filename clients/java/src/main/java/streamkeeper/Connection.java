@@ -14,6 +14,15 @@ final class Connection {
     private static final String CONTROL = "/test/v1";
     private static final int BODY_BYTES_MAX = 4 * 1024 * 1024;
 
+    /** The broker has no such route or object. */
+    static final class NotFoundException extends IllegalStateException {
+        private static final long serialVersionUID = 1;
+
+        NotFoundException(String message) {
+            super(message);
+        }
+    }
+
     /** The scheme, host and port. */
     final String url;
 
@@ -53,16 +62,21 @@ final class Connection {
             try (InputStream stream = isOk ? connection.getInputStream() : connection.getErrorStream()) {
                 String body = stream == null ? "" : new String(stream.readAllBytes(), StandardCharsets.UTF_8);
                 if (!"application/json".equals(connection.getContentType())) {
-                    throw new IllegalStateException(String.format("status %d: %.200s", status, body.strip()));
+                    throw error(status, String.format("status %d: %.200s", status, body.strip()));
                 }
                 Map<String, Object> response = Json.parseObject(body);
                 if (!isOk) {
-                    throw new IllegalStateException((String) response.getOrDefault("error", response.get("reason")));
+                    throw error(status, (String) response.getOrDefault("error", response.get("reason")));
                 }
                 return response;
             }
         } catch (IOException error) {
             throw new UncheckedIOException("the server at " + url + " did not respond", error);
         }
+    }
+
+    private static IllegalStateException error(int status, String message) {
+        boolean isNotFound = status == HttpURLConnection.HTTP_NOT_FOUND;
+        return isNotFound ? new NotFoundException(message) : new IllegalStateException(message);
     }
 }

@@ -16,6 +16,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantLock;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -30,7 +31,10 @@ import java.util.regex.Pattern;
  */
 public class Streamkeeper implements AutoCloseable {
     private static final Duration WAIT = Duration.ofSeconds(30);
+    /** Several fixtures can attach to one broker, and by different addresses, so all exclusive ones share a lock. */
+    private static final ReentrantLock EXCLUSIVE_BROKER = new ReentrantLock(true);
 
+    private final ReentrantLock ownLock = new ReentrantLock(true);
     private final List<String> arguments = new ArrayList<>(List.of(
             "serve", "--ephemeral", "--dev", "--test-control", "--until-stdin-ends", "--http=127.0.0.1:0"));
     private String listen = "127.0.0.1:0";
@@ -48,9 +52,10 @@ public class Streamkeeper implements AutoCloseable {
     private Chaos chaos;
     private Long keepSeconds;
     private BrokerProcess process;
-    private Connection connection;
+    private volatile Connection connection;
     private String bootstrap;
     private String http;
+    private boolean decodesRecords;
 
     /**
      * Configures a server. Call {@link #start} to run it.
@@ -81,7 +86,8 @@ public class Streamkeeper implements AutoCloseable {
     /**
      * Sets the address to listen on. The default is a free port.
      *
-     * @param address the host and port, such as {@code 127.0.0.1:9092}
+     * @param address the host and port, such as {@code 127.0.0.1:9092}, or "" for those of the setting
+     *     {@code listeners}
      * @return this server
      */
     public Streamkeeper listen(String address) {
@@ -152,17 +158,20 @@ public class Streamkeeper implements AutoCloseable {
         } else {
             List<String> all = new ArrayList<>(arguments);
             topics.forEach(topic -> all.add("--topic=" + topic));
-            all.add("--listen=" + listen);
+            if (!listen.isEmpty()) {
+                all.add("--listen=" + listen);
+            }
             if (hasSchemaRegistry) {
                 all.add("--schema-registry=127.0.0.1:0");
             }
             process = new BrokerProcess(binary, all);
             bootstrap = (String) process.readyLine.get("bootstrap");
             http = (String) process.readyLine.get("http");
+            decodesRecords = process.readyLine.get("schema_registry") != null;
             connection = new Connection("http://" + http, token, false);
         }
         try {
-            prepare();
+            betweenTests(this::prepare);
         } catch (RuntimeException error) {
             close();
             throw error;
@@ -175,7 +184,7 @@ public class Streamkeeper implements AutoCloseable {
     public void close() {
         if (process == null) {
             if (connection != null && chaos != null && !isShared()) {
-                pauseChaos();
+                betweenTests(this::pauseChaos);
             }
             cleanUp();
         } else {
@@ -229,6 +238,34 @@ public class Streamkeeper implements AutoCloseable {
         return "http://" + address;
     }
 
+    /**
+     * Registers an Avro schema, with which {@link #produce(String, TopicRecord...)} encodes {@link TopicRecord#json}.
+     *
+     * @param subject such as {@code orders-value} or {@code orders-key}
+     * @param schema the schema's text
+     * @return the schema id
+     */
+    public int registerSchema(String subject, String schema) {
+        return registerSchema(subject, "AVRO", schema);
+    }
+
+    /**
+     * Registers a schema of any type.
+     *
+     * @param subject such as {@code orders-value} or {@code orders-key}
+     * @param type {@code AVRO}, {@code PROTOBUF} or {@code JSON}
+     * @param schema the schema's text
+     * @param references the schemas that it imports
+     * @return the schema id
+     */
+    public int registerSchema(String subject, String type, String schema, SchemaReference... references) {
+        List<Object> imports = new ArrayList<>();
+        Arrays.stream(references).forEach(reference -> imports.add(reference.fields));
+        Map<String, Object> body = Map.of("type", type, "schema", schema, "references", imports);
+        Long id = (Long) request("POST", "/test/v1/subjects/" + encoded(subject) + "/versions", body).get("id");
+        return id.intValue();
+    }
+
     /** Deletes all topics, groups and offsets, resets the clock, and re-creates the initial topics. */
     public void reset() {
         request("POST", "/test/v1/reset", Map.of());
@@ -275,8 +312,12 @@ public class Streamkeeper implements AutoCloseable {
      */
     public void produce(String topic, TopicRecord... records) {
         List<Object> body = new ArrayList<>();
-        Arrays.stream(records).forEach(record -> body.add(record.fields));
-        request("POST", "/test/v1" + topicPath(topic) + "/records?encoding=base64", Map.of("records", body));
+        Arrays.stream(records).forEach(record -> body.add(record.toRequest()));
+        String path = "/test/v1" + topicPath(topic) + "/records?encoding=base64";
+        Object warning = request("POST", path, Map.of("records", body)).get("warning");
+        if (warning != null) {
+            System.err.println("Streamkeeper: " + warning);
+        }
     }
 
     /**
@@ -287,6 +328,9 @@ public class Streamkeeper implements AutoCloseable {
      */
     public List<TopicRecord> records(String topic) {
         String path = "/test/v1" + topicPath(topic) + "/records?encoding=base64";
+        if (decodesRecords) {
+            path += "&decode=true";
+        }
         return Json.list(get(path).get("records"), TopicRecord::new);
     }
 
@@ -566,6 +610,15 @@ public class Streamkeeper implements AutoCloseable {
     }
 
     /**
+     * Injects exactly the faults with which {@code streamkeeper chaos} made a test fail. See also {@link ReplayChaos}.
+     *
+     * @param faults such as {@code Produce#2:lost_response OffsetCommit#1:fence}
+     */
+    public void replayChaos(String faults) {
+        request("POST", "/test/v1/chaos/replay", Map.of("faults", faults));
+    }
+
+    /**
      * Returns the chaos seed and the faults that were injected.
      *
      * @return the JSON report of docs/test-control.md as maps, lists, strings and longs
@@ -587,9 +640,9 @@ public class Streamkeeper implements AutoCloseable {
         String base = (parts.group(1) == null ? "http" : parts.group(1)) + "://" + http;
         String secret = variable("STREAMKEEPER_HTTP_TOKEN");
         try {
-            bootstrap = (String) new Connection(base, secret, true)
-                    .request("GET", "/test/v1", Map.of())
-                    .get("bootstrap");
+            Map<String, Object> broker = new Connection(base, secret, true).request("GET", "/test/v1", Map.of());
+            bootstrap = (String) broker.get("bootstrap");
+            decodesRecords = Boolean.TRUE.equals(broker.get("has_registry"));
         } catch (IllegalStateException | UncheckedIOException error) {
             throw new IllegalStateException(
                     "cannot attach to " + url + ": " + error.getMessage() + ". "
@@ -603,12 +656,40 @@ public class Streamkeeper implements AutoCloseable {
     }
 
     /** Applies the options that the broker forgets in a reset. */
-    private void prepare() {
+    void prepare() {
         if (isAttached()) {
             topics.forEach(topic -> create(Map.of("topic", topic, "if_missing", true)));
         }
-        if (chaos != null) {
+        restartChaos();
+    }
+
+    /** Starts the schedule of faults from its beginning, if chaos mode is on. */
+    void restartChaos() {
+        if (hasChaos()) {
             request("POST", "/test/v1/chaos", chaos.fields);
+        }
+    }
+
+    boolean hasChaos() {
+        return chaos != null;
+    }
+
+    boolean isRunning() {
+        return connection != null;
+    }
+
+    /** Returns the lock that a test holds while it needs the broker to itself. */
+    ReentrantLock testLock() {
+        return isAttached() && !isShared() ? EXCLUSIVE_BROKER : ownLock;
+    }
+
+    private void betweenTests(Runnable action) {
+        ReentrantLock lock = testLock();
+        lock.lock();
+        try {
+            action.run();
+        } finally {
+            lock.unlock();
         }
     }
 
@@ -634,7 +715,7 @@ public class Streamkeeper implements AutoCloseable {
         usedTopics.clear();
     }
 
-    private boolean isAttached() {
+    boolean isAttached() {
         return url != null && !url.isEmpty();
     }
 
@@ -658,7 +739,7 @@ public class Streamkeeper implements AutoCloseable {
         return request("GET", path, Map.of());
     }
 
-    private Map<String, Object> request(String method, String path, Map<String, Object> fields) {
+    Map<String, Object> request(String method, String path, Map<String, Object> fields) {
         if (connection == null) {
             throw new IllegalStateException("the server has not been started");
         }

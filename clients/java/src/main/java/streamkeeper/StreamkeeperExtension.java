@@ -1,13 +1,17 @@
 package streamkeeper;
 
 import java.nio.file.Path;
+import java.util.HashSet;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.ReentrantLock;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.AfterTestExecutionCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
-import org.opentest4j.TestAbortedException;
 
 /**
  * A JUnit extension that runs a broker for a test class and resets it before each test, unless the broker is shared.
@@ -17,12 +21,18 @@ import org.opentest4j.TestAbortedException;
  * @RegisterExtension
  * static final StreamkeeperExtension kafka = new StreamkeeperExtension("orders:6");
  * }</pre>
+ *
+ * <p>Under JUnit's concurrent execution, tests that use the same broker take turns. If the field is not static, each
+ * test has its own broker and does not wait.
  */
 public class StreamkeeperExtension extends Streamkeeper
         implements BeforeAllCallback, BeforeEachCallback, AfterTestExecutionCallback, AfterEachCallback,
                 AfterAllCallback {
-    /** The id of the context that started the server: the test class, or a single test if the field is not static. */
-    private String owner;
+    /** The ids of the running classes and tests. The first starts the server, and the last stops it. */
+    private final Set<String> users = new HashSet<>();
+
+    private final Map<String, ReentrantLock> heldLocks = new ConcurrentHashMap<>();
+    private final Map<String, TestRun> runs = new ConcurrentHashMap<>();
 
     /**
      * Creates the extension.
@@ -71,39 +81,60 @@ public class StreamkeeperExtension extends Streamkeeper
     }
 
     @Override
-    public void beforeAll(ExtensionContext context) {
-        if (owner == null) {
+    public synchronized void beforeAll(ExtensionContext context) {
+        if (users.isEmpty()) {
             start();
-            owner = context.getUniqueId();
         }
+        users.add(context.getUniqueId());
     }
 
     @Override
     public void beforeEach(ExtensionContext context) {
         beforeAll(context);
-        if (!isShared()) {
+        ReentrantLock lock = testLock();
+        lock.lock();
+        heldLocks.put(context.getUniqueId(), lock);
+        // The thread holds the lock already if another extension has prepared the same broker for this test, or if
+        // JUnit runs this test while a test factory waits. A reset would delete their data.
+        if (lock.getHoldCount() > 1) {
+            prepare();
+        } else if (!isShared()) {
             reset();
         }
+        runs.put(context.getUniqueId(), new TestRun(this, TestCase.of(context), "java"));
     }
 
     @Override
     public void afterTestExecution(ExtensionContext context) throws InterruptedException {
-        if (context.getExecutionException().filter(error -> !(error instanceof TestAbortedException)).isPresent()) {
-            explainFailure(context.getDisplayName());
+        TestRun run = runs.get(context.getUniqueId());
+        if (run != null) {
+            run.report(context.getExecutionException().orElse(null));
         }
     }
 
     @Override
     public void afterEach(ExtensionContext context) {
-        cleanUp();
-        afterAll(context);
+        ReentrantLock lock = heldLocks.remove(context.getUniqueId());
+        TestRun run = runs.remove(context.getUniqueId());
+        try {
+            if (run != null) {
+                run.end(context.getExecutionException().orElse(null));
+            }
+            if (lock != null && lock.getHoldCount() == 1) {
+                cleanUp();
+            }
+        } finally {
+            if (lock != null) {
+                lock.unlock();
+            }
+            afterAll(context);
+        }
     }
 
     @Override
-    public void afterAll(ExtensionContext context) {
-        if (context.getUniqueId().equals(owner)) {
+    public synchronized void afterAll(ExtensionContext context) {
+        if (users.remove(context.getUniqueId()) && users.isEmpty()) {
             close();
-            owner = null;
         }
     }
 }

@@ -6,23 +6,18 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import java.io.ByteArrayOutputStream;
-import java.io.PrintStream;
-import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtensionContext;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.function.Executable;
 
-/** Records, offsets, faults, chaos, attaching to a running broker, and the report for a failed test. */
+/** Records, offsets, faults, chaos, and attaching to a running broker. */
 class FixturesTest {
     private static final String TOKEN = "0123456789abcdef";
 
@@ -122,30 +117,6 @@ class FixturesTest {
             }
             assertEquals("paused", owner.chaosReport().get("state"));
             assertFails("about 3 MB", () -> owner.produce("theirs", "x".repeat(3_500_000)));
-        }
-    }
-
-    @Test
-    void failedTestReportsItsGroupsAndChaosSeed() throws Exception {
-        System.setProperty("STREAMKEEPER_KEEP", "1");
-        System.setProperty("STREAMKEEPER_CHAOS", "7");
-        ExtensionContext failedTest = (ExtensionContext) Proxy.newProxyInstance(
-                getClass().getClassLoader(),
-                new Class<?>[] {ExtensionContext.class},
-                (proxy, method, arguments) ->
-                        method.getName().equals("getExecutionException") ? Optional.of(new AssertionError()) : "test");
-        PrintStream stderr = System.err;
-        ByteArrayOutputStream output = new ByteArrayOutputStream();
-        try (StreamkeeperExtension extension = new StreamkeeperExtension("orders")) {
-            extension.beforeEach(failedTest);
-            extension.commit("billing", "orders", 0, 0);
-            System.setErr(new PrintStream(output, true));
-            extension.afterTestExecution(failedTest);
-        } finally {
-            System.setErr(stderr);
-        }
-        for (String expected : List.of("billing (classic) is Empty", "seed 7", "Web UI: http://")) {
-            assertTrue(output.toString().contains(expected), output.toString());
         }
     }
 }

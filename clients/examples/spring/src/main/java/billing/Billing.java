@@ -5,6 +5,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.messaging.handler.annotation.SendTo;
 
 /** Writes a bill for each order. */
 @SpringBootApplication
@@ -16,7 +17,10 @@ public class Billing {
     }
 
     @KafkaListener(topics = "orders", groupId = "billing", properties = "auto.offset.reset=earliest")
-    void bill(String order) {
-        bills.add("Bill for " + order);
+    @SendTo("bills")
+    String bill(String order) {
+        String bill = "Bill for " + order;
+        bills.add(bill);
+        return bill;
     }
 }

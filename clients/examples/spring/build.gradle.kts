@@ -1,0 +1,21 @@
+// The same application, built with Gradle. Copy Streamkeeper's jar to libs/ first.
+plugins {
+    java
+}
+
+repositories {
+    mavenCentral()
+}
+
+dependencies {
+    implementation(platform("org.springframework.boot:spring-boot-dependencies:4.2.0"))
+    implementation("org.springframework.boot:spring-boot-starter-kafka")
+    testImplementation("org.springframework.boot:spring-boot-starter-kafka-test")
+    testImplementation(fileTree("libs"))
+    testRuntimeOnly("org.junit.platform:junit-platform-launcher")
+}
+
+tasks.test {
+    useJUnitPlatform()
+    testLogging.events("failed", "standard_error")
+}

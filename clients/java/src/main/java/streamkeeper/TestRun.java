@@ -1,0 +1,130 @@
+package streamkeeper;
+
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.Lock;
+
+/**
+ * One run of a test on a broker. It prints the failure report, and tells {@code streamkeeper chaos} when the test
+ * begins and how it ends. It never resets the broker.
+ *
+ * <p>The JUnit extension and the Spring integration use this class. To support another framework, create a run before
+ * each test, and call {@link #end} on the same thread afterwards.
+ */
+public final class TestRun {
+    /** What JUnit 5, JUnit 4 and TestNG throw to skip a test. */
+    private static final Set<String> SKIPS = Set.of(
+            "org.opentest4j.TestAbortedException",
+            "org.junit.internal.AssumptionViolatedException",
+            "org.testng.SkipException");
+
+    private static final Map<String, Integer> RUNS_BY_NAME = new ConcurrentHashMap<>();
+
+    private final Streamkeeper kafka;
+    private final String name;
+    private Lock heldLock;
+    /** The broker's id for this run, or null if the broker does not track it. */
+    private Long id;
+
+    private boolean isReported;
+
+    /**
+     * Begins the run, unless the broker is not running. Faults affect all clients of a broker, so in chaos mode this
+     * waits until the broker's other tests have ended.
+     *
+     * @param kafka the broker
+     * @param test the test
+     * @param language selects the line that reproduces a failure: {@code java} for a call of
+     *     {@link Streamkeeper#replayChaos}, or {@code spring} for the annotation {@link ReplayChaos}
+     */
+    public TestRun(Streamkeeper kafka, TestCase test, String language) {
+        this.kafka = kafka;
+        int number = RUNS_BY_NAME.merge(test.name, 1, Integer::sum);
+        name = number == 1 ? test.name : test.name + "[" + number + "]";
+        if (!kafka.isRunning()) {
+            return;
+        }
+        ReplayChaos replay = test.method.getAnnotation(ReplayChaos.class);
+        if (kafka.hasChaos() || replay != null || System.getenv("STREAMKEEPER_CHAOS_DIR") != null) {
+            heldLock = kafka.testLock();
+            heldLock.lock();
+        }
+        try {
+            // A seed must give a test the same faults, whichever tests ran before it.
+            kafka.restartChaos();
+            announce(language);
+            if (replay != null) {
+                kafka.replayChaos(replay.value());
+            }
+        } catch (RuntimeException error) {
+            end(error);
+            throw error;
+        }
+    }
+
+    /**
+     * Prints the failure report if the test has failed, at most once. Call this before the test closes its clients.
+     *
+     * @param thrown what the test has thrown, or null
+     * @throws InterruptedException if interrupted while {@code STREAMKEEPER_KEEP} keeps the broker up
+     */
+    public void report(Throwable thrown) throws InterruptedException {
+        if (!isReported && outcome(thrown).equals("failed")) {
+            isReported = true;
+            kafka.explainFailure(name);
+        }
+    }
+
+    /**
+     * Ends the run, and prints the failure report if that is still due.
+     *
+     * @param thrown what the test, its setup or its teardown has thrown, or null
+     */
+    public void end(Throwable thrown) {
+        try {
+            report(thrown);
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+        } finally {
+            finish(outcome(thrown));
+        }
+    }
+
+    private void announce(String language) {
+        if (kafka.isAttached()) {
+            return;
+        }
+        try {
+            id = (Long) kafka.request("POST", "/test/v1/tests", Map.of("name", name, "language", language)).get("id");
+        } catch (Connection.NotFoundException olderBroker) {
+            // Only `streamkeeper chaos` needs the route, and a binary that lacks it also lacks that command.
+        }
+    }
+
+    private void finish(String outcome) {
+        try {
+            if (id != null && kafka.isRunning()) {
+                kafka.request("POST", "/test/v1/tests/" + id + "/end", Map.of("outcome", outcome));
+            }
+        } finally {
+            id = null;
+            if (heldLock != null) {
+                heldLock.unlock();
+                heldLock = null;
+            }
+        }
+    }
+
+    private static String outcome(Throwable thrown) {
+        if (thrown == null) {
+            return "passed";
+        }
+        for (Class<?> type = thrown.getClass(); type != null; type = type.getSuperclass()) {
+            if (SKIPS.contains(type.getName())) {
+                return "skipped";
+            }
+        }
+        return "failed";
+    }
+}
