@@ -55,6 +55,7 @@ pub use {
 pub(crate) use authorizer::AuthorizerConfig;
 pub(crate) use dev::DEV_SETTINGS;
 pub(crate) use environment::jaas_file;
+pub(crate) use group::TopologyUpdates;
 pub(crate) use images::{ImageSettings, Variables};
 pub(crate) use ip_limits::parse_ip_overrides;
 pub(crate) use key::{OffsetReset, list_elements};

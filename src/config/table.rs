@@ -115,10 +115,12 @@ impl<T: Value> Value for Option<T> {
 /// - `fixed` in place of `dynamic` means that a change requires a restart.
 /// - An optional `like "broker.key"` names the broker setting that supplies the default.
 /// - An optional `, internal` hides the key from `DescribeConfigs` unless it is set.
+///
+/// `rows NAME and KEY` appends a key that has no field.
 macro_rules! config_table {
     (
         $(#[$struct_doc:meta])*
-        pub struct $table:ident, rows $rows:ident $(, also $also:ident: $also_type:ty)* {
+        pub struct $table:ident, rows $rows:ident $(and $fieldless:ident)? $(, also $also:ident: $also_type:ty)* {
             $(
                 $(#[doc = $doc:literal])+
                 $field:ident: $ty:ty = $name:literal, $default:tt, $bounds:expr, $update:ident
@@ -146,6 +148,7 @@ macro_rules! config_table {
                 synonym: $crate::config::table::config_table!(@synonym $($synonym)?),
                 doc: concat!($($doc),+),
             },)+
+            $($fieldless,)?
         ];
 
         impl Default for $table {
@@ -166,7 +169,7 @@ macro_rules! config_table {
                 $rows.iter().find(|key| key.name == name)
             }
 
-            /// The value of a key as text. Returns `None` for an unknown key and `Some(None)` for an unset one.
+            /// The value of a key as text. Returns `None` for a key without a field and `Some(None)` for an unset one.
             #[must_use]
             pub fn text(&self, name: &str) -> Option<Option<String>> {
                 match name {

@@ -95,6 +95,7 @@ const STREAMKEEPER_ONLY: &[&str] = &[
     "unstable.api.versions.enable",
     "unstable.api.keys.from",
     "group.streams.assignor.timeout.ms",
+    "group.streams.topology.updates",
     "schema.registry.listen",
     "schema.registry.max.bytes",
     "schema.compatibility.level",

@@ -13,7 +13,8 @@ fn error_message(overrides: &[(&str, &str)]) -> Option<String> {
 
 #[test]
 fn keys_and_defaults_match_kafka_4_4() {
-    assert_eq!(GROUP_KEYS.len(), 27);
+    let kafka_keys = GROUP_KEYS.iter().filter(|key| key.name != TopologyUpdates::GROUP_KEY);
+    assert_eq!(kafka_keys.count(), 27);
     let mut defaults = GroupConfig::effective(&Config::default(), []);
     assert_eq!(defaults.streams_assignor_name.take().as_deref(), Some("sticky"));
     assert_eq!(defaults, GroupConfig::default());
@@ -42,6 +43,7 @@ const INVALID_SETTINGS: &str = "
     streams.assignor.name= => streams.assignor.name '' is not a registered task assignor. Registered assignors are: [sticky].
     streams.rack.aware.assignment.tags=a,b,a => streams.rack.aware.assignment.tags must not contain duplicate tag keys.
     streams.rack.aware.assignment.tags=a,,b => Configuration 'streams.rack.aware.assignment.tags' values must not be empty.
+    streams.topology.updates=always => Invalid value always for configuration streams.topology.updates: String must be one of: reject, when-empty
     streams.num.warmup.replicas=21 => streams.num.warmup.replicas must be less than or equal to 20
     streams.task.offset.interval.ms=14999 => streams.task.offset.interval.ms must be greater than or equal to 15000
     streams.acceptable.recovery.lag=-1 => Invalid value -1 for configuration streams.acceptable.recovery.lag: Value must be at least 0
@@ -145,6 +147,8 @@ fn each_broker_synonym_sets_its_group_key() {
     for key in GROUP_KEYS {
         let Some(synonym) = key.synonym else { continue };
         let value = match key.name {
+            // This key has no field.
+            TopologyUpdates::GROUP_KEY => continue,
             "streams.assignor.name" => "sticky",
             "streams.rack.aware.assignment.tags" => "zone",
             name if name.ends_with("offload.enable") => "false",

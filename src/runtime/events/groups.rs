@@ -80,6 +80,7 @@ pub(in crate::runtime) fn log_rebalance(group_id: &str, entry: &HistoryEntry) {
             }
             Cause::LeaderRejoined(member) => (Some(member), "group leader requested a rebalance"),
             Cause::TopologyInitialized => (None, "group topology initialized"),
+            Cause::TopologyChanged => (None, "group topology changed"),
             Cause::TopicsChanged => (None, "group's topics changed"),
             Cause::TopicsReady => (None, "group's topics are ready"),
             Cause::TopicsNotReady => (None, "group's topics are missing or have the wrong partition counts"),

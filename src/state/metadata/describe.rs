@@ -357,7 +357,8 @@ fn group_configs(image: &MetadataImage, config: &Config, name: &str) -> Vec<Conf
             None => vec![Synonym::new(key.name, key.default.map(str::to_owned), source::DEFAULT)],
         };
         let override_source = is_overridden.then_some(source::GROUP);
-        entries.push(resource_entry(key, values.text(key.name).flatten(), override_source, synonyms));
+        let value = values.text(key.name).unwrap_or_else(|| overrides.get(key.name).cloned());
+        entries.push(resource_entry(key, value, override_source, synonyms));
     }
     entries
 }

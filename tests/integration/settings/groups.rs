@@ -208,6 +208,17 @@ async fn member_without_a_required_tag_gets_a_status() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn empty_group_accepts_a_changed_topology() {
+    let change_topology = async |broker: &mut Broker| {
+        assert_eq!(broker.call(Member::join_request(GROUP, "a", "mistyped"), 1).await.error_code, 0);
+        assert_eq!(heartbeat(broker, GroupType::Streams, "a", -1).await.error_code, 0);
+        join_streams(broker).await.error_code
+    };
+    let codes = [ErrorCode::InvalidRequest.code(), 0];
+    assert_effect(&[NO_DELAY], "streams.topology.updates=when-empty", change_topology, codes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn consumer_can_request_only_an_offered_assignor() {
     let join_with_uniform = async |broker: &mut Broker| {
         let mut request = consumer_join("a");

@@ -213,6 +213,7 @@ fn cause(cause: &Cause) -> String {
         }
         Cause::LeaderRejoined(member) => format!("leader {member} requested a new assignment"),
         Cause::TopologyInitialized => "the topology was received".to_owned(),
+        Cause::TopologyChanged => "the topology changed".to_owned(),
         Cause::TopicsChanged => "topics changed".to_owned(),
         Cause::TopicsReady => "all required topics are ready".to_owned(),
         Cause::TopicsNotReady => "required topics are missing or have the wrong partition counts".to_owned(),

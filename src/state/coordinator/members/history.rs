@@ -61,6 +61,8 @@ pub(crate) enum Cause {
     LeaderRejoined(MemberId),
     /// The topology was initialized after members had joined.
     TopologyInitialized,
+    /// A joining member replaced the topology.
+    TopologyChanged,
     /// Topics that the group needs were created, deleted or expanded.
     TopicsChanged,
     /// All topics that the group needs now exist and have valid partition counts.

@@ -1,14 +1,14 @@
 //! Derives a streams group's rebalance history from the records of each decision (see [`super::explain`]).
 
-use super::StreamsGroup;
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::StreamsGroupMetadataValue;
+use super::{StreamsGroup, topology};
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 pub(crate) use crate::state::coordinator::members::history::{Cause, History, HistoryEntry};
 use crate::state::coordinator::members::history::{Trigger, truncated_id};
 use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, members};
-use crate::types::TimestampMs;
+use crate::types::{GroupId, TimestampMs};
 
 /// Adds a decision to the group's history if it affects the whole group. Must be called before the records are
 /// replayed.
@@ -29,18 +29,27 @@ pub(in crate::state::coordinator) fn record_decision(
 
 /// Records why a join was rejected. Does nothing if the group does not exist.
 pub(super) fn record_rejected_join(
+    coordinator: &Coordinator,
     soft: &mut Soft,
     now: TimestampMs,
     request: &StreamsGroupHeartbeatRequest,
     error: &GroupError,
 ) {
-    if let Some(group) = soft.streams.get_mut(&*request.group_id) {
+    if coordinator.streams_group(&request.group_id).is_some() {
+        // After a restart, a group has no soft state until it needs some.
+        let group = soft.streams.entry(GroupId::from(&*request.group_id)).or_default();
         group.history.record_rejected_join(now, &request.member_id, error);
     }
 }
 
 fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, records: &[Record]) -> Option<HistoryEntry> {
-    let mut causes: Vec<Cause> = member_cause(group, trigger, records).into_iter().collect();
+    let mut causes = Vec::new();
+    let mut records = records;
+    if let Some(join_records) = after_topology_update(group, records) {
+        causes.push(Cause::TopologyChanged);
+        records = join_records;
+    }
+    causes.extend(member_cause(group, trigger, records));
     let mut metadata = None;
     let mut is_assigned = false;
     for record in records {
@@ -67,6 +76,14 @@ fn history_entry(group: &StreamsGroup, now: TimestampMs, trigger: Trigger, recor
     }
     let epoch = metadata.map_or(group.epoch(), |metadata| metadata.epoch);
     Some(HistoryEntry { at: now, epoch, causes, is_assigned })
+}
+
+/// If a decision replaces the group's topology, returns the records after the replacement, which are those of the join.
+fn after_topology_update<'a>(group: &StreamsGroup, records: &'a [Record]) -> Option<&'a [Record]> {
+    let stored = group.topology.as_ref()?;
+    let is_update = |record: &Record| matches!(record, Record::StreamsGroupTopology { value: Some(next), .. } if topology::is_update(next, stored));
+    let index = records.iter().position(is_update)?;
+    records.get(index + 1..)
 }
 
 /// Returns the member change behind a decision, if any. A decision concerns at most one member.

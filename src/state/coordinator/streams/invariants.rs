@@ -18,7 +18,8 @@ impl StreamsGroup {
             match record {
                 Record::StreamsGroupMetadata { value: Some(value), .. } => epochs.group = Some(value.epoch),
                 Record::StreamsGroupTargetAssignmentMetadata { value: Some(value), .. } => {
-                    epochs.assignment = Some(value.assignment_epoch);
+                    // Compare with the group epoch so far. After a topology update, the join bumps it again.
+                    EpochChanges { assignment: Some(value.assignment_epoch), ..epochs }.check(self.epoch())?;
                 }
                 Record::StreamsGroupCurrentMemberAssignment { member, value, .. } => {
                     next_assignments.insert(member, value);

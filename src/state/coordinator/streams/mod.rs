@@ -39,6 +39,7 @@ pub(crate) mod tasks;
 pub(super) mod timers;
 mod topology;
 pub(super) mod topology_description;
+mod topology_update;
 mod wire;
 
 #[cfg(test)]

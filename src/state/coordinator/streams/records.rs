@@ -149,6 +149,11 @@ impl Subtopology {
     pub(crate) fn inputs(&self) -> impl Iterator<Item = &TopicName> {
         self.sources().chain(self.repartition_source_topics.iter().map(|topic| &topic.name))
     }
+
+    /// Returns the repartition topics that the subtopology reads, then its changelog topics.
+    pub(crate) fn internal_topics(&self) -> impl Iterator<Item = &TopicInfo> {
+        self.repartition_source_topics.iter().chain(&self.state_changelog_topics)
+    }
 }
 
 /// An internal topic as the client describes it.

@@ -79,8 +79,7 @@ pub(super) fn unmatched_regex(subtopology: &Subtopology) -> Option<&str> {
 
 /// Returns the subtopology's internal topics, which never count as source topics even if a regex matches them.
 fn internal_topics(subtopology: &Subtopology) -> impl Iterator<Item = &TopicName> {
-    let infos = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
-    infos.map(|info| &info.name).chain(&subtopology.repartition_sink_topics)
+    subtopology.internal_topics().map(|info| &info.name).chain(&subtopology.repartition_sink_topics)
 }
 
 /// Compiles a regex that must match the whole topic name.

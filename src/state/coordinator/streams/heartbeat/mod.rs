@@ -19,7 +19,7 @@ pub(super) mod unchanged;
 
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, held_joins};
-use super::{StreamsGroup, config, history, leave, offload, timers, topology_description};
+use super::{StreamsGroup, config, history, leave, offload, timers, topology_description, topology_update};
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
@@ -46,7 +46,7 @@ struct HeartbeatView<'a, 's> {
     authorizer: &'s Authorizer,
     config: GroupConfig,
     group_id: GroupId,
-    /// The group, or an empty placeholder if this heartbeat creates it.
+    /// The group, or an empty placeholder if this heartbeat creates it or replaces its topology.
     group: &'a StreamsGroup,
     is_new_group: bool,
     soft: Option<&'s SoftGroup>,
@@ -87,7 +87,7 @@ pub(super) fn reject(
     error: GroupError,
 ) -> Decision<Coordinator> {
     if context.request.member_epoch == JOIN_EPOCH {
-        history::record_rejected_join(soft, env.now, &context.request, &error);
+        history::record_rejected_join(coordinator, soft, env.now, &context.request, &error);
     }
     Decision::respond(context, response::from_error(error), required_lsn(coordinator, env, &context.request.group_id))
 }
@@ -136,15 +136,17 @@ fn update_member(
 
     let empty_group = StreamsGroup::default();
     let group_id = GroupId::from(&*request.group_id);
-    let group = existing.unwrap_or(&empty_group);
+    let stored = existing.unwrap_or(&empty_group);
+    let update = topology_update::prepare(stored, soft, env, &group_id, request)?;
+    let group = update.as_ref().map_or(stored, |update| &update.next_group);
     let view = HeartbeatView {
         env,
         authorizer: &context.authorizer,
         config: config::effective(env, &group_id, group),
         group,
         is_new_group: existing.is_none(),
-        // Ignore soft state left over from a deleted group with the same id.
-        soft: if existing.is_some() { soft.streams.get(&group_id) } else { None },
+        // Ignore soft state left over from a deleted group with the same id, or from a replaced topology.
+        soft: if existing.is_some() && update.is_none() { soft.streams.get(&group_id) } else { None },
         initial_delay_is_running: existing.is_some() && timers::initial_delay_is_running(soft, &group_id),
         topology_id,
         is_retried_join: origin == Origin::RetriedJoin,
@@ -153,6 +155,10 @@ fn update_member(
     let mut plan = plan::build(&view, context)?;
     let HeartbeatView { config, group_id, .. } = view;
 
+    let mut records = match &update {
+        Some(update) => update.apply(stored, soft, &group_id),
+        None => Vec::new(),
+    };
     let mut effects = apply::update_soft_state(soft, env, &config, &group_id, &plan, context);
     if let Some(task) = plan.target.offloaded.take() {
         effects.push(offload::begin(soft, task));
@@ -165,7 +171,7 @@ fn update_member(
             soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now);
     }
     soft_group.settled = unchanged::settled(&plan, config, env);
-    let records = records::from_plan(&group_id, &plan);
+    records.extend(records::from_plan(&group_id, &plan));
     Ok((response, Decision { records, effects, ..Decision::empty() }))
 }
 

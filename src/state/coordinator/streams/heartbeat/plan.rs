@@ -171,7 +171,7 @@ fn first_topology(
     let Some(requested) = &request.topology else { return Ok(None) };
     let converted = topology::from_wire(requested)?;
     let Some(stored) = &group.topology else { return Ok(Some(converted)) };
-    if converted.epoch >= stored.epoch && !topology::is_same(&converted, stored) {
+    if topology::is_update(&converted, stored) {
         return Err(GroupError::invalid_request("Topology updates are not supported yet."));
     }
     Ok(None)

@@ -5,6 +5,7 @@ pub(super) mod draft;
 pub(super) mod held_joins;
 mod offload;
 pub(super) mod settled;
+mod waiting_joins;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,6 +13,7 @@ use std::sync::Arc;
 use self::description_backoff::DescriptionBackoff;
 use self::offload::Offload;
 use self::settled::Settled;
+use self::waiting_joins::WaitingJoins;
 use super::assignor::TaskOffsets;
 use super::configure::{ConfiguredTopology, configure};
 use super::history::History;
@@ -45,8 +47,20 @@ pub(crate) struct SoftGroup {
     pub(super) offload: Offload,
     /// Limits how often members are asked for the topology description.
     pub(super) description_backoff: DescriptionBackoff,
+    /// The members that wait to join with a changed topology.
+    pub(super) waiting_joins: WaitingJoins,
     /// The group's recent rebalance history.
     pub(in crate::state::coordinator) history: History,
+}
+
+impl SoftGroup {
+    /// Drops everything that belongs to the group's topology or to its members. The result of an assignment that is
+    /// still being computed will be ignored.
+    pub(super) fn forget_topology(&mut self) {
+        let previous = std::mem::take(self);
+        self.creations = previous.creations;
+        self.history = History { rejected_join: None, ..previous.history };
+    }
 }
 
 /// The soft state of a streams group member.

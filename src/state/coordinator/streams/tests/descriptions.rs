@@ -243,3 +243,18 @@ fn descriptions_are_neither_requested_nor_accepted_when_disabled() {
     }
     assert_eq!(status(&mut script), NOT_STORED);
 }
+
+#[test]
+fn changed_topology_drops_the_description_and_requests_a_new_one() {
+    let mut script = start();
+    script.command("config streams.topology.updates=when-empty");
+    assert!(is_requested(&mut script, "A", 0, &["pA"]));
+    assert_eq!(send_update(&mut script, "A", 0, description(vec![node("old", 1)])), accepted());
+    script.command("L A");
+    script.command("topology 0: source=in changelog=counts");
+    assert!(is_requested(&mut script, "B", 0, &["pB"]));
+    assert_eq!(describe(&mut script, 1)[0].0, NOT_STORED);
+    assert_eq!(script.streams_group().topology_description, None);
+    assert_eq!(send_update(&mut script, "B", 0, description(vec![node("new", 1)])), accepted());
+    assert_eq!(describe(&mut script, 1)[0].0, AVAILABLE);
+}

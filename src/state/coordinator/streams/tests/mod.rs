@@ -24,6 +24,7 @@ mod show;
 mod test_support;
 mod timing;
 mod topics;
+mod topology_updates;
 mod traces;
 mod unchanged;
 mod validation;

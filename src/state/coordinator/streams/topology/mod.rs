@@ -69,6 +69,11 @@ pub(crate) fn is_same(requested: &StreamsGroupTopologyValue, stored: &StreamsGro
     requested.epoch == stored.epoch && normalize(requested, form) == normalize(stored, form)
 }
 
+/// Whether `requested` would replace the `stored` topology. A topology with an older epoch is only stale.
+pub(crate) fn is_update(requested: &StreamsGroupTopologyValue, stored: &StreamsGroupTopologyValue) -> bool {
+    requested.epoch >= stored.epoch && !is_same(requested, stored)
+}
+
 /// Whether two topologies are equal when reduced to the fields of the draft dialect. Epochs are ignored.
 pub(crate) fn is_same_in_draft_form(requested: &StreamsGroupTopologyValue, stored: &StreamsGroupTopologyValue) -> bool {
     normalize(requested, to_draft_form) == normalize(stored, to_draft_form)
@@ -80,8 +85,7 @@ fn normalize(topology: &StreamsGroupTopologyValue, form: fn(&Subtopology) -> Sub
 
 /// Whether the subtopology uses only fields that the draft dialect has.
 fn is_draft_form(subtopology: &Subtopology) -> bool {
-    let mut infos = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
-    subtopology.copartition_groups.is_empty() && infos.all(|info| info.replication_factor == 0)
+    subtopology.copartition_groups.is_empty() && subtopology.internal_topics().all(|info| info.replication_factor == 0)
 }
 
 /// Returns the subtopology as the client sent it, without the topics that matched its regexes.
@@ -105,10 +109,10 @@ fn to_draft_form(subtopology: &Subtopology) -> Subtopology {
 
 /// The topics whose existence and partition counts matter: sources, repartition sources and changelogs.
 pub(crate) fn required_topics(topology: &StreamsGroupTopologyValue) -> BTreeSet<TopicName> {
-    let names = topology.subtopologies.iter().flat_map(|subtopology| {
-        let infos = subtopology.repartition_source_topics.iter().chain(&subtopology.state_changelog_topics);
-        subtopology.sources().chain(infos.map(|info| &info.name))
-    });
+    let names = topology
+        .subtopologies
+        .iter()
+        .flat_map(|subtopology| subtopology.sources().chain(subtopology.internal_topics().map(|info| &info.name)));
     names.cloned().collect()
 }
 
