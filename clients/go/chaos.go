@@ -43,6 +43,8 @@ type ChaosEvent struct {
 	Request  int    `json:"request"`
 	ClientID string `json:"client_id"`
 	Detail   string `json:"detail"`
+	// Fault is the fault in the form that ReplayChaos takes.
+	Fault string `json:"fault"`
 }
 
 // PauseChaos stops injecting chaos faults, so that the test can set up or verify.
@@ -55,6 +57,12 @@ func (s *Server) PauseChaos(t testing.TB) {
 func (s *Server) ResumeChaos(t testing.TB) {
 	t.Helper()
 	s.call(t, http.MethodPost, "/test/v1/chaos/resume", nil)
+}
+
+// ReplayChaos injects exactly the faults that `streamkeeper chaos` has printed, such as "Produce#2:lost_response".
+func (s *Server) ReplayChaos(t testing.TB, faults string) {
+	t.Helper()
+	s.call(t, http.MethodPost, "/test/v1/chaos/replay", fields{"faults": faults})
 }
 
 // ChaosReport returns the chaos seed and the faults that were injected.

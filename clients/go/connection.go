@@ -30,6 +30,9 @@ type session struct {
 	keepSeconds uint64
 	// schemaRegistry is the host:port of the schema registry, or "" if it is off.
 	schemaRegistry string
+	// owner is the name of the test that called Start.
+	owner string
+	users *users
 
 	mutex sync.Mutex
 	// The names that the tests have used, and the names of the failed tests that have been explained.
@@ -38,7 +41,7 @@ type session struct {
 
 func newSession(config options) *session {
 	return &session{
-		options: config, scheme: "http",
+		options: config, scheme: "http", users: &users{},
 		groups: map[string]bool{}, topics: map[string]bool{}, explained: map[string]bool{},
 	}
 }
@@ -82,7 +85,10 @@ func (s *Server) attach(t testing.TB) {
 		config.scheme = parts[1]
 	}
 	s.HTTP, config.token = parts[2], os.Getenv("STREAMKEEPER_HTTP_TOKEN")
-	var info struct{ Bootstrap string }
+	var info struct {
+		Bootstrap      string
+		SchemaRegistry bool `json:"schema_registry"`
+	}
 	if _, err := s.send(http.MethodGet, controlPath+"/shared", nil, &info); err != nil {
 		t.Fatalf("cannot attach to %s: %v. The URL must be the broker's HTTP address, not its Kafka port. "+
 			"The broker needs test control enabled and the /test/v1/shared routes, which older builds lack. "+
@@ -91,6 +97,8 @@ func (s *Server) attach(t testing.TB) {
 	if s.Bootstrap = os.Getenv("STREAMKEEPER_BOOTSTRAP"); s.Bootstrap == "" {
 		s.Bootstrap = info.Bootstrap
 	}
+	config.hasSchemaRegistry = info.SchemaRegistry
+	config.users = attachedUsers(s.HTTP)
 	exclusive, _ := numberVariable(t, "STREAMKEEPER_EXCLUSIVE")
 	config.isShared = exclusive == 0
 	if config.chaos != nil && !config.isShared {
@@ -109,6 +117,7 @@ func (s *Server) call(t testing.TB, method, path string, body any) {
 // request is like call, but returns the decoded response.
 func request[T any](t testing.TB, s *Server, method, path string, body any) (result T) {
 	t.Helper()
+	s.join(t)
 	status, err := s.send(method, path, body, &result)
 	if status == http.StatusRequestTimeout {
 		// Explain the groups now, before the test's deferred calls close its clients.

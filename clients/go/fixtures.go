@@ -37,9 +37,19 @@ func Text(value string) Record {
 
 type jsonRecord struct {
 	Record
-	JSONPartition *int32 `json:"partition"`
-	JSONOffset    *int64 `json:"offset"`
-	TimestampMS   *int64 `json:"timestamp_ms"`
+	JSONPartition *int32    `json:"partition"`
+	JSONOffset    *int64    `json:"offset"`
+	TimestampMS   *int64    `json:"timestamp_ms"`
+	KeyData       *jsonData `json:"key_data,omitempty"`
+	ValueData     *jsonData `json:"value_data,omitempty"`
+}
+
+func newJSONRecord(record Record, partition *int32) jsonRecord {
+	result := jsonRecord{Record: record, JSONPartition: partition}
+	if milliseconds := record.Timestamp.UnixMilli(); !record.Timestamp.IsZero() {
+		result.TimestampMS = &milliseconds
+	}
+	return result
 }
 
 // Member is a member of a group.
@@ -109,23 +119,38 @@ func (s *Server) produce(t testing.TB, topic string, partition *int32, records [
 		if record.Partition != 0 && (partition == nil || *partition != record.Partition) {
 			t.Fatalf("record %d has Partition %d; choose the partition with ProduceTo", index, record.Partition)
 		}
-		body[index] = jsonRecord{Record: record, JSONPartition: partition}
-		if milliseconds := record.Timestamp.UnixMilli(); !record.Timestamp.IsZero() {
-			body[index].TimestampMS = &milliseconds
-		}
+		body[index] = newJSONRecord(record, partition)
 	}
-	s.call(t, http.MethodPost, controlPath+s.topicPath(topic)+"/records?encoding=base64", fields{"records": body})
+	s.appendRecords(t, topic, body)
+}
+
+func (s *Server) appendRecords(t testing.TB, topic string, records []jsonRecord) {
+	t.Helper()
+	route := controlPath + s.topicPath(topic) + "/records?encoding=base64"
+	response := request[struct{ Warning string }](t, s, http.MethodPost, route, fields{"records": records})
+	if response.Warning != "" {
+		t.Log(response.Warning)
+	}
 }
 
 // Records returns the records that a read_committed consumer would receive, ordered by partition and offset.
 func (s *Server) Records(t testing.TB, topic string) []Record {
 	t.Helper()
-	route := controlPath + s.topicPath(topic) + "/records?encoding=base64"
 	var records []Record
-	for _, read := range request[struct{ Records []jsonRecord }](t, s, http.MethodGet, route, nil).Records {
+	for _, read := range s.read(t, topic, "encoding=base64") {
+		records = append(records, read.Record)
+	}
+	return records
+}
+
+func (s *Server) read(t testing.TB, topic, query string) []jsonRecord {
+	t.Helper()
+	route := controlPath + s.topicPath(topic) + "/records?" + query
+	records := request[struct{ Records []jsonRecord }](t, s, http.MethodGet, route, nil).Records
+	for index := range records {
+		read := &records[index]
 		read.Partition, read.Offset = *read.JSONPartition, *read.JSONOffset
 		read.Timestamp = time.UnixMilli(*read.TimestampMS)
-		records = append(records, read.Record)
 	}
 	return records
 }
@@ -189,7 +214,7 @@ func (s *Server) reportBody() fields {
 // explainIfFailed makes the test explain the groups when it ends, if it has failed.
 func (s *Server) explainIfFailed(t testing.TB) {
 	t.Cleanup(func() {
-		if t.Failed() {
+		if outcomeOf(t) == failed {
 			s.explainFailure(t)
 		}
 	})

@@ -98,13 +98,16 @@ func Start(t testing.TB, opts ...Option) *Server {
 		apply(&config)
 	}
 	server := &Server{session: newSession(config)}
+	server.session.owner = t.Name()
 	server.session.keepSeconds, _ = numberVariable(t, "STREAMKEEPER_KEEP")
 	if config.url == "" {
 		server.launch(t, config)
 	} else {
 		server.attach(t)
 	}
+	server.join(t)
 	server.prepare(t)
+	server.beginTest(t)
 	return server
 }
 
@@ -205,11 +208,14 @@ func (s *Server) launch(t testing.TB, config options) {
 	})
 }
 
-// Reset deletes all topics, groups and offsets, resets the clock, and re-creates the initial topics.
+// Reset deletes all topics, groups and offsets, resets the clock, and re-creates the initial topics. While
+// a parallel test is using the broker, it keeps the data and logs why.
 func (s *Server) Reset(t testing.TB) {
 	t.Helper()
-	s.call(t, http.MethodPost, "/test/v1/reset", fields{})
-	s.prepare(t)
+	s.replaceData(t, "Reset", func() {
+		s.call(t, http.MethodPost, "/test/v1/reset", fields{})
+		s.prepare(t)
+	})
 }
 
 // Advance moves the server's clock forward and waits for everything that becomes due, such as session timeouts.
@@ -288,10 +294,13 @@ func (s *Server) Snapshot(t testing.TB, name string) {
 	s.call(t, http.MethodPost, "/test/v1/snapshots/"+url.PathEscape(name), fields{})
 }
 
-// Restore restores a named snapshot. To clients, this looks like a restart.
+// Restore restores a named snapshot. To clients, this looks like a restart. Like Reset, it keeps the data while a
+// parallel test is using the broker.
 func (s *Server) Restore(t testing.TB, name string) {
 	t.Helper()
-	s.call(t, http.MethodPost, "/test/v1/snapshots/"+url.PathEscape(name)+"/restore", fields{})
+	s.replaceData(t, "Restore", func() {
+		s.call(t, http.MethodPost, "/test/v1/snapshots/"+url.PathEscape(name)+"/restore", fields{})
+	})
 }
 
 // Fence fences a group member, as if its session had timed out.

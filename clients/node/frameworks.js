@@ -1,13 +1,204 @@
-/** Finds out, in an `afterEach` hook, whether the test has failed. */
+/** Connects a fixture to Jest, Vitest or node:test, which each describe a test in their own way. */
+
+const { relative, sep } = require('node:path');
 
 /**
- * @typedef {{ passed?: boolean, task?: { result?: { state?: string } } }} TestContext
- * @param {TestContext} [context] the hook's argument in Vitest and node:test
+ * @import { Hooks } from './index'
+ * @import { Outcome, Test } from './running.js'
+ * @typedef {{ name: string, suite?: VitestTask }} VitestTask
+ * @typedef {{
+ *   task: VitestTask & { file: { filepath: string }, fails?: boolean, result?: { state?: string } },
+ *   onTestFinished?: (run: () => Promise<void>, limit?: number) => void,
+ * }} VitestContext
+ * @typedef {{ name: string, fullName?: string, passed: boolean, signal: AbortSignal }} NodeContext
+ * @typedef {{ name: string, parent?: JestBlock }} JestBlock
+ * @typedef {JestBlock & { errors: unknown[], concurrent?: boolean }} JestTest
+ * @typedef {(event: { name: string, test: JestTest }) => Promise<void>} JestHandler
+ * @typedef {{ test: Test, endsInAfterEach?: boolean, hasEnded?: boolean }} Run
+ * @typedef {object} Fixture
+ * @property {() => Promise<unknown>} start
+ * @property {() => Promise<void>} stop
+ * @property {(test: Test) => Promise<void>} begin
+ * @property {(test: Test) => Promise<string>} explain Prints the report of a failed test, and returns its unfinished waits.
+ * @property {(test: Test) => Promise<void>} end
  */
-exports.hasFailed = (context) => {
-  if (context?.task) return context.task.result?.state === 'fail';
-  if (context?.passed !== undefined) return !context.passed;
-  // Jest passes nothing to a hook, and has no public API for the result.
+
+/** @param {string} file @param {string[]} titles */
+const fullName = (file, titles) => [relative(process.cwd(), file).replaceAll(sep, '/'), ...titles].join(' > ');
+
+/** @param {VitestContext} context @returns {Test} */
+const vitestTest = ({ task }) => {
+  const titles = [task.name];
+  for (let suite = task.suite; suite; suite = suite.suite) titles.unshift(suite.name);
+  /** @returns {Outcome} */
+  const outcome = () => {
+    if (task.result?.state === 'skip') return 'skipped';
+    // Vitest inverts the result of `test.fails` only after the hooks.
+    return (task.result?.state === 'fail') === Boolean(task.fails) ? 'passed' : 'failed';
+  };
+  return { name: fullName(task.file.filepath, titles), outcome };
+};
+
+/** @param {NodeContext} context @returns {Test} */
+const nodeTest = (context) => ({
+  name: fullName(process.argv[1] ?? '.', [context.fullName ?? context.name]),
+  outcome: () => (context.passed ? 'passed' : 'failed'),
+  canHaveSubtests: true,
+});
+
+// Jest passes nothing to a hook, and has no public API for the current test or its result.
+/** @returns {JestTest | undefined} */
+const currentJestTest = () => {
   const key = Object.getOwnPropertySymbols(globalThis).find(({ description }) => description === 'JEST_STATE_SYMBOL');
-  return key !== undefined && Reflect.get(globalThis, key).currentlyRunningTest?.errors.length > 0;
+  return key && Reflect.get(globalThis, key).currentlyRunningTest;
+};
+
+/** Returns the list of event handlers, which Jest has shared since version 30. @returns {JestHandler[] | undefined} */
+const jestHandlers = () => Reflect.get(globalThis, Symbol.for('EVENT_HANDLERS'));
+
+/** @param {JestTest} test @returns {Test} */
+const jestTest = (test) => {
+  const titles = [];
+  for (let block = /** @type {JestBlock} */ (test); block.parent; block = block.parent) titles.unshift(block.name);
+  const { testPath } = Reflect.get(globalThis, Symbol.for('$$jest-matchers-object')).state;
+  return {
+    name: fullName(testPath, titles),
+    outcome: () => (test.errors.length > 0 ? 'failed' : 'passed'),
+    // Jest runs no `beforeEach` for a concurrent test, so such a test relies on what `beforeAll` has created.
+    keepsData: test.concurrent,
+  };
+};
+
+/** Follows the tests of one `register` call. Each test ends as late as its framework allows, after the user's hooks. */
+class Adapter {
+  #fixture;
+  #limit;
+  /** The latest run of each test, by the framework's object. @type {WeakMap<object, Run>} */
+  #runs = new WeakMap();
+  /** The end of the tests that node:test does not wait for. */
+  #ending = Promise.resolve();
+
+  /** @param {Fixture} fixture @param {number | undefined} limit */
+  constructor(fixture, limit) {
+    this.#fixture = fixture;
+    this.#limit = limit;
+  }
+
+  async beforeAll() {
+    await this.#fixture.start();
+    jestHandlers()?.push(this.#onJestEvent);
+  }
+
+  /** @param {unknown} context the hook's argument in Vitest and node:test */
+  async beforeEach(context) {
+    await this.#ending;
+    const { key, test } = identify(context);
+    this.#runs.set(key, { test, endsInAfterEach: !this.#endLater(context) });
+    await this.#fixture.begin(test);
+  }
+
+  /** @param {unknown} context */
+  async afterEach(context) {
+    await this.#ending;
+    const { key, test } = identify(context);
+    // A test has no run if an earlier `beforeEach` has failed.
+    const run = this.#runs.get(key);
+    try {
+      const unfinishedWaits = await this.#fixture.explain(run?.test ?? test);
+      if (unfinishedWaits) throw new Error(unfinishedWaits);
+    } finally {
+      if (run?.endsInAfterEach) await this.#end(key);
+    }
+  }
+
+  async afterAll() {
+    const handlers = jestHandlers();
+    if (handlers?.includes(this.#onJestEvent)) handlers.splice(handlers.indexOf(this.#onJestEvent), 1);
+    await this.#ending;
+    await this.#fixture.stop();
+  }
+
+  /** Arranges for a test to end after its last hook, and returns whether that is possible. @param {unknown} context */
+  #endLater(context) {
+    if (isVitest(context)) {
+      // These hooks run in reverse order.
+      context.onTestFinished?.(() => this.#end(context.task), this.#limit);
+      return context.onTestFinished !== undefined;
+    }
+    if (isNodeTest(context)) {
+      // node:test aborts the signal after the last hook, or at a timeout. It skips `afterEach` after `t.skip()`.
+      context.signal.addEventListener('abort', () => {
+        const report = (/** @type {unknown} */ error) => void process.stderr.write(`Streamkeeper: ${String(error)}\n`);
+        this.#ending = this.#ending.then(() => this.#end(context)).catch(report);
+      });
+      return true;
+    }
+    return jestHandlers() !== undefined;
+  }
+
+  /** @param {object} key */
+  async #end(key) {
+    const run = this.#runs.get(key);
+    if (run === undefined || run.hasEnded) return;
+    run.hasEnded = true;
+    try {
+      await this.#fixture.explain(run.test);
+    } finally {
+      await this.#fixture.end(run.test);
+    }
+  }
+
+  /** @type {JestHandler} */
+  #onJestEvent = async ({ name, test }) => {
+    try {
+      if (name === 'test_started' && test.concurrent) {
+        const run = { test: jestTest(test) };
+        this.#runs.set(test, run);
+        await this.#fixture.begin(run.test);
+      }
+      if (name === 'test_done') await this.#end(test);
+    } catch (error) {
+      test.errors.push(error);
+    }
+  };
+}
+
+/** @param {unknown} context @returns {context is VitestContext} */
+const isVitest = (context) => 'task' in Object(context);
+
+/** @param {unknown} context @returns {context is NodeContext} */
+const isNodeTest = (context) => 'passed' in Object(context);
+
+/** @param {unknown} context @returns {{ key: object, test: Test }} */
+const identify = (context) => {
+  if (isVitest(context)) return { key: context.task, test: vitestTest(context) };
+  if (isNodeTest(context)) return { key: context, test: nodeTest(context) };
+  const current = currentJestTest();
+  if (current) return { key: current, test: jestTest(current) };
+  // Another framework, or an old node:test, reveals no outcome.
+  return { key: context ?? globalThis, test: { outcome: () => 'passed' } };
+};
+
+/**
+ * @param {Hooks} hooks
+ * @param {Fixture} fixture
+ * @param {number} limitMs the time limit of each hook
+ */
+exports.registerHooks = (hooks, fixture, limitMs) => {
+  const { before, after, beforeAll = before, afterAll = after, beforeEach, afterEach } = hooks;
+  if (!beforeAll || !afterAll || !beforeEach || !afterEach) {
+    throw new TypeError('pass the hooks of Jest, Vitest or node:test');
+  }
+  // The hooks of node:test have no time limit.
+  const limit = before ? undefined : limitMs;
+  const adapter = new Adapter(fixture, limit);
+  beforeAll(() => adapter.beforeAll(), limit);
+  // Jest would pass a callback to a declared parameter, and Vitest would look for fixtures in it.
+  beforeEach(function () {
+    return adapter.beforeEach(arguments[0]);
+  }, limit);
+  afterEach(function () {
+    return adapter.afterEach(arguments[0]);
+  }, limit);
+  afterAll(() => adapter.afterAll(), limit);
 };

@@ -17,8 +17,8 @@ export class Streamkeeper {
   schemaRegistryUrl(): string;
 
   /**
-   * Starts the server before the tests, resets it before each unless it is shared, and stops it afterwards. When a test
-   * fails, prints `explain()` and reports what any unfinished wait was missing.
+   * Starts the server before the tests, resets it before each unless other tests or test runs are using it, and stops
+   * it afterwards. When a test fails, prints `explain()` and reports what any unfinished wait was missing.
    */
   register(hooks: Hooks): this;
   /** Starts the server and waits until it is ready, or attaches to the running one. */
@@ -32,10 +32,12 @@ export class Streamkeeper {
   createTopic(topic: string): Promise<string>;
   /** Like `createTopic`, but adds a random suffix to the name. The topic is deleted after the test. */
   uniqueTopic(topic?: string): Promise<string>;
-  /** Appends records to a topic. A string or Buffer is a record with only a value. */
-  produce(topic: string, ...records: (NewRecord | string | Uint8Array)[]): Promise<void>;
+  /** Registers a schema under a subject, such as 'orders-value', and returns its id. */
+  registerSchema(subject: string, schema: string | object, options?: SchemaOptions): Promise<number>;
+  /** Appends records to a topic. A string, a Buffer or the result of `json` is a record with only a value. */
+  produce(topic: string, ...records: (NewRecord | StructuredRecord | Json | string | Uint8Array)[]): Promise<void>;
   /** Returns the records that a `read_committed` consumer would receive, ordered by partition and offset. */
-  records(topic: string): Promise<TopicRecord[]>;
+  records(topic: string): Promise<DecodedRecord[]>;
   /** Compacts a topic now, so that only the latest record of each key remains. */
   compact(topic: string): Promise<void>;
   /** Returns a group's members with their partitions. */
@@ -95,9 +97,14 @@ export class Streamkeeper {
   pauseChaos(): Promise<void>;
   /** Continues the chaos schedule. */
   resumeChaos(): Promise<void>;
+  /** Injects exactly the faults that `streamkeeper chaos` has printed, such as 'Produce#2:lost_response'. */
+  replayChaos(faults: string): Promise<void>;
   /** Returns the chaos seed and the faults that were injected. */
   chaosReport(): Promise<ChaosReport>;
 }
+
+/** Marks JSON text as structured data, which `produce` encodes with a registered schema. */
+export function json(text: string, options?: JsonOptions): Json;
 
 export interface Options {
   /**
@@ -156,6 +163,38 @@ export interface NewRecord {
   timestampMs?: number;
 }
 
+/**
+ * A record whose key or value is structured data: an object, an array, a number, a bigint, a boolean or the result of
+ * `json`. It is encoded with the schema of the topic's subject, or as JSON text if the broker has no schema registry.
+ */
+export interface StructuredRecord extends Omit<NewRecord, 'key' | 'value'> {
+  value: Data | Structured;
+  /** With a structured value, a string is encoded with the subject TOPIC-key if that exists. */
+  key?: Data | Structured;
+}
+
+export type Structured = object | number | bigint | boolean;
+
+/** The result of `json`. */
+export interface Json {
+  readonly json: string;
+}
+
+/** Selects the schema. The default is the latest one of the subject TOPIC-value or TOPIC-key. */
+export interface JsonOptions {
+  /** A Protobuf message other than the schema's first. */
+  message?: string;
+  subject?: string;
+  /** The id of the schema to use, such as an older version. */
+  schemaId?: number;
+}
+
+export interface SchemaOptions {
+  /** Defaults to 'AVRO'. */
+  type?: 'AVRO' | 'PROTOBUF' | 'JSON';
+  references?: readonly { name: string; subject: string; version: number }[];
+}
+
 /** A record that was read. Its key, value and header values are Buffers. */
 export interface TopicRecord {
   key: Uint8Array | null;
@@ -166,6 +205,16 @@ export interface TopicRecord {
   partition: number;
   offset: number;
   timestampMs: number;
+}
+
+/** A record that was read, with its decoded key and value. These properties are not enumerable. */
+export interface DecodedRecord extends TopicRecord {
+  /** The value, decoded with its schema or else as JSON. If that fails, an Error with the reason. */
+  readonly data: any;
+  /** The key, decoded with its schema or else as UTF-8. If that fails, an Error with the reason. */
+  readonly keyData: any;
+  /** The JSON text of `data`, in which numbers above 2^53 are exact. */
+  readonly json: string | null;
 }
 
 export interface Member {
@@ -198,7 +247,16 @@ export interface ChaosReport extends Partial<Chaos> {
   /** The number of faults of each kind. */
   injected: Record<string, number>;
   skipped: number;
-  events: { at_ms: number; kind: string; api: string; request: number; client_id: string; detail: string }[];
+  events: {
+    at_ms: number;
+    kind: string;
+    api: string;
+    request: number;
+    client_id: string;
+    detail: string;
+    /** The fault in the form that `replayChaos` takes. */
+    fault?: string;
+  }[];
 }
 
 /**

@@ -8,23 +8,28 @@ const { createInterface } = require('node:readline');
 const { text } = require('node:stream/consumers');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { findBinary } = require('./binary.js');
-const { hasFailed } = require('./frameworks.js');
+const { registerHooks } = require('./frameworks.js');
+const { Json, toJsonText } = require('./json.js');
+const { checkOptions } = require('./options.js');
 const { fromJson, toJson } = require('./records.js');
+const { RunningTests } = require('./running.js');
 
 const STOP_MS = 10_000;
 const WAIT_MS = 30_000;
 const FREE_PORT = '127.0.0.1:0';
 const CONTROL = '/test/v1';
 const BODY_BYTES_MAX = 4 * 1024 * 1024;
+const OPTIONS = ['topics', 'settings', 'listen', 'binary', 'url', 'chaos', 'schemaRegistry'];
 const IS_WINDOWS = process.platform === 'win32';
 
 /**
  * @import { ChaosReport, CoordinatorFault, Fault, GroupOffset, GroupState, GroupWait, Hooks } from './index'
- * @import { Member, NewRecord, Options, Streamkeeper as Declared } from './index'
+ * @import { JsonOptions, Member, Options, SchemaOptions, Streamkeeper as Declared } from './index'
+ * @import { Test } from './running.js'
  * @typedef {ChaosReport & {
  *   reached: boolean, reason: string, bootstrap: string, name: string, text: string, id: number, lag: number,
  *   faults: { left: number }[], records: import('./records.js').JsonRecord[], offsets: GroupOffset[],
- *   members: (Omit<Member, 'clientId'> & { client_id: string })[],
+ *   members: (Omit<Member, 'clientId'> & { client_id: string })[], warning?: string, schema_registry?: unknown,
  * }} ApiResponse The fields of all responses.
  */
 
@@ -48,6 +53,7 @@ class Streamkeeper {
   #arguments;
   /** @type {string | undefined} */
   #schemaRegistry;
+  #hasRegistry;
   /** @type {import('node:child_process').ChildProcess | undefined} */
   #process;
 
@@ -65,16 +71,27 @@ class Streamkeeper {
   #used = noNames();
   /** The waits in progress, each with the latest reason why it is not over. @type {Set<{ reason: string }>} */
   #waits = new Set();
+  /** The failed tests whose report has been printed. @type {WeakSet<Test>} */
+  #explained = new WeakSet();
+  #tests = new RunningTests({
+    reset: async () => (this.isShared ? undefined : this.reset()),
+    cleanUp: async () => (this.#isStarted ? this.#deleteUniqueTopics() : undefined),
+    report: async (path, body) => (this.#url || !this.#isStarted ? {} : this.#request('POST', path, body, true)),
+  });
 
   /** @param {Options} options */
-  constructor({ topics = [], settings = {}, listen = FREE_PORT, binary, url, chaos, schemaRegistry } = {}) {
+  constructor(options = {}) {
+    checkOptions(options, OPTIONS);
+    const { topics = [], settings = {}, listen = FREE_PORT, binary, url, schemaRegistry } = options;
+    if (!Array.isArray(topics)) throw new TypeError("invalid option 'topics': expected an array, such as ['orders:6']");
     this.#topics = topics;
+    this.#hasRegistry = Boolean(schemaRegistry);
     this.#url = url ?? process.env.STREAMKEEPER_URL ?? '';
     this.isShared = this.#url !== '' && !numberVariable('STREAMKEEPER_EXCLUSIVE');
     this.#token = this.#url ? process.env.STREAMKEEPER_HTTP_TOKEN : settings['http.token'];
-    const options = { settings: Object.keys(settings).length, listen: listen !== FREE_PORT, binary, schemaRegistry };
-    this.#ownBrokerOptions = Object.entries(options).flatMap(([name, isSet]) => (isSet ? [name] : []));
-    chaos ??= numberVariable('STREAMKEEPER_CHAOS');
+    const own = { settings: Object.keys(settings).length, listen: listen !== FREE_PORT, binary, schemaRegistry };
+    this.#ownBrokerOptions = Object.entries(own).flatMap(([name, isSet]) => (isSet ? [name] : []));
+    const chaos = options.chaos ?? numberVariable('STREAMKEEPER_CHAOS');
     this.#chaos = typeof chaos === 'number' ? { seed: chaos } : chaos;
     this.#binary = binary || process.env.STREAMKEEPER_BINARY;
     this.#arguments = [
@@ -94,18 +111,15 @@ class Streamkeeper {
   }
 
   /** @param {Hooks} hooks */
-  register({ before, after, beforeAll = before, afterAll = after, beforeEach, afterEach }) {
-    if (!beforeAll || !afterAll) throw new TypeError('pass the hooks of Jest, Vitest or node:test');
-    // The hooks of node:test have no time limit.
-    const limit = before ? undefined : WAIT_MS + (this.#keepSeconds ?? 0) * 1000;
-    const endTest = (/** @type {boolean} */ isFailed) => this.#endTest(isFailed);
-    beforeAll(() => this.start(), limit);
-    beforeEach(async () => (this.isShared ? undefined : this.reset()), limit);
-    // Jest would pass a callback to a declared parameter, and Vitest would look for fixtures in it.
-    afterEach(function () {
-      return endTest(hasFailed(arguments[0]));
-    }, limit);
-    afterAll(() => this.stop(), limit);
+  register(hooks) {
+    const fixture = {
+      start: () => this.start(),
+      stop: () => this.stop(),
+      begin: (/** @type {Test} */ test) => this.#tests.begin(test),
+      explain: (/** @type {Test} */ test) => this.#explainIfFailed(test),
+      end: (/** @type {Test} */ test) => this.#tests.end(test),
+    };
+    registerHooks(hooks, fixture, WAIT_MS + (this.#keepSeconds ?? 0) * 1000);
     return this;
   }
 
@@ -171,6 +185,7 @@ class Streamkeeper {
   }
 
   async reset() {
+    this.#rejectIfConcurrent('reset');
     process.stderr.write(this.#takeUnfinishedWaits());
     await this.#request('POST', '/test/v1/reset');
     await this.#prepare();
@@ -189,10 +204,18 @@ class Streamkeeper {
   async uniqueTopic(topic = 'test') {
     const name = await this.#create({ topic, unique: true });
     this.#used.uniqueTopics.push(name);
+    this.#tests.noteUniqueTopic();
     return name;
   }
 
-  /** @param {string} topic @param {(NewRecord | string | Uint8Array)[]} records */
+  /** @param {string} subject @param {string | object} schema @param {SchemaOptions} options */
+  async registerSchema(subject, schema, options = {}) {
+    checkOptions(options, ['type', 'references']);
+    const body = { schema: typeof schema === 'string' ? schema : toJsonText(schema), ...options };
+    return (await this.#request('POST', `/test/v1/subjects/${encodeURIComponent(subject)}/versions`, body)).id;
+  }
+
+  /** @param {string} topic @param {Parameters<typeof toJson>[0][]} records */
   async produce(topic, ...records) {
     const body = { records: records.map(toJson) };
     if (Buffer.byteLength(JSON.stringify(body)) > BODY_BYTES_MAX) {
@@ -201,12 +224,14 @@ class Streamkeeper {
           'split the records over several calls, or use a Kafka client',
       );
     }
-    await this.#request('POST', `/test/v1${this.#topicPath(topic)}/records?encoding=base64`, body);
+    const { warning } = await this.#request('POST', `/test/v1${this.#topicPath(topic)}/records?encoding=base64`, body);
+    if (warning) process.stderr.write(`Streamkeeper: ${warning}\n`);
   }
 
   /** @param {string} topic */
   async records(topic) {
-    const { records } = await this.#request('GET', `/test/v1${this.#topicPath(topic)}/records?encoding=base64`);
+    const query = this.#hasRegistry ? 'encoding=base64&decode=true' : 'encoding=base64';
+    const { records } = await this.#request('GET', `/test/v1${this.#topicPath(topic)}/records?${query}`);
     return records.map(fromJson);
   }
 
@@ -248,9 +273,8 @@ class Streamkeeper {
 
   /** @param {string} group @param {GroupState} state @param {number | GroupWait} options */
   async waitForGroup(group, state, options = {}) {
-    const { members, timeoutMs = WAIT_MS, ...rest } = typeof options === 'object' ? options : { timeoutMs: options };
-    for (const name of Object.keys(rest))
-      throw new TypeError(`unknown option '${name}': expected members or timeoutMs`);
+    const wait = typeof options === 'object' ? options : { timeoutMs: options };
+    const { members, timeoutMs = WAIT_MS } = checkOptions(wait, ['members', 'timeoutMs']);
     const query = `for=${encodeURIComponent(state)}${members === undefined ? '' : `&members=${members}`}`;
     await this.#wait(`${this.#groupPath(group)}/wait?${query}`, timeoutMs);
   }
@@ -275,6 +299,7 @@ class Streamkeeper {
 
   /** @param {string} name */
   async restore(name) {
+    this.#rejectIfConcurrent('restore');
     await this.#request('POST', `/test/v1/snapshots/${encodeURIComponent(name)}/restore`);
   }
 
@@ -323,6 +348,11 @@ class Streamkeeper {
     await this.#request('POST', '/test/v1/chaos/resume');
   }
 
+  /** @param {string} faults */
+  async replayChaos(faults) {
+    await this.#request('POST', '/test/v1/chaos/replay', { faults });
+  }
+
   /** @returns {Promise<ChaosReport>} */
   async chaosReport() {
     return this.#request('GET', '/test/v1/chaos');
@@ -337,8 +367,9 @@ class Streamkeeper {
     if (address === undefined) throw new Error(`cannot attach to ${this.#url}: expected http://HOST:PORT`);
     [this.http, this.#scheme, this.#isStarted] = [address, scheme, true];
     try {
-      const { bootstrap } = await this.#request('GET', this.isShared ? CONTROL : `${CONTROL}/shared`);
-      this.bootstrap = process.env.STREAMKEEPER_BOOTSTRAP || bootstrap;
+      const broker = await this.#request('GET', this.isShared ? CONTROL : `${CONTROL}/shared`);
+      this.bootstrap = process.env.STREAMKEEPER_BOOTSTRAP || broker.bootstrap;
+      this.#hasRegistry = Boolean(broker.schema_registry);
     } catch (cause) {
       this.#isStarted = false;
       const advice =
@@ -355,21 +386,31 @@ class Streamkeeper {
     if (this.#chaos !== undefined) await this.#request('POST', '/test/v1/chaos', this.#chaos);
   }
 
-  /** @param {boolean} isFailed */
-  async #endTest(isFailed) {
-    if (!this.#isStarted) return;
-    const diagnostic = this.#takeUnfinishedWaits();
-    if (isFailed) {
-      // Print the diagnostic as well, because node:test shows only a test's first error.
-      process.stderr.write(`\n${diagnostic}Streamkeeper after the failed test:\n${await this.explain()}`);
-      if (this.#keepSeconds) {
-        const notice = `Keeping the broker at ${this.bootstrap} for ${this.#keepSeconds} s`;
-        process.stderr.write(`${notice}. Web UI: ${this.#scheme}//${this.http}/\n`);
-        await sleep(this.#keepSeconds * 1000);
-      }
+  /** @param {string} operation */
+  #rejectIfConcurrent(operation) {
+    if (!this.#tests.areConcurrent()) return;
+    const advice = 'use uniqueTopic, or give this test its own Streamkeeper';
+    throw new Error(`${operation} would delete the data of concurrent tests; ${advice}`);
+  }
+
+  /** Prints the report of a failed test, once, and returns what its unfinished waits were missing. @param {Test} test */
+  async #explainIfFailed(test) {
+    if (!this.#isStarted) return '';
+    // Among concurrent tests, an unfinished wait may belong to one that is still running.
+    const isConcurrent = this.#tests.areConcurrent();
+    const diagnostic = isConcurrent ? '' : this.#takeUnfinishedWaits();
+    if (test.outcome() !== 'failed' || this.#explained.has(test)) return '';
+    for (const explained of this.#tests.withParents(test)) this.#explained.add(explained);
+    const waits = [...this.#waits].map(({ reason }) => `A test is waiting: ${reason}\n`).join('');
+    const heading = `Streamkeeper after the failed test${isConcurrent ? ` ${test.name}` : ''}`;
+    // Print the diagnostic as well, because node:test shows only a test's first error.
+    process.stderr.write(`\n${diagnostic}${waits}${heading}:\n${await this.explain()}`);
+    if (this.#keepSeconds) {
+      const notice = `Keeping the broker at ${this.bootstrap} for ${this.#keepSeconds} s`;
+      process.stderr.write(`${notice}. Web UI: ${this.#scheme}//${this.http}/\n`);
+      await sleep(this.#keepSeconds * 1000);
     }
-    await this.#deleteUniqueTopics();
-    if (isFailed && diagnostic) throw new Error(diagnostic);
+    return diagnostic;
   }
 
   async #deleteUniqueTopics() {
@@ -430,9 +471,10 @@ class Streamkeeper {
    * Sends a request. The timeout of a wait is a result, not an error.
    * @param {string} method
    * @param {string} path
+   * @param {boolean} isOptional whether the broker may lack the route, as an older release does
    * @returns {Promise<ApiResponse>}
    */
-  async #request(method, path, body = {}) {
+  async #request(method, path, body = {}, isOptional = false) {
     if (!this.#isStarted) throw new Error('the server has not been started');
     // Under this prefix, the broker rejects whatever could disturb other tests.
     if (this.isShared && path.startsWith(CONTROL)) path = path.replace(CONTROL, `${CONTROL}/shared`);
@@ -442,6 +484,7 @@ class Streamkeeper {
     /** @type {http.IncomingMessage[]} */
     const [response] = await once(outgoing.end(method === 'POST' ? JSON.stringify(body) : undefined), 'response');
     const [status, content] = [response.statusCode, await text(response)];
+    if (isOptional && status === 404) return /** @type {ApiResponse} */ ({});
     if (response.headers['content-type'] !== 'application/json') {
       throw new Error(`status ${status}: ${content.trim().slice(0, 200)}`);
     }
@@ -452,3 +495,4 @@ class Streamkeeper {
 }
 
 exports.Streamkeeper = Streamkeeper;
+exports.json = (/** @type {string} */ text, /** @type {JsonOptions} */ options = {}) => new Json(text, options);

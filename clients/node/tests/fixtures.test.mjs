@@ -1,9 +1,8 @@
-/** Records, offsets, faults, chaos, attaching to a running broker, and the report for a failed test. */
+/** Records, offsets, faults, chaos, options, and attaching to a running broker. */
 
-import { exec } from 'node:child_process';
 import { Kafka, logLevel } from 'kafkajs';
 import * as vitest from 'vitest';
-import { Streamkeeper } from '../streamkeeper.js';
+import { json, Streamkeeper } from '../streamkeeper.js';
 
 const { describe, expect, onTestFinished, test, vi } = vitest;
 vi.setConfig({ testTimeout: 120_000 });
@@ -51,6 +50,66 @@ describe('with a registered server', () => {
     await server.addFault({ coordinator: 'loading', transactionalId: 'till', times: 2 });
     expect(await server.faultsLeft()).toBe(2);
   });
+
+  test('replay injects the named fault', async () => {
+    await server.replayChaos('Produce#1:lost_response');
+    const producer = new Kafka({ brokers: [server.bootstrap], logLevel: logLevel.NOTHING }).producer();
+    await producer.connect();
+    await producer.send({ topic: 'orders', messages: [{ value: 'twice', partition: 0 }] });
+    await producer.disconnect();
+    expect((await server.records('orders')).map(({ text }) => text)).toEqual(['twice', 'twice']);
+    expect((await server.chaosReport()).events).toMatchObject([{ fault: 'Produce#1:lost_response' }]);
+  });
+
+  test('every object of options rejects an unknown name', async () => {
+    /** @type {any} */
+    const typo = { typo: 1 };
+    expect(() => new Streamkeeper(typo)).toThrow("unknown option 'typo': expected topics, settings,");
+    expect(() => new Streamkeeper(/** @type {any} */ (['orders']))).toThrow('expected an object with topics');
+    expect(() => new Streamkeeper({ topics: /** @type {any} */ ('orders') })).toThrow('expected an array');
+    expect(() => json('1', typo)).toThrow('typo');
+    await expect(new Streamkeeper({ chaos: { seed: 7, ...typo } }).start()).rejects.toThrow('typo');
+    await expect(server.waitForGroup('billing', 'empty', typo)).rejects.toThrow('typo');
+    await expect(server.addFault({ api: 'Produce', disconnect: true, ...typo })).rejects.toThrow('typo');
+    await expect(server.produce('orders', { value: 'a', ...typo })).rejects.toThrow('typo');
+    await expect(server.registerSchema('orders-value', '"string"', typo)).rejects.toThrow('typo');
+  });
+
+  test('without a registry, data is JSON text', async () => {
+    await server.produce('orders', { value: { id: 1 } }, 'text');
+    const [structured, text] = await server.records('orders');
+    expect([structured.text, structured.data]).toEqual(['{"id":1}', { id: 1 }]);
+    expect(String(text.data)).toContain('is not JSON');
+    expect(Object.keys(text)).toEqual(['key', 'value', 'text', 'headers', 'partition', 'offset', 'timestampMs']);
+    await expect(server.produce('orders', { value: { tags: new Set() } })).rejects.toThrow('cannot convert Set');
+  });
+});
+
+describe('with a schema registry', () => {
+  const server = new Streamkeeper({ schemaRegistry: true }).register(vitest);
+
+  test('structured data is encoded and decoded', async () => {
+    const fields = [{ name: 'id', type: 'long' }];
+    await server.registerSchema('orders-value', { type: 'record', name: 'Order', fields });
+    await server.produce('orders', { key: 'ann', value: { id: 1 } }, { value: { id: 2n ** 62n + 1n } });
+    await server.produce('orders', { value: null }, 'poison');
+    const [order, large, tombstone, poison] = await server.records('orders');
+    expect(order).toMatchObject({ key: Buffer.from('ann'), keyData: 'ann', data: { id: 1 } });
+    expect(order.value?.[0]).toBe(0);
+    expect(large.json).toContain('4611686018427387905');
+    expect(tombstone.data).toBeNull();
+    expect(String(poison.data)).toContain('cannot decode');
+    await expect(server.produce('orders', { value: { id: 'one' } })).rejects.toThrow('id');
+  });
+
+  test('keys and Protobuf messages', async () => {
+    const id = await server.registerSchema('bills-key', '"string"');
+    const schema = 'syntax = "proto3"; message First {} message Bill { string name = 1; }';
+    await server.registerSchema('bills-value', schema, { type: 'PROTOBUF' });
+    await server.produce('bills', { key: 'ann', value: json('{"name": "tea"}', { message: 'Bill' }) });
+    const key = Buffer.from([0, 0, 0, 0, id, 6, ...Buffer.from('ann')]);
+    expect(await server.records('bills')).toMatchObject([{ key, keyData: 'ann', data: { name: 'tea' } }]);
+  });
 });
 
 test('chaos restarts with each reset', async () => {
@@ -87,15 +146,4 @@ test('attached fixture leaves a shared broker intact', async () => {
   expect(await exclusive.records('theirs')).toEqual([]);
   await exclusive.stop();
   expect((await owner.chaosReport()).state).toBe('paused');
-});
-
-test.concurrent.each([
-  'npx jest tests/failing/jest.test.js',
-  'npx vitest run --root tests/failing',
-  'node --test tests/failing/node.test.js',
-])('a wait that outlasts the time limit is explained: %s', async (command) => {
-  const env = { ...process.env, STREAMKEEPER_KEEP: '1' };
-  const output = await new Promise((resolve) => exec(command, { env }, (_, out, errors) => resolve(out + errors)));
-  expect(output).toContain('was waiting: billing has not caught up on partition orders-0');
-  for (const part of ['billing (classic) is Empty', 'seed 7', 'Web UI: http://']) expect(output).toContain(part);
 });

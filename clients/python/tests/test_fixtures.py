@@ -122,3 +122,24 @@ def test_failed_test_reports_its_groups_and_chaos_seed(tmp_path: Path) -> None:
         assert expected in run.stdout
     assert "def _request" not in run.stdout
     assert "Web UI: http://127.0.0.1:" in run.stderr
+
+
+def test_replay_injects_the_named_fault(streamkeeper: Streamkeeper) -> None:
+    streamkeeper.replay_chaos("Produce#1:lost_response")
+    producer = Producer({"bootstrap.servers": streamkeeper.bootstrap})
+    producer.produce("orders", "twice", partition=0)
+    assert producer.flush(30) == 0
+    assert [record.text for record in streamkeeper.records("orders")] == ["twice", "twice"]
+    assert [event["fault"] for event in streamkeeper.chaos_report()["events"]] == ["Produce#1:lost_response"]
+
+
+def test_records_of_a_secured_broker_need_no_token() -> None:
+    settings = {
+        "listeners": "SASL_PLAINTEXT://127.0.0.1:0",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512",
+        "create.users": "billing:secret",
+        "authorizer.class.name": "StandardAuthorizer",
+    }
+    with Streamkeeper("orders", settings) as server:
+        server.produce("orders", "a book")
+        assert [record.text for record in server.records("orders")] == ["a book"]

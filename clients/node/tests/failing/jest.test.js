@@ -1,4 +1,5 @@
 const jestGlobals = require('@jest/globals');
-const { defineFailingTest } = require('./define');
+const { defineTests } = require('./define');
 
-defineFailingTest(jestGlobals, jestGlobals.test);
+const { describe, test } = jestGlobals;
+defineTests(jestGlobals, test, (name, define) => describe(name, () => define(test.concurrent)));

@@ -1,4 +1,7 @@
 import * as vitest from 'vitest';
-import { defineFailingTest } from './define.js';
+import { defineTests } from './define.js';
 
-defineFailingTest(vitest, vitest.test);
+const { describe, test } = vitest;
+defineTests(vitest, test, (name, define) => describe.concurrent(name, () => define(test)));
+
+test('is skipped', ({ skip }) => skip());

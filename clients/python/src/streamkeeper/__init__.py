@@ -16,9 +16,11 @@ from pathlib import Path
 from typing import IO, Any, Literal
 from urllib.parse import quote, urlsplit
 
+from streamkeeper._json import Json, to_json_text
 from streamkeeper._model import GroupOffset, Member, Record, StreamkeeperError, record_from_json, record_to_json
+from streamkeeper._tests import TestReporter, Users
 
-__all__ = ["GroupOffset", "Member", "Record", "Streamkeeper", "StreamkeeperError"]
+__all__ = ["GroupOffset", "Json", "Member", "Record", "Streamkeeper", "StreamkeeperError"]
 
 STOP_SECONDS = 10
 FREE_PORT = "127.0.0.1:0"
@@ -85,6 +87,9 @@ class Streamkeeper:
         self._arguments += [f"--override={key}={value}" for key, value in (settings or {}).items()]
         self._arguments += [f"--schema-registry={FREE_PORT}"] if schema_registry else []
         self._schema_registry: str | None = None
+        self._has_registry = schema_registry
+        self._users = Users()
+        self._reporter = TestReporter(self._report_test)
         self._process: subprocess.Popen[str] | None = None
         self._log_thread = threading.Thread()
 
@@ -145,6 +150,7 @@ class Streamkeeper:
 
     def stop(self) -> None:
         """Stop the server and delete its data. An attached broker keeps running, without this test's unique topics."""
+        self._reporter.flush()
         if self._url and self._is_started:
             if self._chaos is not None and not self.is_shared:
                 self.pause_chaos()
@@ -164,6 +170,7 @@ class Streamkeeper:
 
     def reset(self) -> None:
         """Delete all topics, groups and offsets, reset the clock, and re-create the initial topics."""
+        self._reject_if_concurrent("reset")
         self._request("POST", "/test/v1/reset")
         self._prepare()
 
@@ -177,17 +184,40 @@ class Streamkeeper:
         self._unique_topics.append(name)
         return name
 
-    def produce(self, topic: str, *records: Record | str | bytes) -> None:
-        """Append records to a topic. A string or bytes object is a record with only a value.
+    def register_schema(
+        self,
+        subject: str,
+        schema: str | Mapping[str, object],
+        schema_type: Literal["AVRO", "PROTOBUF", "JSON"] = "AVRO",
+        references: Iterable[Mapping[str, object]] = (),
+    ) -> int:
+        """Register a schema under a subject, such as "orders-value", and return its id.
 
+        Each reference has the keys "name", "subject" and "version".
+        """
+        text = schema if isinstance(schema, str) else to_json_text(schema)
+        body = {"schema": text, "type": schema_type, "references": [dict(reference) for reference in references]}
+        return int(self._request("POST", f"/test/v1/subjects/{quote(subject, '')}/versions", body)["id"])
+
+    def produce(self, topic: str, *records: Record | str | bytes | Mapping[str, object]) -> None:
+        """Append records to a topic. A string, bytes object or mapping is a record with only a value.
+
+        A mapping is encoded with the schema of the topic's subject. Strings and bytes are written as they are.
         One call takes up to 10,000 records and about 3 MB of keys, values and headers.
         """
+        if any(isinstance(record, (list, tuple)) for record in records):
+            raise TypeError(
+                "pass each record as its own argument, as in produce(topic, *records), or use Record([...])"
+            )
         body = [record_to_json(record if isinstance(record, Record) else Record(record)) for record in records]
-        self._request("POST", f"/test/v1{self._topic_path(topic)}/records?encoding=base64", {"records": body})
+        path = f"/test/v1{self._topic_path(topic)}/records?encoding=base64"
+        if warning := self._request("POST", path, {"records": body}).get("warning"):
+            print(f"Streamkeeper: {warning}", file=sys.stderr)
 
     def records(self, topic: str) -> list[Record]:
         """Return the records that a `read_committed` consumer would receive, ordered by partition and offset."""
-        response = self._request("GET", f"/test/v1{self._topic_path(topic)}/records?encoding=base64")
+        query = "encoding=base64&decode=true" if self._has_registry else "encoding=base64"
+        response = self._request("GET", f"/test/v1{self._topic_path(topic)}/records?{query}")
         return [record_from_json(record) for record in response["records"]]
 
     def compact(self, topic: str) -> None:
@@ -283,6 +313,7 @@ class Streamkeeper:
 
     def restore(self, name: str) -> None:
         """Restore a named snapshot. To clients, this looks like a restart."""
+        self._reject_if_concurrent("restore")
         self._request("POST", f"/test/v1/snapshots/{quote(name, '')}/restore")
 
     def fence(self, group: str, member: str) -> None:
@@ -366,6 +397,10 @@ class Streamkeeper:
         """Continue the chaos schedule."""
         self._request("POST", "/test/v1/chaos/resume")
 
+    def replay_chaos(self, faults: str) -> None:
+        """Inject exactly the faults that `streamkeeper chaos` has printed, such as "Produce#2:lost_response"."""
+        self._request("POST", "/test/v1/chaos/replay", {"faults": faults})
+
     def chaos_report(self) -> dict[str, Any]:
         """Return the chaos seed and the faults that were injected, as described in docs/test-control.md."""
         return self._request("GET", "/test/v1/chaos")
@@ -381,7 +416,7 @@ class Streamkeeper:
             raise StreamkeeperError(f"cannot attach to {self._url}: expected http://HOST:PORT")
         self.http, self._scheme, self._is_started = url.netloc, url.scheme, True
         try:
-            advertised = self._request("GET", CONTROL if self.is_shared else f"{CONTROL}/shared")["bootstrap"]
+            broker = self._request("GET", CONTROL if self.is_shared else f"{CONTROL}/shared")
         except StreamkeeperError as error:
             self._is_started = False
             raise StreamkeeperError(
@@ -390,7 +425,8 @@ class Streamkeeper:
                 "The broker needs test control enabled and the /test/v1/shared routes, which older builds lack. "
                 "If it has an http.token, set STREAMKEEPER_HTTP_TOKEN"
             ) from error
-        self.bootstrap = os.environ.get("STREAMKEEPER_BOOTSTRAP") or advertised
+        self.bootstrap = os.environ.get("STREAMKEEPER_BOOTSTRAP") or broker["bootstrap"]
+        self._has_registry = bool(broker.get("schema_registry"))
 
     def _prepare(self) -> None:
         """Apply the options that the broker forgets in a reset."""
@@ -398,6 +434,17 @@ class Streamkeeper:
             self._create({"topic": topic, "if_missing": True})
         if self._chaos is not None:
             self._request("POST", "/test/v1/chaos", self._chaos)
+
+    def _reject_if_concurrent(self, operation: str) -> None:
+        if self._users.count > 1:
+            raise StreamkeeperError(
+                f"{operation} would delete the data of concurrent tests; use unique_topic, or give this test its own "
+                "Streamkeeper"
+            )
+
+    def _report_test(self, path: str, body: Mapping[str, object]) -> Mapping[str, Any]:
+        """Send a request about the current test. An attached broker gets none, and an older one lacks the route."""
+        return {} if self._url else self._request("POST", path, body, is_optional=True)
 
     def _create(self, body: Mapping[str, object]) -> str:
         name: str = self._request("POST", "/test/v1/topics", body)["name"]
@@ -412,7 +459,9 @@ class Streamkeeper:
         self._used_groups.add(group)
         return f"/groups/{quote(group, '')}"
 
-    def _request(self, method: str, path: str, body: Mapping[str, object] | None = None) -> dict[str, Any]:
+    def _request(
+        self, method: str, path: str, body: Mapping[str, object] | None = None, *, is_optional: bool = False
+    ) -> dict[str, Any]:
         if not self._is_started:
             raise StreamkeeperError("the server has not been started")
         if self.is_shared and path.startswith(CONTROL):
@@ -433,6 +482,8 @@ class Streamkeeper:
                 text = response.read().decode(errors="replace")
         except (OSError, http.client.HTTPException) as error:
             raise StreamkeeperError(f"the server at {self.http} did not respond: {error!r}") from error
+        if is_optional and response.status == http.client.NOT_FOUND:
+            return {}
         if response.getheader("Content-Type") != "application/json":
             raise StreamkeeperError(f"status {response.status}: {text.strip()[:200]}")
         result: dict[str, Any] = json.loads(text)

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
+
+from streamkeeper._json import Json, data_field, to_json_text
 
 
 class StreamkeeperError(Exception):
@@ -16,9 +19,12 @@ class StreamkeeperError(Exception):
 class Record:
     """A record to produce, or one that was read. Strings are encoded as UTF-8.
 
+    A key or value that is not a string or bytes, such as a dict, is structured data. `produce` encodes it with the
+    schema of the topic's subject, or as JSON text if the broker has no schema registry.
+
     Args:
         value: The value, or None for a tombstone.
-        key: The key.
+        key: The key. With a structured value, a string is encoded with the subject TOPIC-key if that exists.
         headers: A mapping, or pairs of name and value if a name is repeated.
         partition: By default, a key selects the same partition as in the Java client, and a record without a key goes
             to partition 0.
@@ -35,14 +41,16 @@ class Record:
 
     def __init__(
         self,
-        value: str | bytes | None,
+        value: object,
         *,
-        key: str | bytes | None = None,
+        key: object = None,
         headers: Mapping[str, str | bytes | None] | Iterable[tuple[str, str | bytes | None]] = (),
         partition: int | None = None,
         timestamp_ms: int | None = None,
     ) -> None:
-        self.value, self.key = _to_bytes(value), _to_bytes(key)
+        self.value, self.key = _to_data(value), _to_data(key)
+        self._has_string_key = isinstance(key, str)
+        self._decoded: dict[str, Mapping[str, Any] | None] = {}
         pairs = headers.items() if isinstance(headers, Mapping) else headers
         self.headers = [(name, _to_bytes(data)) for name, data in pairs]
         self.partition, self.timestamp_ms, self.offset = partition, timestamp_ms, None
@@ -51,6 +59,41 @@ class Record:
     def text(self) -> str | None:
         """The value, decoded as UTF-8. Raises UnicodeDecodeError for other data; use `value` for that."""
         return None if self.value is None else self.value.decode()
+
+    @property
+    def json(self) -> str | None:
+        """The value as JSON text: decoded with its schema, or else as it is stored."""
+        decoded = self._decoded_json("value")
+        return self.text if decoded is None else decoded
+
+    @property
+    def data(self) -> Any:  # noqa: ANN401
+        """The value, decoded with its schema or else as JSON. Raises StreamkeeperError if it cannot be decoded."""
+        try:
+            text = self.json
+            return None if text is None else json.loads(text)
+        except ValueError as error:
+            raise StreamkeeperError(f"the value has no schema and is not JSON ({error}); use text or value") from None
+
+    @property
+    def key_data(self) -> Any:  # noqa: ANN401
+        """The key, decoded with its schema or else as UTF-8. Raises StreamkeeperError if it cannot be decoded."""
+        decoded = self._decoded_json("key")
+        if decoded is not None:
+            return json.loads(decoded)
+        try:
+            return None if self.key is None else self.key.decode()
+        except UnicodeDecodeError:
+            raise StreamkeeperError("the key has no schema and is not UTF-8; use key") from None
+
+    def _decoded_json(self, part: str) -> str | None:
+        decoded = self._decoded.get(part)
+        if decoded is None:
+            return None
+        if "error" in decoded:
+            place = f"partition {self.partition}, offset {self.offset}"
+            raise StreamkeeperError(f"cannot decode the {part} at {place}: {decoded['error']}")
+        return str(decoded["json"])
 
 
 @dataclass(frozen=True)
@@ -78,9 +121,15 @@ def record_to_json(record: Record) -> dict[str, object]:
     def encode(data: bytes | None) -> str | None:
         return None if data is None else b64encode(data).decode()
 
+    def field(name: str, data: bytes | None) -> dict[str, object]:
+        return {f"{name}_data": data_field(data)} if isinstance(data, Json) else {name: encode(data)}
+
+    key = record.key
+    if isinstance(record.value, Json) and record._has_string_key and key is not None:
+        key = Json(to_json_text(key.decode()))
     return {
-        "key": encode(record.key),
-        "value": encode(record.value),
+        **field("key", key),
+        **field("value", record.value),
         "headers": [{"key": name, "value": encode(data)} for name, data in record.headers],
         "partition": record.partition,
         "timestamp_ms": record.timestamp_ms,
@@ -99,7 +148,16 @@ def record_from_json(fields: Mapping[str, Any]) -> Record:
         timestamp_ms=fields["timestamp_ms"],
     )
     record.offset = fields["offset"]
+    record._decoded = {"key": fields.get("key_data"), "value": fields.get("value_data")}
     return record
+
+
+def _to_data(data: object) -> bytes | None:
+    if isinstance(data, Json):
+        return data
+    if data is None or isinstance(data, (str, bytes, bytearray, memoryview)):
+        return _to_bytes(data)
+    return Json(to_json_text(data))
 
 
 def _to_bytes(data: object) -> bytes | None:
@@ -109,4 +167,4 @@ def _to_bytes(data: object) -> bytes | None:
         return bytes(data)
     if data is None:
         return None
-    raise TypeError(f"a key, value or header value must be str, bytes or None, not {type(data).__name__}")
+    raise TypeError(f"a header value must be str, bytes or None, not {type(data).__name__}")

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import nullcontext
 from typing import Any
 
 import pytest
 
 from streamkeeper import Streamkeeper, StreamkeeperError
+from streamkeeper._tests import Outcome
+
+_servers: dict[str, Streamkeeper] = {}
+"""The servers of the fixtures that are set up and that outlive a test, by the fixture's name."""
+_tests: dict[pytest.Item, _Test] = {}
+"""The tests that are between their setup and the end of their teardown."""
 
 
 @pytest.fixture(scope="session")
@@ -20,26 +26,121 @@ def streamkeeper_server() -> Iterator[Streamkeeper]:
 
 @pytest.fixture
 def streamkeeper(streamkeeper_server: Streamkeeper) -> Iterator[Streamkeeper]:
-    """The session's server, reset before each test unless it is shared with other test runs."""
-    if not streamkeeper_server.is_shared:
-        streamkeeper_server.reset()
-    yield streamkeeper_server
-    streamkeeper_server.clean_up()
+    """The session's server, reset before each test unless other tests or test runs are using it."""
+    reset = (lambda: None) if streamkeeper_server.is_shared else streamkeeper_server.reset
+    with streamkeeper_server._users.use(reset, streamkeeper_server.clean_up):
+        yield streamkeeper_server
+
+
+class _Test:
+    """A test, and the servers on which it has begun."""
+
+    def __init__(self, item: pytest.Item) -> None:
+        self.item = item
+        self.fixture_names: list[str] = getattr(item, "fixturenames", [])
+        self.servers: list[Streamkeeper] = []
+        self.is_explained = False
+
+    def begin(self, servers: Iterable[Streamkeeper]) -> None:
+        for server in servers:
+            if server in self.servers or not server._is_started:
+                continue
+            server._reporter.begin(self.item.nodeid)
+            self.servers.append(server)
+
+    def awaits_reset(self) -> bool:
+        """Whether the test must not begin before its `streamkeeper` fixture has reset the server."""
+        return "streamkeeper" in self.fixture_names and "streamkeeper" not in _servers
+
+    def long_lived_servers(self) -> list[Streamkeeper]:
+        return [server for name, server in _servers.items() if name in self.fixture_names]
+
+    def record(self, outcome: Outcome) -> None:
+        for server in self.servers:
+            server._reporter.record(outcome)
+
+    def fail_in_teardown(self) -> None:
+        self.record("failed")
+        if not self.is_explained:
+            for text in self.explain():
+                self.item.add_report_section("teardown", "Streamkeeper", text)
+
+    def explain(self) -> list[str]:
+        """Return the report of each server."""
+        self.is_explained = True
+        fixtures = (getattr(self.item, "funcargs", None) or {}).values()
+        servers = [*self.servers, *(value for value in fixtures if isinstance(value, Streamkeeper))]
+        return [self._explain(server) for server in dict.fromkeys(servers)]
+
+    def _explain(self, server: Streamkeeper) -> str:
+        try:
+            text = server.explain()
+        except StreamkeeperError as error:
+            return str(error)
+        capture: Any = self.item.config.pluginmanager.getplugin("capturemanager")
+        with capture.global_and_fixture_disabled() if capture else nullcontext():
+            server.keep_up(self.item.nodeid)
+        return text
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Begin the test on the servers that are already running, before its other fixtures use them."""
+    test = _tests[item] = _Test(item)
+    if not test.awaits_reset():
+        test.begin(test.long_lived_servers())
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_fixture_setup(
+    fixturedef: pytest.FixtureDef[object], request: pytest.FixtureRequest
+) -> Generator[None, Any, None]:
+    """Begin the test on a server as soon as a fixture provides it."""
+    test = _test_of(request)
+    if test is not None and (test.servers or test.long_lived_servers()):
+        _watch_teardown(request)
+    result = yield
+    server = None if result.excinfo else result.get_result()
+    if not isinstance(server, Streamkeeper):
+        return
+    is_long_lived = fixturedef.scope != "function"
+    if is_long_lived:
+        _servers[fixturedef.argname] = server
+        request.addfinalizer(lambda: _servers.pop(fixturedef.argname, None))
+    if test is not None and not (is_long_lived and test.awaits_reset()):
+        test.begin([server, *test.long_lived_servers()])
+
+
+def _test_of(request: pytest.FixtureRequest) -> _Test | None:
+    """Return the test for which a fixture runs. For a fixture with a wider scope, that is the latest test."""
+    return _tests.get(request.node) or next(reversed(list(_tests.values())), None)
+
+
+def _watch_teardown(request: pytest.FixtureRequest) -> None:
+    """Notice at once if a fixture's teardown fails. pytest reports that only after the server may have stopped."""
+    add_finalizer = request.addfinalizer
+
+    def run(finalizer: Callable[[], object]) -> None:
+        __tracebackhide__ = True
+        try:
+            finalizer()
+        except (Exception, pytest.fail.Exception):
+            if (test := _test_of(request)) is not None:
+                test.fail_in_teardown()
+            raise
+
+    request.addfinalizer = lambda finalizer: add_finalizer(lambda: run(finalizer))  # type: ignore[method-assign]
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
     """Add the explanation of its groups to a failed test's report, before its fixtures are torn down."""
     report: pytest.TestReport = (yield).get_result()
-    if not report.failed or report.when == "teardown":
-        return
-    fixtures = (getattr(item, "funcargs", None) or {}).values()
-    for server in dict.fromkeys(value for value in fixtures if isinstance(value, Streamkeeper)):
-        try:
-            report.sections.append(("Streamkeeper", server.explain()))
-        except StreamkeeperError as error:
-            report.sections.append(("Streamkeeper", str(error)))
-            continue
-        capture: Any = item.config.pluginmanager.getplugin("capturemanager")
-        with capture.global_and_fixture_disabled() if capture else nullcontext():
-            server.keep_up(item.nodeid)
+    test = _tests.get(item) or _Test(item)
+    if report.failed or report.when == "call":
+        test.record(report.outcome)
+    if report.when == "teardown":
+        _tests.pop(item, None)
+        for server in test.servers:
+            server._reporter.end()
+    elif report.failed:
+        report.sections += [("Streamkeeper", text) for text in test.explain()]

@@ -1,0 +1,134 @@
+package streamkeeper
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// watchReports returns a function that lists the names and outcomes that have since been reported to the broker.
+func watchReports(t *testing.T, kafka *Server) func() []string {
+	var mutex sync.Mutex
+	var reports []string
+	address := kafka.HTTP
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: address})
+	forward.Transport = &http.Transport{DisableKeepAlives: true}
+	proxy := httptest.NewServer(http.HandlerFunc(func(writer http.ResponseWriter, request *http.Request) {
+		body, _ := io.ReadAll(request.Body)
+		request.Body = io.NopCloser(bytes.NewReader(body))
+		var report struct{ Name, Outcome string }
+		if strings.HasPrefix(request.URL.Path, "/test/v1/tests") && json.Unmarshal(body, &report) == nil {
+			mutex.Lock()
+			reports = append(reports, cmp.Or(report.Name, report.Outcome))
+			mutex.Unlock()
+		}
+		forward.ServeHTTP(writer, request)
+	}))
+	kafka.HTTP = proxy.Listener.Addr().String()
+	t.Cleanup(func() {
+		kafka.HTTP = address
+		proxy.Close()
+	})
+	return func() []string {
+		mutex.Lock()
+		defer mutex.Unlock()
+		return reports
+	}
+}
+
+// failedTest is a test that seems to have failed.
+type failedTest struct{ testing.TB }
+
+func (failedTest) Failed() bool { return true }
+
+func TestSubtestsThatResetAreReported(t *testing.T) {
+	kafka := Start(t)
+	reports := watchReports(t, kafka)
+	t.Run("belongs to the parent", func(t *testing.T) {
+		t.Cleanup(func() { kafka.Reset(t) })
+		kafka.CreateTopic(t, "orders")
+	})
+	t.Run("passes", func(t *testing.T) {
+		kafka.Reset(t)
+		kafka.Reset(t)
+	})
+	t.Run("fails", func(t *testing.T) { kafka.Reset(failedTest{t}) })
+	t.Run("skips", func(t *testing.T) {
+		kafka.Reset(t)
+		t.Skip("the outcome must be reported")
+	})
+	prefix := "streamkeeper " + t.Name()
+	expectEqual(t, reports(), []string{
+		"passed", prefix + "/passes", "passed", prefix + "/fails", "failed", prefix + "/skips", "skipped",
+	})
+}
+
+func TestParallelTestsKeepTheirData(t *testing.T) {
+	kafka := Start(t)
+	kafka.Snapshot(t, "empty")
+	reports := watchReports(t, kafka)
+	t.Run("group", func(t *testing.T) {
+		for _, name := range []string{"first", "second", "third"} {
+			t.Run(name, func(t *testing.T) {
+				kafka.Reset(t)
+				topic := kafka.UniqueTopic(t, "orders")
+				kafka.Produce(t, topic, Text("kept"))
+				t.Parallel()
+				expectEqual(t, len(kafka.Records(t, topic)), 1)
+			})
+		}
+		t.Run("restores", func(t *testing.T) { kafka.Restore(failedTest{t}, "empty") })
+	})
+	expectEqual(t, reports(), []string{"passed", "streamkeeper " + t.Name() + "/group/first", "failed"})
+
+	kafka.Produce(t, "orders", Text("deleted"))
+	t.Run("alone", func(t *testing.T) {
+		kafka.Reset(t)
+		expectFailure(t, "does not exist", func(t testing.TB) { kafka.Records(t, "orders") })
+	})
+}
+
+func TestParallelTestsOnAnExclusiveBrokerKeepTheirData(t *testing.T) {
+	owner := Start(t)
+	t.Setenv("STREAMKEEPER_EXCLUSIVE", "1")
+	hasProduced, hasReset, hasEnded := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(hasEnded)
+		t.Run("first", func(t *testing.T) {
+			kafka := Start(t, URL(owner.HTTP))
+			kafka.Produce(t, "orders", Text("kept"))
+			close(hasProduced)
+			<-hasReset
+			expectEqual(t, len(kafka.Records(t, "orders")), 1)
+		})
+	}()
+	select {
+	case <-hasProduced:
+	case <-hasEnded:
+	}
+	t.Run("second", func(t *testing.T) { Start(t, URL(owner.HTTP)).Reset(t) })
+	close(hasReset)
+	<-hasEnded
+}
+
+func TestPanickingTestIsExplained(t *testing.T) {
+	if os.Getenv("STREAMKEEPER_FAIL") != "" {
+		Start(t)
+		panic("in the test")
+	}
+	tests := exec.Command(os.Args[0], "-test.run", t.Name())
+	tests.Env = append(os.Environ(), "STREAMKEEPER_FAIL=1", "STREAMKEEPER_CHAOS=7")
+	if output, _ := tests.CombinedOutput(); !strings.Contains(string(output), "seed 7") {
+		t.Errorf("%s does not contain the seed", output)
+	}
+}

@@ -1,0 +1,117 @@
+/**
+ * Tracks the tests that run on a broker, so that none of them deletes the data of another, and reports them to the
+ * broker for `streamkeeper chaos`. The broker cannot tell whose request it receives, so tests that overlap are reported
+ * as one test, named after the first.
+ */
+
+/**
+ * @typedef {'skipped' | 'passed' | 'failed'} Outcome
+ * @typedef {object} Test
+ * @property {string} [name] The file and the full title. A test without a name is not reported.
+ * @property {() => Outcome} outcome The outcome so far.
+ * @property {boolean} [canHaveSubtests]
+ * @property {boolean} [keepsData] The broker is not reset before the test, or cleaned up after it.
+ * @typedef {object} Broker
+ * @property {() => Promise<void>} reset
+ * @property {() => Promise<void>} cleanUp
+ * @property {(path: string, body: object) => Promise<{ id?: number }>} report
+ */
+
+/** A later outcome overrides an earlier one. @type {Outcome[]} */
+const OUTCOMES = ['skipped', 'passed', 'failed'];
+
+/** @param {Test} parent @param {Test} test */
+const isParent = (parent, test) => Boolean(parent.canHaveSubtests && test.name?.startsWith(`${parent.name} > `));
+
+class RunningTests {
+  #broker;
+  /** @type {Set<Test>} */
+  #tests = new Set();
+  /** The tests that have created a unique topic themselves, rather than in a subtest. @type {WeakSet<Test>} */
+  #withData = new WeakSet();
+  /** The test that the broker knows to be running. @type {{ id: number, outcome: Outcome } | undefined} */
+  #reported;
+  /** Tests begin and end one at a time, so that none starts during a reset. @type {Promise<unknown>} */
+  #queue = Promise.resolve();
+
+  /** @param {Broker} broker */
+  constructor(broker) {
+    this.#broker = broker;
+  }
+
+  /** Whether several tests are running, not counting the parents of subtests. */
+  areConcurrent() {
+    return this.#leaves().length > 1;
+  }
+
+  /** Returns a test and the tests of which it is a subtest. @param {Test} test */
+  withParents(test) {
+    return [test, ...[...this.#tests].filter((other) => isParent(other, test))];
+  }
+
+  /** Notes that a running test has created a unique topic. Its subtests then keep the data. */
+  noteUniqueTopic() {
+    for (const test of this.#leaves()) this.#withData.add(test);
+  }
+
+  /** @param {Test} test */
+  begin(test) {
+    return this.#enqueue(async () => {
+      if (!this.#isAlone(test)) return void this.#tests.add(test);
+      // A parent that is still running has passed so far.
+      await this.#report('passed');
+      try {
+        if (!test.keepsData) await this.#broker.reset();
+      } finally {
+        this.#tests.add(test);
+      }
+      if (test.name === undefined) return;
+      const { id } = await this.#broker.report('/test/v1/tests', { name: test.name, language: 'node' });
+      if (id !== undefined) this.#reported = { id, outcome: 'skipped' };
+    });
+  }
+
+  /** @param {Test} test */
+  end(test) {
+    const outcome = test.outcome();
+    return this.#enqueue(async () => {
+      this.#tests.delete(test);
+      if (!this.#isAlone(test)) return this.#record(outcome);
+      await this.#report(outcome);
+      if (!test.keepsData) await this.#broker.cleanUp();
+    });
+  }
+
+  /** @param {Test} test */
+  #isAlone(test) {
+    return [...this.#tests].every((other) => isParent(other, test) && !this.#withData.has(other));
+  }
+
+  #leaves() {
+    const tests = [...this.#tests];
+    return tests.filter((test) => !tests.some((other) => isParent(test, other)));
+  }
+
+  /** @param {Outcome} outcome */
+  #record(outcome) {
+    const reported = this.#reported;
+    if (reported && OUTCOMES.indexOf(outcome) > OUTCOMES.indexOf(reported.outcome)) reported.outcome = outcome;
+  }
+
+  /** Ends the test that the broker knows, if there is one. @param {Outcome} outcome */
+  async #report(outcome) {
+    this.#record(outcome);
+    const reported = this.#reported;
+    this.#reported = undefined;
+    if (reported) await this.#broker.report(`/test/v1/tests/${reported.id}/end`, { outcome: reported.outcome });
+  }
+
+  /** @param {() => Promise<void>} step */
+  #enqueue(step) {
+    const result = this.#queue.then(step);
+    this.#queue = result.catch(() => undefined);
+    return result;
+  }
+}
+
+exports.RunningTests = RunningTests;

@@ -1,0 +1,80 @@
+"""Tracks the tests that run on a broker, and reports them to it for `streamkeeper chaos`."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from typing import Any, Literal
+
+from streamkeeper._model import StreamkeeperError
+
+Outcome = Literal["skipped", "passed", "failed"]
+OUTCOMES: tuple[Outcome, ...] = ("skipped", "passed", "failed")
+"""A later outcome overrides an earlier one."""
+
+
+class Users:
+    """Counts the tests that use a broker, so that none of them deletes the data of another."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._lock = threading.Lock()
+
+    @contextmanager
+    def use(self, before_first: Callable[[], None], after_last: Callable[[], None]) -> Iterator[None]:
+        """Count a test for the duration of the block."""
+        with self._lock:
+            if self.count == 0:
+                before_first()
+            self.count += 1
+        try:
+            yield
+        finally:
+            with self._lock:
+                self.count -= 1
+                if self.count == 0:
+                    after_last()
+
+
+class TestReporter:
+    """Reports when a test begins, and its outcome.
+
+    The broker cannot tell whose request it receives, so tests that overlap are one test, named after the first.
+    """
+
+    def __init__(self, post: Callable[[str, Mapping[str, object]], Mapping[str, Any]]) -> None:
+        self._post = post
+        self._lock = threading.Lock()
+        self._running = 0
+        self._id: int | None = None
+        self._outcome: Outcome = "skipped"
+
+    def begin(self, name: str) -> None:
+        """Begin a test."""
+        with self._lock:
+            if self._running == 0:
+                self._outcome = "skipped"
+                self._id = self._post("/test/v1/tests", {"name": name, "language": "python"}).get("id")
+            self._running += 1
+
+    def record(self, outcome: Outcome) -> None:
+        """Record the outcome of a test's setup, call or teardown."""
+        with self._lock:
+            self._outcome = max(self._outcome, outcome, key=OUTCOMES.index)
+
+    def end(self) -> None:
+        """End a test."""
+        with self._lock:
+            self._running -= 1
+            if self._running == 0:
+                self.flush()
+
+    def flush(self) -> None:
+        """Send the outcome so far, unless it has been sent."""
+        test, self._id = self._id, None
+        if test is None:
+            return
+        # A broker that is gone has already failed the test, or will fail the next one.
+        with suppress(StreamkeeperError):
+            self._post(f"/test/v1/tests/{test}/end", {"outcome": self._outcome})
