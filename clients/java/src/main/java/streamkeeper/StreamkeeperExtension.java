@@ -101,7 +101,7 @@ public class StreamkeeperExtension extends Streamkeeper
         } else if (!isShared()) {
             reset();
         }
-        runs.put(context.getUniqueId(), new TestRun(this, TestCase.of(context), "java"));
+        runs.put(context.getUniqueId(), new TestRun(this, TestCase.of(context)));
     }
 
     @Override

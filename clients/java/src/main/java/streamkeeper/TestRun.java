@@ -2,7 +2,6 @@ package streamkeeper;
 
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.Lock;
 
 /**
@@ -19,8 +18,6 @@ public final class TestRun {
             "org.junit.internal.AssumptionViolatedException",
             "org.testng.SkipException");
 
-    private static final Map<String, Integer> RUNS_BY_NAME = new ConcurrentHashMap<>();
-
     private final Streamkeeper kafka;
     private final String name;
     private Lock heldLock;
@@ -35,13 +32,10 @@ public final class TestRun {
      *
      * @param kafka the broker
      * @param test the test
-     * @param language selects the line that reproduces a failure: {@code java} for a call of
-     *     {@link Streamkeeper#replayChaos}, or {@code spring} for the annotation {@link ReplayChaos}
      */
-    public TestRun(Streamkeeper kafka, TestCase test, String language) {
+    public TestRun(Streamkeeper kafka, TestCase test) {
         this.kafka = kafka;
-        int number = RUNS_BY_NAME.merge(test.name, 1, Integer::sum);
-        name = number == 1 ? test.name : test.name + "[" + number + "]";
+        name = test.name;
         if (!kafka.isRunning()) {
             return;
         }
@@ -53,7 +47,7 @@ public final class TestRun {
         try {
             // A seed must give a test the same faults, whichever tests ran before it.
             kafka.restartChaos();
-            announce(language);
+            announce();
             if (replay != null) {
                 kafka.replayChaos(replay.value());
             }
@@ -91,12 +85,12 @@ public final class TestRun {
         }
     }
 
-    private void announce(String language) {
+    private void announce() {
         if (kafka.isAttached()) {
             return;
         }
         try {
-            id = (Long) kafka.request("POST", "/test/v1/tests", Map.of("name", name, "language", language)).get("id");
+            id = (Long) kafka.request("POST", "/test/v1/tests", Map.of("name", name, "language", "java")).get("id");
         } catch (Connection.NotFoundException olderBroker) {
             // Only `streamkeeper chaos` needs the route, and a binary that lacks it also lacks that command.
         }

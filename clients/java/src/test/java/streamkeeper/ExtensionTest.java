@@ -195,13 +195,19 @@ class ExtensionTest {
         void skips() {
             abort();
         }
+
+        @Test
+        void skips(TestInfo overloaded) {
+            abort();
+        }
     }
 
     @Test
     void brokerLearnsTheNameAndOutcomeOfEachTest() {
         Suite.run(Outcomes.class);
         assertEquals(
-                "#fails report failed #failsInTeardown report failed #passes[1] passed #passes[2] passed #skips skipped",
+                "#fails report failed #failsInTeardown report failed #passes[1] passed #passes[2] passed "
+                        + "#skips() skipped #skips(TestInfo) skipped",
                 String.join(" ", Outcomes.REQUESTS));
     }
 

@@ -48,8 +48,7 @@ final class StandaloneExtension
     public void beforeEach(ExtensionContext context) {
         StreamkeeperKafkaBroker broker = activateBroker(context);
         if (broker != null) {
-            TestRun run = new TestRun(broker.fixture(), TestCase.of(context), "spring");
-            context.getStore(NAMESPACE).put(TestRun.class, run);
+            context.getStore(NAMESPACE).put(TestRun.class, new TestRun(broker.fixture(), TestCase.of(context)));
         }
     }
 

@@ -36,10 +36,10 @@ final class TestRunListener extends AbstractTestExecutionListener {
         if (Libraries.HAS_ANNOTATION_SEARCH && test.hasApplicationContext()) {
             addBeans(test.getApplicationContext(), fixtures);
         }
+        fixtures.removeIf(TestRunListener::isExtension);
+        TestCase testCase = TestCase.next(test.getTestClass(), test.getTestMethod());
         for (Streamkeeper fixture : fixtures) {
-            if (!isExtension(fixture)) {
-                runs.add(new TestRun(fixture, TestCase.of(test.getTestClass(), test.getTestMethod()), "spring"));
-            }
+            runs.add(new TestRun(fixture, testCase));
         }
     }
 
