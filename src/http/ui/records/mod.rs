@@ -11,6 +11,7 @@
 mod cursor;
 mod decode;
 mod decoded;
+mod json_fields;
 mod limits;
 mod merge;
 mod page;

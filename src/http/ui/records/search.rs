@@ -3,6 +3,7 @@
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::decode::Decoder;
+use super::json_fields;
 use super::reader::Content;
 use crate::http::responses::HttpError;
 use crate::protocol::batch::FieldKind;
@@ -14,6 +15,10 @@ const TERMS_MAX: usize = 16;
 const RECORD_WORK: usize = 256;
 /// Matches the colon after a name, also in JSON, where the value may be quoted or wrapped in an Avro union.
 const COLON: &str = r#""?(?-u:\s)*:(?-u:\s)*(?:\{"(?-u:[\w.])+":)?"?"#;
+/// Matches the part of a path that only names the branch of an Avro union, if there is one.
+const UNION_BRANCH: &str = r"(?-ui:\.(?:boolean|int|long|float|double|bytes|string|array|map|(?:\w+\.)*[A-Z]\w*))?";
+/// The work of finding the fields in a byte of JSON, relative to that of searching the byte.
+const JSON_WORK: usize = 8;
 
 /// The parts of a record that are searched.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,7 +37,7 @@ impl Scope {
 
 /// A record matches if it contains every term.
 pub(super) struct Search {
-    terms: Vec<Regex>,
+    terms: Vec<Term>,
     scope: Scope,
 }
 
@@ -46,11 +51,59 @@ impl Search {
                 format!("the search text is too long: the limits are {TEXT_BYTES_MAX} bytes and {TERMS_MAX} words");
             return Err(HttpError::bad_request(message));
         }
-        let compile = |word| RegexBuilder::new(&pattern(word)).case_insensitive(true).build();
-        let terms = words.into_iter().map(compile).collect::<Result<_, _>>();
+        let terms = words.into_iter().map(Term::new).collect::<Result<_, _>>();
         let terms = terms.map_err(|error| HttpError::bad_request(format!("invalid search text: {error}")))?;
         Ok(Self { terms, scope })
     }
+}
+
+/// One word of a search.
+struct Term {
+    text: Regex,
+    field: Option<FieldTerm>,
+}
+
+/// A word of the form `PATH:VALUE`, which also matches nested fields and the elements of arrays.
+struct FieldTerm {
+    path: Regex,
+    value: Regex,
+    /// Finds the value anywhere, which rules out most records far more quickly than finding their fields.
+    value_anywhere: Regex,
+}
+
+impl Term {
+    fn new(word: &str) -> Result<Self, regex::Error> {
+        let text = compile(&pattern(word))?;
+        let Some((path, value)) = word.split_once(':') else { return Ok(Self { text, field: None }) };
+        let names: Vec<_> = path.split('.').map(|name| characters(name.trim_matches('"'))).collect();
+        let path = names.join(&format!(r"{UNION_BRANCH}\."));
+        let value = with_number_end(value.trim_matches('"'));
+        let field = FieldTerm {
+            path: compile(&format!("{path}{UNION_BRANCH}$"))?,
+            value: compile(&format!("^{value}"))?,
+            value_anywhere: compile(&value)?,
+        };
+        Ok(Self { text, field: Some(field) })
+    }
+
+    /// Adds the work that the search takes to `work`.
+    fn is_in(&self, text: &[u8], work: &mut usize) -> bool {
+        *work += text.len();
+        if self.text.is_match(text) {
+            return true;
+        }
+        let Some(field) = &self.field else { return false };
+        *work += text.len();
+        if !field.value_anywhere.is_match(text) {
+            return false;
+        }
+        *work += JSON_WORK * text.len();
+        json_fields::contains(text, &field.path, &field.value)
+    }
+}
+
+fn compile(pattern: &str) -> Result<Regex, regex::Error> {
+    RegexBuilder::new(pattern).case_insensitive(true).build()
 }
 
 /// Splits at whitespace outside of quotes, and removes the quotes around each word.
@@ -72,11 +125,18 @@ fn split_words(text: &str) -> Vec<&str> {
 
 /// Translates a word to a regex. A number does not match inside a longer number, so `1884` does not find `518840`.
 fn pattern(word: &str) -> String {
-    let is_digit = |char: char| char.is_ascii_digit();
+    let start = if word.starts_with(|char: char| char.is_ascii_digit()) { "(?:^|(?-u:[^0-9]))" } else { "" };
+    format!("{start}{}", with_number_end(word))
+}
+
+/// Like [`pattern`], but a digit may come before the match.
+fn with_number_end(word: &str) -> String {
+    let end = if word.ends_with(|char: char| char.is_ascii_digit()) { "(?:$|(?-u:[^0-9]))" } else { "" };
+    format!("{}{end}", characters(word))
+}
+
+fn characters(word: &str) -> String {
     let mut pattern = String::new();
-    if word.starts_with(is_digit) {
-        pattern.push_str("(?:^|(?-u:[^0-9]))");
-    }
     for char in word.chars() {
         match char {
             ':' => pattern.push_str(COLON),
@@ -85,9 +145,6 @@ fn pattern(word: &str) -> String {
             _ if !char.is_ascii() => pattern.push_str(&literal_or_escaped(char)),
             _ => pattern.push_str(&regex::escape(char.encode_utf8(&mut [0; 4]))),
         }
-    }
-    if word.ends_with(is_digit) {
-        pattern.push_str("(?:$|(?-u:[^0-9]))");
     }
     pattern
 }
@@ -162,13 +219,13 @@ impl<'a> Matcher<'a> {
 
 /// The terms that have not been found in a record yet.
 struct MissingTerms<'a> {
-    terms: &'a [Regex],
+    terms: &'a [Term],
     /// One bit for each of the at most [`TERMS_MAX`] terms.
     bits: u32,
 }
 
 impl<'a> MissingTerms<'a> {
-    fn all(terms: &'a [Regex]) -> Self {
+    fn all(terms: &'a [Term]) -> Self {
         Self { terms, bits: (1 << terms.len()) - 1 }
     }
 
@@ -184,8 +241,7 @@ impl<'a> MissingTerms<'a> {
             if self.bits & bit == 0 {
                 continue;
             }
-            work += text.len();
-            if term.is_match(text) {
+            if term.is_in(text, &mut work) {
                 self.bits &= !bit;
             }
         }

@@ -129,6 +129,44 @@ fn search_finds_words_and_whole_numbers_in_the_decoded_form() {
 }
 
 #[test]
+fn search_finds_fields_by_their_path_and_in_arrays() {
+    let broker = Broker::start(1);
+    let deep = format!(r#"{}"labels":["fragile"]"#, "[".repeat(1000));
+    let values = [
+        r#"{"labels":["fragile","very heavy"],"sizes":[3,41,-5],"to":{"zip":5003,"town":"Bergen"},"note":"Oslo"}"#,
+        r#"{ "from": {"town": "Bergen"}, "to": { "town": "Oslo" }, "labels": [], "note": "fragile \"to\": {" }"#,
+        r#"{"items":[{"sku":"a","tags":[["red"]]},"loose",{"sku":"b"}],"to.town":"Tromsø"}"#,
+        r#"{"labels":{"array":["new","fragile"]},"to":{"shop.Address":{"zip":1,"town":{"string":"Bergen"}}}}"#,
+        r#"sent {"labels":["new","frag"#,
+        deep.as_str(),
+    ];
+    broker.append(values.map(|value| json!({ "value": base64(value) })));
+    broker.append([json!({ "headers": [{ "key": "route", "value": base64(r#"{"via":["Bodø","Oslo"]}"#) }] })]);
+    for (words, expected) in [
+        ("labels:fragile", &[0, 3][..]),
+        ("labels:frag", &[0, 3, 4]),
+        ("labels:\"VERY heavy\"", &[0]),
+        ("labels:heavy", &[]),
+        ("labels:*heavy", &[0]),
+        ("sizes:3 sizes:41 sizes:-5", &[0]),
+        ("sizes:4", &[]),
+        ("sizes:5", &[]),
+        ("town:Bergen", &[0, 1, 3]),
+        ("to.town:Bergen", &[0, 3]),
+        ("\"to\".\"town\":\"Oslo\"", &[1]),
+        ("from.town:Oslo", &[]),
+        ("to.note:Oslo", &[]),
+        ("to.*:Bergen", &[0, 3]),
+        ("to.town:tromsø", &[2]),
+        ("items.sku:b items.tags:red items:loose", &[2]),
+        ("tags:loose", &[]),
+        ("via:Oslo", &[6]),
+    ] {
+        assert_eq!(broker.search(words, "in=all"), expected, "{words}");
+    }
+}
+
+#[test]
 fn subjects_show_versions_references_and_compatibility() {
     let broker = Broker::start(1);
     broker.register("order", ORDER_SCHEMA);
