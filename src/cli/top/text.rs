@@ -94,7 +94,12 @@ fn push_group(out: &mut Lines, group: &GroupView) {
     for line in explanation.warnings.iter().cloned().chain(waits).chain(explanation.refused_join.clone()) {
         out.push(Style::Warning, &line);
     }
-    out.push(Style::Plain, &format!("{}; lag {}", pluralize(summary.members, "member"), or_dash(summary.lag)));
+    let members = pluralize(summary.members, "member");
+    let excluded = match group.uncommitted_partitions {
+        0 => String::new(),
+        count => format!(" (excludes {} without a commit)", pluralize(count, "partition")),
+    };
+    out.push(Style::Plain, &format!("{members}; lag {}{excluded}", or_dash(summary.lag)));
     let rows = partitions.rows.iter().map(|row| {
         let consumers = comma_separated(row.members.iter().map(|index| client_label(group, *index)));
         let cells = [

@@ -49,6 +49,9 @@ pub(crate) struct GroupView {
     pub(crate) explanation: Explanation,
     pub(crate) streams: Option<StreamsView>,
     pub(crate) lag_by_topic: BTreeMap<TopicName, i64>,
+    /// The number of assigned partitions that the lag leaves out: they have records, but no committed offset.
+    #[serde(default)]
+    pub(crate) uncommitted_partitions: usize,
     pub(crate) partitions: Listing<PartitionRow>,
 }
 
@@ -97,6 +100,7 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let group = GroupSample::of(stats, &topics, handle.now());
 
     let mut rows = partition_rows(&group, owners, &topics);
+    let uncommitted_partitions = rows.iter().filter(|row| is_missing_from_lag(row, &topics)).count();
     rows.retain(|row| list_query.matches(&format!("{}-{}", row.topic, row.partition)));
     if order == PartitionOrder::Lag {
         rows.sort_by_key(|row| Reverse(row.lag));
@@ -111,8 +115,16 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
         explanation,
         streams: streams.map(|details| StreamsView::of(details, &group.stats.health, handle)),
         lag_by_topic: group.topics.iter().map(|topic| (topic.topic.clone(), topic.lag)).collect(),
+        uncommitted_partitions,
         partitions,
     })
+}
+
+fn is_missing_from_lag(row: &PartitionRow, topics: &BTreeMap<TopicName, TopicSample>) -> bool {
+    let Some(topic) = topics.get(&row.topic) else { return false };
+    let Ok(index) = usize::try_from(row.partition) else { return false };
+    let has_records = topic.partitions.get(index).is_some_and(|log| log.start < log.end);
+    has_records && row.offset.is_none()
 }
 
 fn partition_owners(explained: &GroupExplanation, explanation: &Explanation) -> PartitionOwners {

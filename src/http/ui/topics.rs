@@ -83,8 +83,10 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
 
     let config = TopicConfig::from_metadata(handle.config(), &image, topic);
     let summary = summary(&topic.name, &logs, group_lags.len(), &ui.sampler.history());
+    let end_offset_sum = logs.partitions.iter().map(|log| log.end).fold(0, i64::saturating_add);
     to_json(&json!({
         "summary": summary,
+        "end_offset_sum": end_offset_sum,
         "id": topic.id.to_string(),
         "now_ms": handle.wall().0,
         "partitions": list_query.paginate(logs.partitions, |log| log),

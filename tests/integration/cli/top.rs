@@ -54,6 +54,13 @@ async fn piped_top_prints_everything_once_as_plain_text() {
         orders          2      99    0    0  streamkeeper@127.0.0.1
     "]]
     .assert_eq(&top(server.http(), &["audit"]).expect("top succeeds"));
+
+    // Partition 2 has no commit either, but it is empty.
+    commit_offsets(&mut client, "partial", "orders", &[4]).await;
+    Member::join(server.bootstrap(), "partial", "m", "orders").await;
+    let partial = top(server.http(), &["partial"]).expect("top succeeds");
+    assert!(partial.contains("1 member; lag 6 (excludes 1 partition without a commit)\n"), "{partial}");
+
     let json = top(server.http(), &["--json", "--search", "MAIL"]).expect("top succeeds");
     let json: serde_json::Value = serde_json::from_str(&json).expect("valid JSON");
     assert_eq!(json["groups"]["rows"][0]["id"], "mailer");

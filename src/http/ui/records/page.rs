@@ -47,6 +47,8 @@ pub(super) struct Page {
     pub(super) next: Cursor,
     /// The last stable offsets. Passed as `since`, they select the records that are new or may have changed state.
     stable: Cursor,
+    /// The sum of the partitions' end offsets. A higher sum in `/api/topic` means that the page is out of date.
+    end_offset_sum: i64,
     /// The number of offsets before the page, in the direction of the request.
     preceding: i64,
     /// The number of offsets that the page covers.
@@ -129,6 +131,7 @@ impl PageRequest {
 
         let preceding = if is_older { end - start.offset } else { start.offset - first };
         page.preceding = page.preceding.saturating_add(preceding);
+        page.end_offset_sum = page.end_offset_sum.saturating_add(end);
         page.start.0.push(Position::at(start.offset));
         page.stable.0.push(Position::at(bounds.last_stable_offset.0));
 
