@@ -87,6 +87,6 @@ pub use config::{Config, NewTopic};
 pub use embed::{Chaos, ChaosControl, ChaosEvent, ChaosIntensity, ChaosKind, ChaosReport, ChaosState, FaultError};
 pub use embed::{
     ControlError, Coordinator, CoordinatorError, Fault, Faults, Fixture, FixtureError, GroupGoal, GroupMember,
-    GroupOffset, GroupWait, Record, Server, ServerBuilder, ServerFailed, StartError, WaitError,
+    GroupOffset, GroupWait, NewSchema, Record, Server, ServerBuilder, ServerFailed, StartError, WaitError,
 };
 pub use runtime::{Clock, Loaded, OpenError};

@@ -21,7 +21,7 @@ mod users;
 use std::path::PathBuf;
 
 pub use coordinator::{Coordinator, CoordinatorError};
-pub use fixture::{Fixture, FixtureError};
+pub use fixture::{Fixture, FixtureError, NewSchema};
 pub use server::{Server, ServerBuilder};
 
 pub use crate::http::control::fixtures::{GroupOffset, Record};

@@ -19,7 +19,7 @@ use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::http::control::Control;
 #[cfg(feature = "registry")]
-use crate::http::registry::{ParsedSchemas, RegistryApi};
+use crate::http::registry::RegistryApi;
 use crate::http::ui::{UiAccess, WebUi};
 use crate::http::{self, HttpAuth};
 use crate::platform;
@@ -77,18 +77,18 @@ impl HttpListener {
         Ok(Some(Self { address: local_address(&socket), socket, auth }))
     }
 
-    /// Serves the schema registry on this listener until `stop` is cancelled.
+    /// Serves the schema registry on this listener until `stop` is cancelled. Adds the listener's task to `tasks`.
     #[cfg(feature = "registry")]
     fn serve_registry(
         self,
         state: &watch::Receiver<ServerState>,
         replacement: &Arc<RwLock<()>>,
         stop: &CancellationToken,
-        schemas: &Arc<ParsedSchemas>,
-    ) -> JoinHandle<()> {
-        let api =
-            RegistryApi::new(state.clone(), Arc::clone(replacement), self.auth, stop.clone(), Arc::clone(schemas));
-        tokio::spawn(http::serve(self.socket, Arc::new(api)))
+        tasks: &mut Vec<JoinHandle<()>>,
+    ) -> Arc<RegistryApi> {
+        let api = Arc::new(RegistryApi::new(state.clone(), Arc::clone(replacement), self.auth, stop.clone()));
+        tasks.push(tokio::spawn(http::serve(self.socket, Arc::clone(&api))));
+        api
     }
 
     /// Serves the routes of `context` on this listener, and runs its sampler, until the server stops.
@@ -319,18 +319,15 @@ impl ServerBuilder {
         let stop = CancellationToken::new();
         let mut http_tasks = Vec::new();
         #[cfg(feature = "registry")]
-        let schemas = Arc::<ParsedSchemas>::default();
-        #[cfg(feature = "registry")]
-        if let Some(listener) = registry_listener {
-            http_tasks.push(listener.serve_registry(&state_rx, &replacement, &stop, &schemas));
-        }
+        let registry =
+            registry_listener.map(|listener| listener.serve_registry(&state_rx, &replacement, &stop, &mut http_tasks));
         if let Some(listener) = http {
             let own_addresses = addresses.iter().chain(&builder.http);
             let access = UiAccess::new(&builder.config, listener.address, requires_auth, &listeners, own_addresses);
             let web_ui = WebUi::new(access, Arc::clone(&connections));
             let context = http::HttpContext::new(state_rx, control, stop.clone(), web_ui);
             #[cfg(feature = "registry")]
-            let context = context.with_schemas(schemas);
+            let context = context.with_registry(registry);
             http_tasks.push(listener.serve_routes(context));
         }
 

@@ -22,6 +22,7 @@ pub(crate) mod requests;
 mod responses;
 mod routes;
 mod sampler;
+pub(crate) mod serdes;
 mod status;
 pub(crate) mod ui;
 mod waits;
@@ -52,7 +53,7 @@ pub use control_error::ControlError;
 pub use members::GroupMember;
 use record_reads::{HoldsMemory, RecordReads};
 #[cfg(feature = "registry")]
-use registry::ParsedSchemas;
+use registry::RegistryApi;
 use responses::HttpResponse;
 use ui::WebUi;
 pub use waits::{GroupGoal, GroupWait, WaitError};
@@ -86,8 +87,9 @@ pub(crate) struct HttpContext {
     ui: WebUi,
     record_reads: RecordReads,
     backups: Arc<backup::Sessions>,
+    /// Set if the schema registry is on.
     #[cfg(feature = "registry")]
-    schemas: Arc<ParsedSchemas>,
+    registry: Option<Arc<RegistryApi>>,
 }
 
 impl HttpContext {
@@ -107,7 +109,7 @@ impl HttpContext {
             record_reads: RecordReads::new(),
             backups: Arc::default(),
             #[cfg(feature = "registry")]
-            schemas: Arc::default(),
+            registry: None,
         }
     }
 
@@ -121,10 +123,10 @@ impl HttpContext {
         Self { auth: Arc::new(auth), ..self }
     }
 
-    /// Shares the schema registry's cache.
+    /// Gives the web UI and the fixtures access to the schema registry.
     #[cfg(feature = "registry")]
-    pub(crate) fn with_schemas(self, schemas: Arc<ParsedSchemas>) -> Self {
-        Self { schemas, ..self }
+    pub(crate) fn with_registry(self, registry: Option<Arc<RegistryApi>>) -> Self {
+        Self { registry, ..self }
     }
 
     /// Whether requests must present a token or a client certificate.

@@ -90,7 +90,8 @@ impl<T: ParameterValue> AnyParameter for Parameter<T> {
         let mut schema = T::schema();
         let keywords = schema.as_object_mut().expect("the schema of every parameter type is an object");
         if let Some(text) = self.default {
-            let default = text.parse::<u64>().map_or_else(|_| text.into(), Value::from);
+            // A number or a boolean is valid JSON, and any other default is a string.
+            let default = text.parse::<Value>().unwrap_or_else(|_| text.into());
             keywords.insert("default".to_owned(), default);
         }
         if let Some(minimum) = self.minimum {
@@ -139,6 +140,16 @@ impl<T: ParameterValue> ParameterValue for Option<T> {
 impl ParameterValue for String {
     fn parse(_: &str, text: &str) -> Result<Self, HttpError> {
         Ok(text.to_owned())
+    }
+}
+
+impl ParameterValue for bool {
+    fn parse(name: &str, text: &str) -> Result<Self, HttpError> {
+        text.parse().map_err(|_| invalid(name, text, "true or false"))
+    }
+
+    fn schema() -> Value {
+        json!({ "type": "boolean" })
     }
 }
 

@@ -50,7 +50,7 @@ pub(super) enum ControlRule {
     Shared,
     /// Only the topics or groups that it names. No restart can interrupt it.
     Fixture,
-    /// Like `Fixture`, and its body may have records.
+    /// Like `Fixture`, and its body may have records or a schema.
     Records,
 }
 
@@ -59,6 +59,7 @@ struct InfoResponse<'a> {
     version: u32,
     bootstrap: &'a str,
     time_ms: TimestampMs,
+    has_registry: bool,
 }
 
 #[derive(Deserialize)]
@@ -94,15 +95,17 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
     let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());
-    if rule == ControlRule::Fixture && has_query && !call.arguments.takes_query {
+    if has_query && !call.arguments.takes_query {
         return Err(HttpError::bad_request(NO_QUERY));
     }
     handler.run(&call).await
 }
 
 pub(super) fn info(call: &Call<'_>) -> HttpResult {
-    let time_ms = call.running()?.handle.wall();
-    Ok(ok(&InfoResponse { version: 1, bootstrap: &enabled(call.context)?.bootstrap, time_ms }))
+    let handle = call.running()?.handle;
+    let bootstrap = &enabled(call.context)?.bootstrap;
+    let has_registry = handle.config().schema_registry_listen.is_some();
+    Ok(ok(&InfoResponse { version: 1, bootstrap, time_ms: handle.wall(), has_registry }))
 }
 
 pub(super) fn disconnect(call: &Call<'_>) -> HttpResult {

@@ -21,6 +21,7 @@ mod writes;
 
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hyper::body::Incoming;
 use hyper::header::ORIGIN;
 use hyper::{Method, Request, StatusCode};
@@ -72,11 +73,24 @@ impl RegistryApi {
         replacement: Arc<RwLock<()>>,
         auth: HttpAuth,
         stop: CancellationToken,
-        schemas: Arc<ParsedSchemas>,
     ) -> Self {
+        let schemas = Arc::default();
         let workers = Arc::new(Semaphore::new(limits::workers()));
         let fingerprints = Arc::default();
         Self { state, replacement, auth: Arc::new(auth), stop, schemas, fingerprints, workers, writer: Mutex::new(()) }
+    }
+
+    pub(super) fn parsed_schemas(&self) -> &Arc<ParsedSchemas> {
+        &self.schemas
+    }
+
+    /// Registers the schema in `body` as `POST /subjects/SUBJECT/versions` does, and returns its id. The caller must
+    /// keep the runtime of `handle` from being replaced.
+    pub(super) async fn register(&self, handle: Handle, subject: &str, body: Bytes) -> Result<i32, RegistryError> {
+        let registry = Registry { api: self, handle };
+        let subject = routes::resolve_alias(&registry, subject)?;
+        let (_, (_, version)) = writes::store(&registry, &Call::with_body(body), &subject).await?;
+        Ok(version.id)
     }
 
     async fn handle(&self, request: Request<Incoming>) -> Handled {
@@ -222,8 +236,12 @@ fn to_json(body: &impl Serialize) -> Result<Vec<u8>, RegistryError> {
 
 fn error_response(error: &RegistryError) -> HttpResponse {
     let mut response = with_content_type(CONTENT_TYPE, serde_json::to_vec(error).unwrap_or_default().into());
-    // An error code is an HTTP status, optionally followed by two more digits.
-    let status = if error.error_code < 1000 { error.error_code } else { error.error_code / 100 };
-    *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+    *response.status_mut() = status_of(error);
     response
+}
+
+/// An error code is an HTTP status, optionally followed by two more digits.
+pub(super) fn status_of(error: &RegistryError) -> StatusCode {
+    let status = if error.error_code < 1000 { error.error_code } else { error.error_code / 100 };
+    StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
 }

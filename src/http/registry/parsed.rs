@@ -1,4 +1,4 @@
-//! A bounded cache of parsed schemas, which the registry's checks and the web UI's record browser share.
+//! A bounded cache of parsed schemas, which the registry's checks, the web UI and the fixtures share.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -67,6 +67,11 @@ impl Call {
         Ok(Self { method, segments, query, raw_query, body: memory.attach(body.into()) })
     }
 
+    /// A POST request without a path or a query, for a body that was received on another listener.
+    pub(super) fn with_body(body: Bytes) -> Self {
+        Self { method: Method::POST, segments: Vec::new(), query: BTreeMap::new(), raw_query: String::new(), body }
+    }
+
     /// Returns the body's memory to the pool. A handler must do so before it reserves memory for its response.
     pub(super) fn release_body(&mut self) {
         self.body = Bytes::new();

@@ -114,7 +114,7 @@ fn rejection(registry: &Registry<'_>, method: &str, path: &[&str]) -> RegistryEr
 
 /// Returns the subject that `name` is an alias of, or else `name` itself. Import mode ignores aliases, because the
 /// source registry may have versions under a name that became an alias later.
-fn resolve_alias(registry: &Registry<'_>, name: &str) -> Result<Subject, RegistryError> {
+pub(super) fn resolve_alias(registry: &Registry<'_>, name: &str) -> Result<Subject, RegistryError> {
     let image = registry.image();
     let subject = parse_subject(name)?;
     match &image.own_config(&subject).settings.alias {

@@ -21,13 +21,21 @@ type StoredVersion = (Arc<RegistryImage>, Version);
 
 /// `POST /subjects/SUBJECT/versions`
 pub(super) async fn register(registry: &Registry<'_>, mut call: Call, subject: Subject) -> Handled {
-    let existing = find_existing(registry, &call, &subject).await?;
-    let (image, version) = match existing {
-        Some(stored) => stored,
-        None => add_version(registry, &call, &subject).await?,
-    };
+    let (image, version) = store(registry, &call, &subject).await?;
     call.release_body();
     describe_version(registry, &call, &image, &subject, version, Form::Json).await
+}
+
+/// Returns the version that has the schema in `call`, which is added if there is none.
+pub(super) async fn store(
+    registry: &Registry<'_>,
+    call: &Call,
+    subject: &Subject,
+) -> Result<StoredVersion, RegistryError> {
+    match find_existing(registry, call, subject).await? {
+        Some(stored) => Ok(stored),
+        None => add_version(registry, call, subject).await,
+    }
 }
 
 /// Looks for the schema without taking the writer lock. Serializers register their schemas again at every startup, and

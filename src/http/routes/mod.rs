@@ -88,7 +88,7 @@ impl Target {
 }
 
 fn access_to_unknown_path(path: &str) -> Access {
-    if path.starts_with("/test/v1/topics/") {
+    if path.starts_with("/test/v1/topics/") || path.starts_with("/test/v1/subjects/") {
         Access::TestControl(ControlRule::Fixture)
     } else if path == "/test" || path.starts_with("/test/") {
         Access::TestControl(ControlRule::Exclusive)
@@ -113,7 +113,7 @@ fn not_found_handler(access: Access) -> Handler {
         Access::Backup => |_| Err(HttpError::not_found("no such backup route; use `streamkeeper backup`")),
         Access::WebUi(_) => |_| {
             let message = "not found; the routes under /api/ are groups, group, topics, topic, browse, record, \
-                records, subjects, subject, schema, server and features";
+                records, subjects, subject, schema, topic-subjects, server and features";
             Err(HttpError::not_found(message))
         },
         Access::TestControl(_) => |call| {

@@ -166,14 +166,15 @@ pub(super) static ROUTES: &[Route] = &[
         .parameters(&[&TOPIC, &fixtures::ENCODING])
         .body("ProduceRequest")
         .responses(&[
-            DONE,
+            json(200, "Produced", "The records are in the topic."),
             error(400, "A record is invalid, its partition does not exist, or the topic is internal."),
+            error(400, "Structured data does not fit its schema, or its subject does not exist."),
             error(400, "A batch exceeds `max.message.bytes`."),
             NO_TOPIC,
         ]),
     Route::get("/test/v1/topics/{topic}/records", FIXTURE_RECORDS, Async(|call| fixtures::records(call).boxed()))
         .summary("readRecords", "Returns the records that a `read_committed` consumer would receive.")
-        .parameters(&[&TOPIC, &fixtures::ENCODING])
+        .parameters(&[&TOPIC, &fixtures::ENCODING, &fixtures::DECODE])
         .responses(&[
             json(200, "Records", "The records, by partition and offset."),
             error(400, "The topic has more than 100,000 records."),
@@ -198,6 +199,19 @@ pub(super) static ROUTES: &[Route] = &[
             NO_TOPIC,
             error(409, "The topic has an open transaction."),
         ]),
+    Route::post(
+        "/test/v1/subjects/{subject}/versions",
+        FIXTURE_RECORDS,
+        Async(|call| fixtures::register_schema(call).boxed()),
+    )
+    .summary("registerSchema", "Registers a schema, unless the subject has it already.")
+    .description("The body may have 4 MiB. The rules are those of the schema registry's own API.")
+    .parameters(&[&fixtures::SUBJECT])
+    .body("RegisterSchemaRequest")
+    .responses(&[
+        json(200, "RegisteredSchema", "The subject has the schema."),
+        error(400, "The schema registry is off, or the schema is invalid or incompatible."),
+    ]),
     Route::get("/test/v1/groups/{group}/members", FIXTURE, Async(|call| fixtures::members(call).boxed()))
         .summary("listMembers", "Lists a group's members with their partitions.")
         .parameters(&[&GROUP])
@@ -390,6 +404,7 @@ pub(super) static ROUTES: &[Route] = &[
     Route::get("/api/subject", UI_BROKER, Async(|call| cached(call, async { subjects::view(call) }).boxed()))
         .parameters(&[&subjects::NAME]),
     Route::get("/api/schema", UI_BROKER, Plain(subjects::schema)).parameters(&[&subjects::SCHEMA_ID]),
+    Route::get("/api/topic-subjects", UI_BROKER, Plain(subjects::of_topic)).parameters(&[&TOPIC]),
     Route::post("/api/actions/produce", Access::Action, Async(|call| actions::produce::one(call).boxed())),
     Route::post("/api/actions/create-topic", Access::Action, Async(|call| fixtures::create_topic(call).boxed())),
     Route::post("/api/actions/reset-offsets", Access::Action, Async(|call| actions::reset::offsets(call).boxed())),

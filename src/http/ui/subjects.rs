@@ -1,5 +1,5 @@
 //! `/api/subjects`, `/api/subject` and `/api/schema`: the contents of the schema registry, including what is
-//! soft-deleted.
+//! soft-deleted. `/api/topic-subjects`: the subjects with which new records of a topic are serialized.
 
 use std::sync::Arc;
 
@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use super::listing::ListQuery;
 use super::{WebUi, to_json};
 use crate::http::call::Call;
-use crate::http::parameters::Parameter;
+use crate::http::parameters::{Parameter, TOPIC};
 use crate::http::responses::{HttpError, HttpResult, ok};
+use crate::http::serdes::{Part, Schemas};
 use crate::runtime::Handle;
 use crate::schema::wire::SchemaKey;
 use crate::state::registry::{CompatibilityLevel, Deleted, RegistryImage};
@@ -82,6 +83,18 @@ pub(in crate::http) fn schema(call: &Call<'_>) -> HttpResult {
         "used_by": usages(id).take(USAGES_MAX).map(row).collect::<Vec<_>>(),
         "referenced_by": referring_versions.take(USAGES_MAX).map(row).collect::<Vec<_>>(),
     })))
+}
+
+/// A subject is null if it does not exist, or if the schema registry is off.
+pub(in crate::http) fn of_topic(call: &Call<'_>) -> HttpResult {
+    let topic = call.get(&TOPIC)?;
+    call.context.ui.check_records_access()?;
+    let schemas = Schemas::of(call.context, &call.running()?.handle);
+    let existing = |part: Part| {
+        let subject = part.subject(&topic);
+        if schemas.as_ref()?.has_subject(&subject) { Some(subject) } else { None }
+    };
+    Ok(ok(&json!({ "key": existing(Part::Key), "value": existing(Part::Value) })))
 }
 
 /// Describes a subject by its latest version. Returns `None` if the subject does not exist.

@@ -12,6 +12,7 @@ mod faults;
 mod fixture;
 #[cfg(unix)]
 mod fixture_groups;
+mod fixture_schemas;
 mod held_joins;
 mod openapi;
 mod records;

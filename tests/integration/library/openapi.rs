@@ -170,7 +170,7 @@ impl Api {
         for (name, text) in query.split('&').filter_map(|pair| pair.split_once('=')) {
             let parameter = elements(&operation["parameters"]).iter().find(|parameter| parameter["name"] == name);
             let schema = &parameter.expect("a described parameter")["schema"];
-            let value = text.parse::<u64>().map_or_else(|_| json!(text), Value::from);
+            let value = text.parse::<Value>().unwrap_or_else(|_| json!(text));
             assert_eq!(validate(&self.document, schema, &value), Ok(()), "the parameter {name} of {id}");
         }
     }
@@ -241,7 +241,8 @@ async fn credentials_and_test_control_are_needed_as_described() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_operation_responds_as_described() {
-    let mut api = Api::start(&[("test.control.enable", "true"), ("http.backup.enable", "true")]).await;
+    let registry = ("schema.registry.listen", "127.0.0.1:0");
+    let mut api = Api::start(&[("test.control.enable", "true"), ("http.backup.enable", "true"), registry]).await;
     for path in ["/healthz", "/readyz", "/metrics?states=both", "/openapi.json"] {
         api.get(path);
     }
@@ -249,6 +250,7 @@ async fn every_operation_responds_as_described() {
     for (prefix, name) in [("/test/v1", "own"), ("/test/v1/shared", "attached")] {
         use_topics(&mut api, prefix, name).await;
         use_groups(&mut api, prefix, name).await;
+        use_schemas(&mut api, prefix, &format!("{name}-notes"));
     }
     explain_other_group_types(&mut api).await;
     back_up(&mut api);
@@ -283,6 +285,20 @@ async fn use_topics(api: &mut Api, prefix: &str, name: &str) {
     api.post(&format!("{prefix}/transactions/{name}/end"), &json!({ "commit": true }));
     api.expect(404, &format!("POST {prefix}/transactions/other/end"), &json!({}));
     api.get(&format!("/topics/{name}/wait?records=1&timeout_ms=60000"));
+}
+
+fn use_schemas(api: &mut Api, prefix: &str, topic: &str) {
+    let versions = format!("{prefix}/subjects/{topic}-value/versions");
+    api.expect(400, &format!("POST {versions}"), &json!({ "schema": "{" }));
+    api.post(&versions, &json!({ "schema": "message Note { optional int32 id = 1; }", "type": "protobuf" }));
+
+    api.post(&format!("{prefix}/topics"), &json!({ "topic": topic }));
+    let records = format!("{prefix}/topics/{topic}/records");
+    let note = json!({ "key_data": { "json": "\"ann\"" }, "value_data": { "json": "{}", "message": "Note" } });
+    assert!(api.post(&records, &json!({ "records": [note, { "value": "text" }] }))["warning"].is_string());
+    let read = api.get(&format!("{records}?decode=true"))["records"].take();
+    assert_eq!(read[0]["value_data"]["message"], "Note");
+    assert!(read[1]["value_data"]["error"].is_string(), "{read}");
 }
 
 /// The group reads the topic of the same name.

@@ -3,7 +3,6 @@
 
 pub(in crate::http) mod produce;
 pub(in crate::http) mod reset;
-mod schemas;
 
 use hyper::body::Incoming;
 use hyper::{Method, StatusCode};

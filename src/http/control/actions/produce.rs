@@ -6,13 +6,12 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::schemas::SchemaInput;
-use crate::http::HttpContext;
 use crate::http::call::Call;
 use crate::http::control::fixtures::Record;
 use crate::http::control::fixtures::produce::{append_records, rejection};
 use crate::http::responses::{HttpResult, ok};
-use crate::runtime::{Handle, Unavailable};
+use crate::http::serdes::{REGISTRY_IS_OFF, SchemaInput, Schemas};
+use crate::runtime::Unavailable;
 use crate::schema::wire::{KEY_HEADER, VALUE_HEADER};
 
 #[derive(Deserialize)]
@@ -44,16 +43,17 @@ enum FieldInput {
 pub(in crate::http) async fn one(call: &Call<'_>) -> HttpResult {
     let handle = &call.running()?.handle;
     let body: ProduceBody = call.body.parse()?;
-    let record = body.to_record(call.context, handle).map_err(|reason| rejection(&body.topic, &reason))?;
+    let schemas = Schemas::of(call.context, handle);
+    let record = body.to_record(schemas.as_ref()).map_err(|reason| rejection(&body.topic, &reason))?;
     let mut appended = append_records(handle, &body.topic, &[record]).await?;
     let (partition, offset) = appended.pop().ok_or(Unavailable::Panicked)?;
     Ok(ok(&json!({ "partition": partition, "offset": offset.0 })))
 }
 
 impl ProduceBody {
-    fn to_record(&self, context: &HttpContext, handle: &Handle) -> Result<Record, String> {
+    fn to_record(&self, schemas: Option<&Schemas>) -> Result<Record, String> {
         let serialize = |name: &str, input: Option<&FieldInput>| {
-            let bytes = input.map(|input| input.serialize(context, handle)).transpose();
+            let bytes = input.map(|input| input.serialize(schemas)).transpose();
             bytes.map_err(|reason| format!("invalid {name}: {reason}"))
         };
         let key = serialize("key", self.key.as_ref())?;
@@ -81,7 +81,7 @@ impl ProduceBody {
 }
 
 impl FieldInput {
-    fn serialize(&self, context: &HttpContext, handle: &Handle) -> Result<Vec<u8>, String> {
+    fn serialize(&self, schemas: Option<&Schemas>) -> Result<Vec<u8>, String> {
         match self {
             Self::Text(text) => Ok(text.clone().into_bytes()),
             Self::Hex(text) => from_hex(text).ok_or_else(|| "expected pairs of hex digits".to_owned()),
@@ -90,7 +90,7 @@ impl FieldInput {
             Self::Int64(text) => number(text, "a 64-bit integer", i64::to_be_bytes),
             Self::Float(text) => number(text, "a number", f32::to_be_bytes),
             Self::Double(text) => number(text, "a number", f64::to_be_bytes),
-            Self::Schema(input) => input.serialize(context, handle),
+            Self::Schema(input) => schemas.ok_or(REGISTRY_IS_OFF)?.serialize(input, None),
         }
     }
 }

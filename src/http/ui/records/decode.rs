@@ -3,8 +3,9 @@
 use super::decoded::Decoded;
 use super::limits::Limits;
 use super::reader::{Content, RawField};
-use super::schemas::{SchemaDecoder, TopicSchemas};
+use super::schemas::{self, TopicSchemas};
 use super::windowed::Layout;
+use crate::http::serdes::SchemaDecoder;
 use crate::protocol::batch::FieldKind;
 use crate::schema::wire::{self, KEY_HEADER, VALUE_HEADER};
 
@@ -67,7 +68,8 @@ pub(super) struct Decoder<'a> {
     formats: &'a Formats,
     /// The memory for the readable form of one field.
     bytes_max: usize,
-    schemas: SchemaDecoder<'a>,
+    /// `None` if the schema registry is off.
+    schemas: Option<SchemaDecoder<'a>>,
 }
 
 /// What the record and its topic say about the schema of a key or value.
@@ -79,13 +81,13 @@ struct SchemaHints<'a> {
 
 impl<'a> Decoder<'a> {
     pub(super) fn new(formats: &'a Formats, limits: Limits) -> Self {
-        let bytes_max = limits.decoded_bytes;
-        Self { formats, bytes_max, schemas: SchemaDecoder::new(formats.registry.as_ref(), bytes_max) }
+        let schemas = formats.registry.as_ref().map(|topic| SchemaDecoder::new(&topic.schemas));
+        Self { formats, bytes_max: limits.decoded_bytes, schemas }
     }
 
     /// The work done so far, in the unit of [`Reader::work`](super::reader::Reader::work).
     pub(super) fn work(&self) -> usize {
-        self.schemas.work
+        self.schemas.as_ref().map_or(0, SchemaDecoder::work)
     }
 
     pub(super) fn header_value<'c>(&self, raw: RawField<'c>) -> Decoded<'c> {
@@ -161,7 +163,7 @@ impl<'a> Decoder<'a> {
         match format {
             Format::Auto => self.detect_format(raw, hints),
             Format::Schema => {
-                let by_schema = self.schemas.decode(raw, hints.header);
+                let by_schema = self.decode_by_schema(raw, hints);
                 by_schema.unwrap_or_else(|| Decoded::failed(raw, "it has no schema id"))
             }
             Format::Text => Decoded::text_or_binary(raw),
@@ -177,13 +179,18 @@ impl<'a> Decoder<'a> {
         }
     }
 
+    /// Returns `None` if the field has no schema id.
+    fn decode_by_schema<'c>(&mut self, raw: RawField<'c>, hints: SchemaHints<'_>) -> Option<Decoded<'c>> {
+        schemas::decode(self.schemas.as_mut(), raw, hints.header, self.bytes_max)
+    }
+
     fn detect_format<'c>(&mut self, raw: RawField<'c>, hints: SchemaHints<'_>) -> Decoded<'c> {
         // A 64-bit integer can look like a framed payload. Assume an integer unless the field has a subject.
         let may_be_long = wire::may_be_long(raw.len, hints.header);
         if may_be_long && !hints.has_subject {
             return Decoded::text_or_number(raw);
         }
-        let Some(by_schema) = self.schemas.decode(raw, hints.header) else { return Decoded::text_or_number(raw) };
+        let Some(by_schema) = self.decode_by_schema(raw, hints) else { return Decoded::text_or_number(raw) };
         if by_schema.text.is_some() || hints.header.is_some() {
             return by_schema;
         }

@@ -100,6 +100,18 @@ fn record_is_produced_in_each_format_and_an_invalid_one_is_not() {
     assert_eq!(broker.act("produce", &json!({ "topic": "__consumer_offsets" })).0, 400);
 }
 
+#[test]
+fn subjects_of_a_topic_follow_aliases_and_exclude_deleted_ones() {
+    let broker = Broker::start(1);
+    broker.register("t-value", ORDER_SCHEMA);
+    assert_eq!(broker.get("topic-subjects?topic=t"), json!({ "key": null, "value": "t-value" }));
+
+    broker.register("ids", r#""long""#);
+    broker.registry("PUT", "/config/t-key", &json!({ "alias": "ids" }));
+    broker.registry("DELETE", "/subjects/t-value", &json!({}));
+    assert_eq!(broker.get("topic-subjects?topic=t"), json!({ "key": "t-key", "value": null }));
+}
+
 #[tokio::test]
 async fn offsets_are_reset_only_for_a_stopped_group() {
     let broker = Broker::start(2);
