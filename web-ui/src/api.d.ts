@@ -52,6 +52,7 @@ export interface Group {
   };
   streams: Streams | null;
   lag_by_topic: Record<string, number>;
+  uncommitted_partitions: number;
   partitions: Listing<{
     topic: string;
     partition: number;
@@ -120,6 +121,7 @@ export interface TopicRow {
 
 export interface Topic {
   summary: TopicRow;
+  end_offset_sum: number;
   id: string;
   now_ms: number;
   partitions: Listing<{ partition: number; start: number; end: number; last_stable: number; bytes: number }>;
@@ -162,6 +164,7 @@ export interface Page {
   start: string;
   next: string;
   stable: string;
+  end_offset_sum: number;
   preceding: number;
   scanned: number;
   remaining: number;
@@ -244,6 +247,7 @@ export interface Responses {
   subjects: { subjects: Listing<SubjectRow> };
   subject: Subject;
   schema: Schema;
+  'topic-subjects': { key: string | null; value: string | null };
   features: Features;
   server: Server;
 }

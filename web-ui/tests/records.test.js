@@ -10,7 +10,7 @@ import { checkAppearance, expectText, rows, start, until } from './harness.js';
 import { ORDER_SCHEMA, START_MS, order } from './orders.js';
 
 const { page, url, wire, browserErrors, append, register, stop } = await start(
-  { 'create.topics': 'orders:3;counts:1;live:2', 'log.retention.ms': -1 },
+  { 'create.topics': 'orders:3;counts:1;live:2;fresh:2', 'log.retention.ms': -1 },
   ['--test-control', '--schema-registry', '127.0.0.1:0'],
 );
 after(stop);
@@ -183,7 +183,7 @@ test('a record is resent with its exact bytes or with changes, and produced by a
 
   await page.goto(`${url}#/topic?name=orders`);
   await click('Produce');
-  await choose('Value format', 'Subject’s latest schema');
+  await expectText(page, 'dialog option:checked', /^Null\nSubject’s latest schema$/);
   await editor.fill('{"orderId": 1}');
   await click('Send');
   await expectText(page, 'dialog [role=alert]', /invalid value: .*customer/);
@@ -192,6 +192,42 @@ test('a record is resent with its exact bytes or with changes, and produced by a
   await click('Send');
   await expectText(page, RECORDS, /^.* Avro #2 {"orderId":5000,"customer":"a\/b"/);
   await click('Close');
+});
+
+test('a new record follows the subjects of its topic until a format is chosen', async () => {
+  const FORMATS = 'dialog option:checked';
+  await register('labels-key', 'string');
+  await register('labels-value', 'int');
+  await page.goto(`${url}#/topic?name=live`);
+  await click('Produce');
+  await fill('Key', '"ann"');
+  await fill('Value', '7');
+  await expectText(page, FORMATS, /^Text\nText$/);
+  await fill('Topic', 'labels');
+  await expectText(page, FORMATS, /^Subject’s latest schema\nSubject’s latest schema$/);
+  await click('Send');
+  await expectText(page, 'dialog .notice', /^Produced to partition 0 at offset 0.$/);
+  const { key, value } = await (await fetch(`${url}api/record?topic=labels&partition=0&offset=0`)).json();
+  assert.deepEqual([key.format, key.text, value.format, value.text], ['avro', '"ann"', 'avro', '7']);
+  await choose('Value format', 'Text');
+  await expectText(page, 'dialog .notice.warn', /^Deserializers of the subject labels-value cannot read this format.$/);
+  await checkAppearance(page, 'produce');
+  await click('Close');
+});
+
+test('an empty page shows the first records by itself, and a page with records counts the new offsets', async () => {
+  await page.goto(`${url}#/topic?name=fresh`);
+  await expectText(page, '.browser', /No records.$/);
+  await append('fresh', [{ value: 'first' }]);
+  await expectText(page, RECORDS, /^.* first$/);
+  await append('fresh', [{ value: 'second' }, { value: 'third' }]);
+  await expectText(page, '.browser button', /^Refresh 2 new offsets$/m);
+  await expectText(page, RECORDS, /^.* first$/);
+  await click('Refresh 2 new offsets');
+  await expectText(page, RECORDS, /^.* third\n/);
+  await expectText(page, '.browser button', /^Refresh$/m);
+  await choose('Partition', '1');
+  await expectText(page, '.browser', /No records in partition 1.$/);
 });
 
 test('a topic is created, and the offsets of a stopped group are reset', async () => {

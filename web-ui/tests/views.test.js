@@ -123,6 +123,15 @@ test('groups with a missing topic or an idle member need attention', async () =>
   await expectText(page, '.notice.warn li', /^Member second is idle: the group has 2 members but only 1 partition\.$/m);
 });
 
+test('the lag of a group says how many partitions it excludes', async () => {
+  await wire.commit('partial', 'orders', [0]);
+  for (let beat = 0; beat < 2; beat++) await wire.join('consumer', 'partial', 'orders');
+  await page.goto(`${url}#/group?id=partial`);
+  await expectText(page, '.tile', /^Lag 0 .*excludes 1 partition without a commit$/m);
+  await expectText(page, rows('Partitions'), /^orders-2 partial-1 – 1,500 no commit/m);
+  await checkAppearance(page, 'uncommitted');
+});
+
 test('a group with rising lag needs attention', async () => {
   await wire.commit('slow', 'events', [0]);
   await page.goto(`${url}#/group?id=slow`);

@@ -4,15 +4,16 @@ import { useId, useState } from 'preact/hooks';
 import { html } from '../html.js';
 import { number } from '../format.js';
 import { indent } from '../json.js';
-import { useLive } from '../live.js';
+import { fetchJson, useLive } from '../live.js';
 import { labelled, select } from '../components.js';
-import { link } from '../route.js';
+import { link, query } from '../route.js';
 import { ActionButton, Dialog, bind, post } from './dialog.js';
 /** @import * as api from '../api' */
 
 /**
  * A key or value being edited. `original` is sent until the user changes it, so a resent field keeps its exact bytes.
- * @typedef {{ format: string, text: string, subject?: string, message?: string, id?: number, isProtobuf?: boolean, original?: string }} Draft
+ * `followsTopic` is set until the user chooses a format or a subject.
+ * @typedef {{ format: string, text: string, subject?: string, message?: string, id?: number, isProtobuf?: boolean, original?: string, followsTopic?: boolean }} Draft
  */
 /** @typedef {{ topic: string, features: api.Features, record?: api.RecordRow, onDone?: () => void }} ProduceProps */
 
@@ -28,7 +29,7 @@ const FORMATS = {
 
 /** @type {(field: api.Field | null) => Draft} */
 function draftOf(field) {
-  if (!field) return { format: 'null', text: '' };
+  if (!field) return { format: 'null', text: '', followsTopic: true };
   const { format, text, schema, base64: original = '' } = field;
   if (field.window || field.is_hex || field.is_cut) {
     const hex = Array.from(atob(original), (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0'));
@@ -37,6 +38,15 @@ function draftOf(field) {
   return schema == null
     ? { format, text, original }
     : { format: 'id', id: schema, isProtobuf: format === 'protobuf', text: indent(text), original };
+}
+
+/**
+ * Applies the default format: the topic's subject if it has one, or else text.
+ * @type {(draft: Draft, subject?: string | null) => Draft}
+ */
+function withDefaultFormat(draft, subject) {
+  if (!draft.followsTopic || draft.format === 'null') return draft;
+  return { ...draft, format: subject ? 'subject' : 'text', subject: subject ?? undefined };
 }
 
 /** @param {Draft} draft */
@@ -66,16 +76,21 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
   const [topic, setTopic] = useState(props.topic);
   const [partition, setPartition] = useState(record ? String(record.partition) : '');
   const [key, setKey] = useState(() => draftOf(record?.key ?? null));
-  const [value, setValue] = useState(() => (record ? draftOf(record.value) : { format: 'text', text: '' }));
+  const [value, setValue] = useState(() =>
+    record ? draftOf(record.value) : { format: 'text', text: '', followsTopic: true },
+  );
+  const subjects = useLive('topic-subjects', { topic }, { isOnce: true }).data;
   const [headers, setHeaders] = useState(
     () => record?.headers.map(([name, value]) => ({ name: name.text, value: draftOf(value) })) ?? [],
   );
   const onSubmit = async () => {
+    // The subjects that are shown may still be those of the topic that was entered before.
+    const current = await fetchJson(`api/topic-subjects${query({ topic })}`);
     const position = await post('produce', {
       topic,
       partition: partition ? Number(partition) : null,
-      key: toInput(key),
-      value: toInput(value),
+      key: toInput(withDefaultFormat(key, current.key)),
+      value: toInput(withDefaultFormat(value, current.value)),
       headers: headers.map(({ name, value }) => [name, toInput(value)]),
     });
     onDone?.();
@@ -99,6 +114,7 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
     </div>`;
   });
   const addHeader = () => setHeaders([...headers, { name: '', value: { format: 'text', text: '' } }]);
+  const shared = { topic, features };
   return html`<${Dialog}
     title=${record ? 'Resend a record' : 'Produce a record'}
     action="Send"
@@ -109,8 +125,8 @@ function ProduceForm({ record, features, onDone, onClose, ...props }) {
       ${labelled('Topic', html`<input required ...${bind(topic, setTopic)} />`)}
       ${labelled('Partition', html`<input class="short" type="number" min="0" placeholder="By key" ...${bind(partition, setPartition)} />`)}
     </div>
-    <${DraftEditor} name="Key" rows="2" topic=${topic} features=${features} draft=${key} set=${setKey} />
-    <${DraftEditor} name="Value" rows="9" topic=${topic} features=${features} draft=${value} set=${setValue} />
+    <${DraftEditor} ...${shared} name="Key" rows="2" topicSubject=${subjects?.key} draft=${key} set=${setKey} />
+    <${DraftEditor} ...${shared} name="Value" rows="9" topicSubject=${subjects?.value} draft=${value} set=${setValue} />
     ${headerRows}
     <div><button type="button" onClick=${addHeader}>Add header</button></div>
   <//>`;
@@ -127,9 +143,10 @@ const bindText = (draft, set) =>
 
 /** @typedef {{ name: string, draft: Draft, set: (draft: Draft) => void }} DraftProps */
 
-/** @param {DraftProps & { rows: string, topic: string, features: api.Features }} props */
-function DraftEditor({ rows, topic, features, ...props }) {
-  const { name, draft, set } = props;
+/** @param {DraftProps & { rows: string, topic: string, topicSubject?: string | null, features: api.Features }} props */
+function DraftEditor({ rows, topic, topicSubject, features, name, draft: edited, set }) {
+  const draft = withDefaultFormat(edited, topicSubject);
+  const props = { name, draft, set };
   const { format, id, subject = `${topic}-${name.toLowerCase()}` } = draft;
   const formats = Object.entries({
     ...(id != null && { id: `Schema ${id}` }),
@@ -137,15 +154,21 @@ function DraftEditor({ rows, topic, features, ...props }) {
     ...FORMATS,
   });
   const placeholder = { null: 'null', id: 'JSON', subject: 'JSON' }[format];
+  const lacksSchemaId = !['id', 'subject', 'null', 'hex'].includes(format);
   return html`<div class="controls">
       ${labelled(
         `${name} format`,
-        select(formats, format, (format) => set(edit(draft, { format, subject, message: '' }))),
+        select(formats, format, (format) => set(edit(draft, { format, subject, message: '', followsTopic: false }))),
       )}
       ${format === 'subject' && html`<${SubjectInput} ...${props} />`}
       ${format === 'id' && draft.isProtobuf && messageInput(props)}
     </div>
-    <textarea aria-label=${name} rows=${rows} placeholder=${placeholder} ...${bindText(draft, set)} />`;
+    <textarea aria-label=${name} rows=${rows} placeholder=${placeholder} ...${bindText(draft, set)} />
+    ${
+      topicSubject &&
+      lacksSchemaId &&
+      html`<p class="notice warn">Deserializers of the subject ${topicSubject} cannot read this format.</p>`
+    }`;
 }
 
 /** @param {DraftProps} props */
@@ -161,7 +184,9 @@ function SubjectInput(props) {
   const { name, draft, set } = props;
   const list = useId();
   const subjects = useLive('subjects', { q: draft.subject }, { isOnce: true }).data?.subjects.rows ?? [];
-  const binding = bind(draft.subject ?? '', (subject) => set(edit(draft, { subject, message: '' })));
+  const binding = bind(draft.subject ?? '', (subject) =>
+    set(edit(draft, { subject, message: '', followsTopic: false })),
+  );
   return html`<input aria-label="${name} subject" placeholder="Subject" list=${list} required ...${binding} />
     <datalist id=${list}>${subjects.map((row) => html`<option value=${row.name} />`)}</datalist>
     ${subjects.some((row) => row.name === draft.subject && row.type === 'PROTOBUF') && messageInput(props)}`;

@@ -38,20 +38,35 @@ function useScan({ topic, parameters }, generation) {
   return scan;
 }
 
-/** @param {TopicProps & { partitionCount: number }} props */
+/**
+ * `endOffsetSum` is live, but the page of records changes only when the user asks for it, so that it can be read.
+ * @param {TopicProps & { partitionCount: number, endOffsetSum?: number }} props
+ */
 export function RecordBrowser(props) {
-  const { topic, parameters, features, partitionCount } = props;
+  const { topic, parameters, features, partitionCount, endOffsetSum = 0 } = props;
   const [generation, setGeneration] = useState(0);
   const scan = useScan(props, generation);
   // Keep the previous records until the first response arrives, so that the page does not jump.
   const shown = useRef(scan);
   if (scan.page || !scan.isRunning) shown.current = scan;
+  const isSettled = !scan.isRunning && !parameters.tail;
+  const newOffsets = isSettled && scan.page ? Math.max(0, endOffsetSum - scan.page.end_offset_sum) : 0;
+  // An empty page has nothing to keep still. A search is not repeated, because it can take long.
+  const isEmptyAndStale = newOffsets > 0 && !scan.page?.records.length && !parameters.q;
+  const reloadedAt = useRef(0);
+  useLayoutEffect(() => {
+    if (!isEmptyAndStale || reloadedAt.current === endOffsetSum) return;
+    reloadedAt.current = endOffsetSum;
+    setGeneration(generation + 1);
+  });
   const refresh = () => {
     restart({});
     setGeneration(generation + 1);
   };
   const toggleTail = () => (parameters.tail ? change({ tail: null }) : restart({ tail: 'on', from: null, at: null }));
-  const tools = html`<button onClick=${refresh}>Refresh</button>
+  const tools = html`<button onClick=${refresh}>
+      Refresh ${newOffsets > 0 && html`<small>${count(newOffsets, 'new offset')}</small>`}
+    </button>
     <button aria-pressed=${!!parameters.tail} onClick=${toggleTail}>Live tail</button>
     ${features?.has_actions && html`<${ProduceButton} topic=${topic} features=${features} onDone=${refresh} />`}`;
   return html`<section class="card browser" aria-label="Record browser">
@@ -138,7 +153,7 @@ function Rows({ scan: { page, selection, isRunning }, ...props }) {
     />`;
   const isReversed = (selection.direction === 'older') === !!parameters.from;
   const records = isReversed ? page.records.toReversed() : page.records;
-  const empty = emptyText(page, !!selection.q);
+  const empty = emptyText(page, selection);
   return table(records, columns, { label: 'Records', empty, key: recordId, detail, onClick: toggle });
 }
 
@@ -150,12 +165,15 @@ const valueCell = (record, words) =>
     ${transactionMark(record)}
   </div>`;
 
-/** @type {(page: api.Page, isSearch: boolean) => unknown} */
-function emptyText({ remaining, preceding }, isSearch) {
+/** @type {(page: api.Page, selection: Scan['selection']) => unknown} */
+function emptyText({ remaining, preceding, scanned }, { q, partition }) {
   if (remaining) return 'Nothing found yet.';
-  if (!isSearch) return preceding ? 'No records from here on.' : 'No records.';
-  return html`No ${preceding ? 'further' : ''} matching records. A record must contain every word, and numbers match in
-    full: use <code>18*</code> to find 1884.`;
+  if (q)
+    return html`No ${preceding ? 'further' : ''} matching records. A record must contain every word, and numbers match
+      in full: use <code>18*</code> to find 1884. Write a field as <code>items.sku:A7</code>, without array indexes.`;
+  if (preceding) return 'No records from here on.';
+  const none = partition ? `No records in partition ${partition}.` : 'No records.';
+  return scanned ? `${none} The offsets hold only transaction markers, or records that compaction has removed.` : none;
 }
 
 /** @type {(scan: Scan, isNewestFirst: boolean) => unknown} */

@@ -17,7 +17,11 @@ export const formatsOf = ({ key, value, key_layout, value_layout }) => ({ key, v
 
 /** A regex that finds the words of a search, for highlighting. @type {(search?: string) => RegExp | undefined} */
 export function highlighter(search = '') {
-  const words = search.split(/[\s":*]+/).filter(Boolean);
+  // Of a field's path, only the last name is highlighted.
+  const words = search
+    .replace(/[^\s:]*\.(?=[^\s:.]*:)/g, '')
+    .split(/[\s":*]+/)
+    .filter(Boolean);
   const patterns = words.map(
     (word) =>
       (/^\d/.test(word) && !search.includes(`*${word}`) ? '(?<!\\d)' : '') +

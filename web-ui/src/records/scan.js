@@ -73,7 +73,13 @@ export class Scan {
       this.page =
         !since || page.records.length >= PAGE_RECORDS
           ? { ...page, remaining: page.remaining + (since ? shown.scanned + shown.remaining : 0) }
-          : { ...shown, records: union(page.records, shown.records), start: page.start, stable: page.stable };
+          : {
+              ...shown,
+              records: union(page.records, shown.records),
+              start: page.start,
+              stable: page.stable,
+              end_offset_sum: page.end_offset_sum,
+            };
     });
   }
 

@@ -67,12 +67,15 @@ function explanationNotice({ summary, explanation: { why, warnings = [], waits, 
 }
 
 /** @type {(group: api.Group, app?: Application) => unknown} */
-function tiles({ summary }, app) {
+function tiles({ summary, uncommitted_partitions }, app) {
   const { worst, unstable_ms } = summary;
+  const excluded =
+    uncommitted_partitions > 0 &&
+    html`<div>excludes ${count(uncommitted_partitions, 'partition')} without a commit</div>`;
   return html`<div class="tiles">
     ${app ? tile('Instances', number(app.instances.length), count(summary.members, 'member')) : tile('Members', number(summary.members))}
     ${tile('Last rebalance', ago(summary.rebalanced_ms_ago), unstable_ms != null && `unstable for ${duration(unstable_ms)}`)}
-    ${tile('Lag', number(summary.lag), summary.lag == null ? 'no known offsets' : trend(summary.trend))}
+    ${tile('Lag', number(summary.lag), summary.lag == null ? excluded || 'no known offsets' : [trend(summary.trend), excluded])}
     ${tile('Partition with highest lag', worst ? `${shortTopicName(summary.id, worst.topic)}-${worst.partition}` : '–', worst && `lag ${number(worst.lag)}`, 'text')}
   </div>`;
 }
@@ -85,6 +88,8 @@ function partitions({ summary, explanation, partitions }, app, sort) {
       explanation.deliveries?.find(({ topic, partition }) => topic === row.topic && partition === row.partition)
         ?.in_flight,
     );
+  /** @param {{ lag: number | null }} row */
+  const lag = (row) => (row.lag == null ? html`<span class="muted">no commit</span>` : html`<b>${number(row.lag)}</b>`);
   /** @param {number[]} indexes */
   const assignees = (indexes) =>
     app
@@ -111,7 +116,7 @@ function partitions({ summary, explanation, partitions }, app, sort) {
       },
       { title: 'End offset', kind: 'number wide', cell: (row) => number(row.end) },
       ...(explanation.deliveries ? [{ title: 'In flight', kind: 'number wide', cell: inFlight }] : []),
-      { title: 'Lag', sort: 'lag', kind: 'number', cell: (row) => html`<b>${number(row.lag)}</b>` },
+      { title: 'Lag', sort: 'lag', kind: 'number', cell: lag },
       { title: 'Trend', kind: 'wide tight', cell: (row) => spark(row.trail) },
     ],
     { label: 'Partitions', empty: 'No partitions.', sort, key: (row) => `${row.topic}-${row.partition}` },

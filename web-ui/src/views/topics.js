@@ -81,6 +81,7 @@ export function Topic({ parameters, features }) {
             parameters=${parameters}
             features=${features}
             partitionCount=${summary.partitions}
+            endOffsetSum=${endOffsetSum(data, parameters.partition)}
           />`
         : html`<div class="columns">
             <div>${partitions(data)} ${consumers(data)} ${producers(data)}</div>
@@ -91,6 +92,10 @@ export function Topic({ parameters, features }) {
     }
   `;
 }
+
+/** The sum of the end offsets of one partition or of all, if it is known. @type {(topic: api.Topic, partition?: string) => number | undefined} */
+const endOffsetSum = ({ end_offset_sum, partitions }, partition) =>
+  partition ? partitions.rows.find((row) => row.partition === Number(partition))?.end : end_offset_sum;
 
 /** @param {api.Topic} topic */
 function partitions({ summary: { name }, partitions, no_records }) {
@@ -131,7 +136,8 @@ function consumers({ readers }) {
     ],
     { label: 'Consumers', empty: 'No group has committed offsets for this topic.', key: (row) => row.id },
   );
-  return card('Consumer groups', [rows, omittedRows(readers)]);
+  const note = readers.total > 0 && html`<footer><span>Lag excludes partitions without a commit.</span></footer>`;
+  return card('Consumer groups', [rows, omittedRows(readers), note]);
 }
 
 /** @param {api.Topic} topic */
