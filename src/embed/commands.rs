@@ -1,16 +1,14 @@
-//! The tasks that execute test control commands from the HTTP listener, and the crashes of chaos mode.
+//! The task that executes test control commands from the HTTP listener.
 
 use std::net::SocketAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Weak;
 
 use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
 
 use super::StartError;
 use super::host::{Host, Shutdown};
 use crate::http::ControlError;
 use crate::http::control::{Command, CommandRequest};
-use crate::server::Faults;
 
 /// The capacity of the command queue. Commands run one at a time, and senders wait while the queue is full.
 const QUEUED_COMMANDS_MAX: usize = 16;
@@ -42,18 +40,6 @@ pub(super) async fn run(host: Weak<Host>, mut commands: mpsc::Receiver<CommandRe
         // The caller may have stopped waiting.
         let _ = done.send(outcome);
     }
-}
-
-/// Executes the crashes that chaos mode schedules, until the server stops.
-pub(super) async fn run_crashes(host: Weak<Host>, faults: Arc<Faults>, stop: CancellationToken) {
-    while let Some(downtime) = stop.run_until_cancelled(faults.chaos.next_crash()).await {
-        let Some(host) = host.upgrade() else { break };
-        // `Server::failed` reports a failed restart.
-        let _ = host.restart(Shutdown::Crash, downtime).await;
-        faults.chaos.end_crash();
-    }
-    faults.chaos.set_paused(true);
-    faults.chaos.end_crash();
 }
 
 async fn execute(host: &Host, command: Command) -> Result<(), ControlError> {

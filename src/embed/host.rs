@@ -213,6 +213,18 @@ impl Host {
         .await
     }
 
+    /// Crashes the runtime and starts a new one on the same data after `downtime`. Clients that connect in between wait,
+    /// as they would for a cluster to elect new leaders.
+    pub(super) async fn fail_over(&self, downtime: Duration) -> Result<(), StartError> {
+        tracing::info!("crashing and restarting the server");
+        self.replace_runtime(Shutdown::Crash, async |instance, _, _| {
+            let (dir, _) = instance.shut_down(Shutdown::Crash).await;
+            self.stop.run_until_cancelled(tokio::time::sleep(downtime)).await;
+            Ok((dir, None))
+        })
+        .await
+    }
+
     /// Replaces the runtime with one that has no data, clears injected faults and returns chaos to its initial state.
     pub(super) async fn reset(&self) -> Result<(), StartError> {
         tracing::info!("resetting the server and deleting all data");

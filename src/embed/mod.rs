@@ -9,6 +9,7 @@
 mod commands;
 mod control;
 mod coordinator;
+mod crashes;
 mod ephemeral;
 mod fixture;
 mod host;

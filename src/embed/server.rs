@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::host::{Host, HostOptions};
 use super::location::DataLocation;
 use super::users::Users;
-use super::{ServerFailed, StartError, commands};
+use super::{ServerFailed, StartError, commands, crashes};
 use crate::assignor::TaskAssignor;
 use crate::config::{Address, Config, Listener, NewTopic, parse_address};
 use crate::http::control::Control;
@@ -345,7 +345,7 @@ impl ServerBuilder {
             backup_access,
         };
         let host = Arc::new(Box::pin(Host::start(options, dir, listeners.into(), state_tx, stop.clone())).await?);
-        tokio::spawn(commands::run_crashes(Arc::downgrade(&host), faults, stop));
+        tokio::spawn(crashes::run(Arc::downgrade(&host), faults, stop));
         if let Some(receiver) = command_receiver {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }

@@ -82,6 +82,18 @@ pub fn go() -> Command {
     Command::new(program)
 }
 
+/// Returns the command for the chaos tests' application with one of the Go clients.
+pub fn go_processor(client: &str) -> Command {
+    static IS_BUILT: OnceLock<()> = OnceLock::new();
+    let program = target_dir().join("go-processor");
+    let package = source_dir("go").join("processor");
+    let build = || run(Command::new("go").args(["build", "-buildvcs=false", "-o"]).arg(&program).current_dir(package));
+    IS_BUILT.get_or_init(|| set_up(&["go"], build));
+    let mut processor = Command::new(program);
+    processor.arg(client);
+    processor
+}
+
 /// Returns the command for a Node.js test program, with the pinned packages.
 pub fn node(program: &str) -> Command {
     static IS_BUILT: OnceLock<()> = OnceLock::new();

@@ -221,7 +221,7 @@ pub(super) async fn nearest_group(handle: &Handle, target: &str) -> Result<Optio
 }
 
 /// Lists the groups that are in one of `states`, or all groups if `states` is empty.
-pub(super) async fn group_ids(handle: &Handle, states: &[&str]) -> Result<Vec<StrBytes>, Unavailable> {
+pub(crate) async fn group_ids(handle: &Handle, states: &[&str]) -> Result<Vec<StrBytes>, Unavailable> {
     let request = message!(ListGroupsRequest { states_filter: states.iter().map(|state| (*state).into()).collect() });
     let input = |context| Input::Coordinator(coordinator::Input::ListGroups(context));
     match submit(handle, LIST_GROUPS_VERSION, request, input).await? {

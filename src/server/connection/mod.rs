@@ -70,6 +70,8 @@ struct InFlight {
     work: Work,
     /// Whether the request or its response has so many items that every remaining step is long work.
     is_long: bool,
+    /// Ends the request's long poll, if that may have to end early.
+    interrupt: Option<CancellationToken>,
 }
 
 impl InFlight {
@@ -262,6 +264,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             }
         };
         if !self.may_start(&prefix) {
+            self.make_way_for(&prefix);
             return Err(Blocked::ByEarlierRequests);
         }
 
@@ -332,6 +335,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.in_flight.len() < IN_FLIGHT_MAX && !is_exclusive
     }
 
+    /// Ends a long poll if chaos mode does not let the next request wait for it.
+    fn make_way_for(&self, next: &FramePrefix) {
+        if let Some(InFlight { interrupt: Some(interrupt), .. }) = self.in_flight.back()
+            && self.context.shared.faults.chaos.is_urgent(next.api_key)
+        {
+            interrupt.cancel();
+        }
+    }
+
     async fn start(&mut self, received: Received, mut memory: RequestMemory) -> Result<(), WireError> {
         let Received { api, header, mut body, frame_bytes, elements, .. } = received;
         self.context.version = header.version;
@@ -343,8 +355,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.throttle.begin(&self.context, api, frame_bytes);
         let timer = RequestMetrics::start(api.name(), api as usize);
 
-        let is_long_poll = dispatch::is_exclusive(api.code()) && memory.request.is_some();
-        self.context.interrupt = is_long_poll.then(|| self.context.stop.child_token());
+        let may_end_early = dispatch::is_exclusive(api.code())
+            && (memory.request.is_some() || self.context.shared.faults.chaos.is_active());
+        self.context.interrupt = may_end_early.then(|| self.context.stop.child_token());
         let items_cost = cost::of_items(elements);
         let cost = items_cost.max(cost::of_frame(api.code(), frame_bytes));
         let mut request = Starting { api, body: &body, memory: &memory, cost, is_long: items_cost > LONG_COST };
@@ -355,10 +368,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             result => result?,
         };
         let is_long = request.is_long;
-        if let Some(interrupt) = self.context.interrupt.take()
+        let interrupt = self.context.interrupt.take();
+        if let Some(interrupt) = &interrupt
             && let Some(reservation) = &memory.request
         {
-            work = interrupted_by_contention(work, interrupt, reservation.pool().clone());
+            work = interrupted_by_contention(work, interrupt.clone(), reservation.pool().clone());
         }
 
         // A request that may be parked can wait a long time, so release the connection's reference to its memory now.
@@ -371,7 +385,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             body = Bytes::new();
         }
         let Header { version, correlation_id, .. } = header;
-        self.in_flight.push_back(InFlight { api, version, correlation_id, body, memory, timer, work, is_long });
+        self.in_flight.push_back(InFlight {
+            api,
+            version,
+            correlation_id,
+            body,
+            memory,
+            timer,
+            work,
+            is_long,
+            interrupt,
+        });
         Ok(())
     }
 

@@ -4,12 +4,17 @@
 
 use std::time::Duration;
 
-use streamkeeper::protocol::messages::{AddOffsetsToTxnRequest, ProduceRequest};
+use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper::protocol::messages::join_group_request::JoinGroupRequestProtocol;
+use streamkeeper::protocol::messages::{
+    AddOffsetsToTxnRequest, FetchRequest, FindCoordinatorRequest, InitProducerIdRequest, JoinGroupRequest,
+    MetadataRequest, ProduceRequest, SyncGroupRequest,
+};
 use streamkeeper::protocol::{Response, message};
 use streamkeeper::types::ErrorCode;
-use streamkeeper::{Chaos, ChaosIntensity, ChaosKind, ChaosState, NewTopic, Server};
+use streamkeeper::{Chaos, ChaosIntensity, ChaosKind, ChaosState, Config, NewTopic, Server};
 
-use crate::support::kafka::{Member, TxnProducer, connect, idempotent_request, produce, produce_request};
+use crate::support::kafka::{Member, TxnProducer, call, connect, idempotent_request, produce, produce_request};
 
 /// More requests than any of these tests needs to meet a fault.
 const REQUESTS_MAX: usize = 2_000;
@@ -148,6 +153,87 @@ async fn a_crash_keeps_acknowledged_records_and_a_pause_waits_for_the_restart() 
     assert_eq!(server.wait_for_records("orders", acknowledged, Duration::ZERO).await, Ok(()));
     assert!(bystander.read_frame().await.is_err(), "all connections are closed");
     server.stop().await.expect("a clean shutdown");
+}
+
+/// Produces until a crash closes the connection.
+async fn trigger_crash(server: &Server) {
+    for _ in 0..REQUESTS_MAX {
+        if try_produce(server, produce_request("orders", 0, 1)).await.is_none() {
+            return;
+        }
+    }
+    panic!("no crash");
+}
+
+#[tokio::test]
+async fn a_crash_refuses_no_connection() {
+    let server = start(Chaos::new(0)).await;
+    for seed in 0..20 {
+        server.chaos().start(Chaos::new(seed).intensity(ChaosIntensity::High).kinds([ChaosKind::Crash]));
+        trigger_crash(&server).await;
+        let mut client = connect(server.bootstrap()).await;
+        assert_eq!(call!(client, Metadata 9, MetadataRequest::default()).brokers.len(), 1);
+        server.chaos().pause().await;
+        if server.chaos().report().events[0].detail.contains("200 ms") {
+            return;
+        }
+    }
+    panic!("no crash had a downtime");
+}
+
+#[tokio::test]
+async fn a_crash_waits_for_a_rebalance() {
+    let builder = Server::builder().config(Config::dev()).topic(NewTopic::new("orders"));
+    let server = builder.chaos(only(ChaosKind::Crash)).start().await.expect("the server starts");
+    let mut member = connect(server.bootstrap()).await;
+    let join = message!(JoinGroupRequest {
+        group_id: "billing".into(),
+        session_timeout_ms: 60_000,
+        rebalance_timeout_ms: 60_000,
+        protocol_type: "custom".into(),
+        protocols: vec![message!(JoinGroupRequestProtocol { name: "range".into() })],
+    });
+    let joined = call!(member, JoinGroup 3, join);
+    trigger_crash(&server).await;
+
+    let sync = message!(SyncGroupRequest {
+        group_id: "billing".into(),
+        generation_id: joined.generation_id,
+        member_id: joined.member_id,
+    });
+    assert_eq!(call!(member, SyncGroup 3, sync).error_code, 0);
+    assert!(member.read_frame().await.is_err(), "the crash follows the rebalance");
+}
+
+#[tokio::test]
+async fn setup_requests_never_lose_their_connection() {
+    let kinds = [ChaosKind::LostResponse, ChaosKind::Disconnect, ChaosKind::Crash];
+    let server = start(Chaos::new(1).intensity(ChaosIntensity::High).kinds(kinds)).await;
+    let mut client = connect(server.bootstrap()).await;
+    for _ in 0..200 {
+        call!(client, Metadata 9, MetadataRequest::default());
+        call!(client, FindCoordinator 3, message!(FindCoordinatorRequest { key: "billing".into() }));
+        call!(client, JoinGroup 5, message!(JoinGroupRequest { group_id: "billing".into(), member_id: "m".into() }));
+        call!(client, SyncGroup 3, message!(SyncGroupRequest { group_id: "billing".into(), member_id: "m".into() }));
+        call!(client, InitProducerId 4, message!(InitProducerIdRequest { transactional_id: None }));
+    }
+    assert!(server.chaos().report().events.is_empty());
+}
+
+#[tokio::test]
+async fn after_a_fault_discovery_does_not_wait_for_a_long_poll() {
+    let server = start(only(ChaosKind::Error)).await;
+    first_faults(&server).await;
+    let mut client = connect(server.bootstrap()).await;
+    let partition = message!(FetchPartition { partition_max_bytes: 1_000_000 });
+    let topic = message!(FetchTopic { topic: "orders".into(), partitions: vec![partition] });
+    let fetch = message!(FetchRequest { min_bytes: 500_000, max_wait_ms: 600_000, topics: vec![topic] });
+    client.submit(fetch, 12).await.expect("the request is sent");
+    client.submit(MetadataRequest::default(), 9).await.expect("the request is sent");
+
+    let Ok(Response::Fetch(fetched)) = client.receive().await else { panic!("the long poll did not end") };
+    assert_eq!(fetched.responses[0].partitions[0].error_code, 0, "the fetch itself has no fault");
+    assert!(matches!(client.receive().await, Ok(Response::Metadata(_))));
 }
 
 #[tokio::test]

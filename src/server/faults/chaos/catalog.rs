@@ -14,7 +14,8 @@ use crate::server::faults::coordinator::CoordinatorState;
 use crate::server::faults::fault::Fault;
 use crate::types::ErrorCode::{
     self, ConcurrentTransactions, CoordinatorLoadInProgress, CoordinatorNotAvailable, FetchSessionIdNotFound,
-    NotCoordinator, NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut,
+    NotCoordinator, NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RebalanceInProgress,
+    RequestTimedOut,
 };
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 use crate::types::{GroupId, MemberId, TransactionalId};
@@ -57,6 +58,20 @@ pub(super) fn chance_per_mille(kind: ChaosKind, api: ApiKey) -> u32 {
     if is_periodic { chance / 4 } else { chance }
 }
 
+/// Whether a client sends this request to discover the cluster, join a classic group or start a producer. Chaos mode
+/// never closes the connection of such a request:
+///
+/// - Any broker serves `Metadata` and `FindCoordinator`. Clients rely on asking another one, and some stop if there is
+///   none.
+/// - Some clients forget their member id if a join is interrupted. The group then waits a session timeout for them.
+/// - Some producers do not repeat `InitProducerId` after a disconnect.
+pub(super) const fn is_setup(api: ApiKey) -> bool {
+    matches!(
+        api,
+        ApiKey::Metadata | ApiKey::FindCoordinator | ApiKey::JoinGroup | ApiKey::SyncGroup | ApiKey::InitProducerId
+    )
+}
+
 /// Returns the faults of one kind from which a seed chooses for a request.
 pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<ChaosFault> {
     let Some(exposure) = Exposure::of_request(request, version) else { return Vec::new() };
@@ -64,6 +79,7 @@ pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<Ch
     match kind {
         ChaosKind::Error => exposure.errors,
         ChaosKind::Delay => DELAYS_MS.map(Duration::from_millis).map(ChaosFault::Delay).to_vec(),
+        ChaosKind::LostResponse | ChaosKind::Disconnect | ChaosKind::Crash if is_setup(request.api()) => Vec::new(),
         ChaosKind::LostResponse if is_write => vec![ChaosFault::LostResponse],
         ChaosKind::Disconnect => vec![ChaosFault::Disconnect],
         ChaosKind::Crash => DOWNTIMES_MS.map(Duration::from_millis).map(ChaosFault::Crash).to_vec(),
@@ -181,7 +197,8 @@ impl<'a> Exposure<'a> {
     /// Returns `None` if a fault would stall the group for a session timeout. There are two such cases:
     ///
     /// - The member is leaving. Clients do not retry that request.
-    /// - The broker assigns the member id. A client that misses the response joins again as another member.
+    /// - A heartbeat lets the broker assign the member id. A client that misses the response joins again as another
+    ///   member.
     fn of(request: WorkloadRequest<'a>, api: ApiKey, version: i16) -> Option<Self> {
         use WorkloadRequest as Api;
         let at_coordinator = |others| Self::with_errors(coordinator_errors(api, version, others));
@@ -193,8 +210,12 @@ impl<'a> Exposure<'a> {
             Api::ListOffsets(_) | Api::OffsetForLeaderEpoch(_) => Self::rejected_with(NotLeaderOrFollower),
             Api::FindCoordinator(_) => Self::rejected_with(CoordinatorNotAvailable),
 
-            Api::JoinGroup(request) if request.member_id.is_empty() => return None,
-            Api::JoinGroup(_) | Api::SyncGroup(_) => at_coordinator(&[]),
+            Api::JoinGroup(request) if request.member_id.is_empty() => at_coordinator(&[]),
+            // After any other error in a join, some clients forget their member id without leaving the group.
+            Api::JoinGroup(_) => Self::with_errors(Vec::new()),
+            Api::SyncGroup(_) => {
+                Self::with_errors([NotCoordinator, RebalanceInProgress].map(ChaosFault::Error).to_vec())
+            }
             Api::Heartbeat(request) => at_coordinator(&[]).with_member(&request.group_id, &request.member_id),
             Api::ConsumerGroupHeartbeat(request) if request.member_id.is_empty() => return None,
             Api::ConsumerGroupHeartbeat(request) => {

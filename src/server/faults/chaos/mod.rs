@@ -9,6 +9,7 @@ pub(crate) mod exploration;
 mod options;
 pub(crate) mod plan;
 mod report;
+mod retries;
 mod run;
 mod schedule;
 
@@ -18,12 +19,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use catalog::{Action, Effect};
 use controller::{BegunTest, Controller};
 use exploration::{DIRECTORY_VARIABLE, Exploration, Language, TestEvent, TestOutcome};
 pub use options::{Chaos, ChaosIntensity, ChaosKind};
-use plan::PlannedFault;
+use plan::{ChaosFault, PlannedFault};
 pub use report::{ChaosEvent, ChaosReport, ChaosState};
 use run::Run;
 
@@ -33,9 +35,11 @@ use crate::protocol::{ApiKey, Request};
 use crate::server::context::Context;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
-/// How long the request that triggers a crash keeps its connection open. The crash closes it much earlier. Without this
-/// delay, the client could reconnect before the crash.
-const CRASH_WAIT: Duration = Duration::from_secs(10);
+/// How long the request that triggers a crash keeps its connection open, so that the client does not reconnect before
+/// the crash. If the crash waits for a rebalance, the client must be able to take part in it.
+const CRASH_WAIT: Duration = Duration::from_secs(2);
+/// The time after a client's setup request in which its next one is expected.
+const SETUP_GAP: Duration = Duration::from_millis(100);
 
 /// Starts and pauses chaos mode, and reports the faults that it has injected.
 #[derive(Debug, Default)]
@@ -46,6 +50,8 @@ pub struct ChaosControl {
     is_active: AtomicBool,
     /// The downtime of the crash that is due or in progress.
     crash: watch::Sender<Option<Duration>>,
+    /// The time until which a client is probably sending setup requests.
+    setup_end: Mutex<Option<Instant>>,
 }
 
 // This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
@@ -145,6 +151,36 @@ impl ChaosControl {
         downtime.expect("the wait ends only with a downtime")
     }
 
+    /// Whether requests are currently counted, and may get faults.
+    pub(crate) fn is_active(&self) -> bool {
+        self.is_active.load(Ordering::Relaxed)
+    }
+
+    /// Whether a crash would now interrupt a client's setup requests.
+    pub(crate) fn is_client_in_setup(&self) -> bool {
+        self.setup_end.lock().is_some_and(|end| Instant::now() < end)
+    }
+
+    /// Whether a request with this API key ends a long poll that it would wait for on its connection. After a fault, a
+    /// cluster's other brokers would tell a client at once where to retry. If librdkafka has to wait for that instead,
+    /// it can lose its coordinator again and again, for tens of seconds.
+    pub(in crate::server) fn is_urgent(&self, api_key: i16) -> bool {
+        let is_discovery = matches!(ApiKey::from_code(api_key), Some(ApiKey::Metadata | ApiKey::FindCoordinator));
+        if !is_discovery || !self.is_active() {
+            return false;
+        }
+        self.controller.lock().run.as_ref().is_some_and(|run| !run.report.injected.is_empty())
+    }
+
+    fn extend_setup(&self, action: Option<&Action>) {
+        let response_delay = match action {
+            Some(Action { fault: ChaosFault::Delay(delay), .. }) => *delay,
+            _ => Duration::ZERO,
+        };
+        let mut end = self.setup_end.lock();
+        *end = (*end).max(Some(Instant::now() + response_delay + SETUP_GAP));
+    }
+
     pub(crate) fn end_crash(&self) {
         self.crash.send_replace(None);
     }
@@ -157,7 +193,7 @@ impl ChaosControl {
 
     /// Whether requests of this API are currently counted, and may get a fault.
     pub(super) fn covers(&self, api: ApiKey) -> bool {
-        self.is_active.load(Ordering::Relaxed) && api.traffic().is_some()
+        self.is_active() && api.traffic().is_some()
     }
 
     /// Triggers the fault that is due at a request.
@@ -200,7 +236,11 @@ impl ChaosControl {
         {
             return Some(Due::Outage(fault));
         }
-        let Action { fault, effect, detail } = run.take_fault(request, context.version, number)?;
+        let action = run.take_fault(request, context.version, number);
+        if catalog::is_setup(api) {
+            self.extend_setup(action.as_ref());
+        }
+        let Action { fault, effect, detail } = action?;
         if let Effect::Crash(downtime) = effect {
             if self.crash.borrow().is_some() {
                 return None;

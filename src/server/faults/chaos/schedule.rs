@@ -2,7 +2,7 @@
 //!
 //! The draws for the nth request of an API depend only on the seed, the API and n. They therefore do not change with
 //! timing, with the requests of other APIs or with the selected kinds. Rate limits skip some of the scheduled faults,
-//! so that a busy client spends most of its time working instead of backing off.
+//! so that a busy client spends most of its time working instead of backing off, and never runs out of retries.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,6 +10,7 @@ use std::time::Duration;
 use super::catalog;
 use super::options::{Chaos, ChaosKind};
 use super::plan::ChaosFault;
+use super::retries::RetryBudget;
 use crate::protocol::{ApiKey, Request};
 use crate::types::Rng;
 
@@ -44,13 +45,14 @@ pub(super) struct Schedule {
     options: Chaos,
     /// The time at which each token bucket is full again.
     full_at: BTreeMap<(ChaosKind, Option<ApiKey>), Duration>,
+    retries: RetryBudget,
     /// The number of faults that exceeded a rate limit.
     pub(super) skipped: u64,
 }
 
 impl Schedule {
     pub(super) fn new(options: Chaos) -> Self {
-        Self { options, full_at: BTreeMap::new(), skipped: 0 }
+        Self { options, full_at: BTreeMap::new(), retries: RetryBudget::default(), skipped: 0 }
     }
 
     /// Returns the fault for the request with this number, if it has one. `now` is the time since chaos started.
@@ -70,8 +72,13 @@ impl Schedule {
                 continue;
             }
             let Some(fault) = pick(&catalog::faults(kind, request, version), choice) else { continue };
+            if !self.retries.allows(kind, api, number, now) {
+                self.skipped += 1;
+                continue;
+            }
             let is_within_rate_limit = self.take_token(kind, api, now);
             if is_within_rate_limit {
+                self.retries.spend(kind, api, number, now);
                 return Some(fault);
             }
         }

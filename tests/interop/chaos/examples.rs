@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
+use super::seeds;
 use crate::support::{Launcher, Process, http, send_signal};
 use crate::toolchains::{java, python};
 
@@ -175,15 +176,6 @@ impl Example {
     fn run_all(&self, seeds: impl Iterator<Item = Option<u64>>, has_bug: bool) -> Vec<Run> {
         seeds.collect::<Vec<_>>().chunks(CONCURRENT_SEEDS).flat_map(|seeds| self.run(seeds, has_bug)).collect()
     }
-}
-
-fn seeds() -> Range<u64> {
-    let text = std::env::var("STREAMKEEPER_CHAOS_SEEDS").unwrap_or_else(|_| "50".to_owned());
-    let (start, end) = text.split_once("..").unwrap_or(("0", &text));
-    let seeds = start.parse().ok().zip(end.parse().ok()).map(|(start, end)| start..end);
-    seeds
-        .filter(|seeds| !seeds.is_empty())
-        .expect("STREAMKEEPER_CHAOS_SEEDS is a count such as 50, or a range such as 7..8")
 }
 
 fn total(last: u64) -> u64 {

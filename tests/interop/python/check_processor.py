@@ -1,0 +1,90 @@
+"""Tests an at-least-once application: `check_processor.py STREAMKEEPER RECORDS COMMAND...`.
+
+Starts a broker, and COMMAND with the broker's address as its last argument. The application must write each record of
+`input` to `output` in upper case, commit it in the group `processor`, and keep running. The faults come from
+`streamkeeper chaos`, or from the seed in `STREAMKEEPER_CHAOS`.
+"""
+
+import json
+import os
+import subprocess
+import sys
+import time
+from http.client import HTTPConnection
+from typing import Any
+
+# This is below the default session timeout of most clients, so a group that waits for a lost member fails the test.
+STEP_TIMEOUT_S = 28
+SERVE = "serve --ephemeral --dev --test-control --until-stdin-ends --listen 127.0.0.1:0 --topic input --topic output"
+
+
+class Failure(Exception):
+    pass
+
+
+class Test:
+    def __init__(self, http_address: str, application: subprocess.Popen[bytes]) -> None:
+        self.http_address = http_address
+        self.application = application
+
+    def call(self, path: str, body: object = None) -> tuple[int, Any]:
+        connection = HTTPConnection(self.http_address)
+        if body is None:
+            connection.request("GET", path)
+        else:
+            connection.request("POST", path, json.dumps(body))
+        response = connection.getresponse()
+        return response.status, json.load(response)
+
+    def wait(self, path: str, deadline: float) -> None:
+        while True:
+            status, body = self.call(f"{path}&timeout_ms=1000")
+            if self.application.poll() is not None:
+                raise Failure(f"the application exited with {self.application.returncode}")
+            if status == 200:
+                return
+            if time.monotonic() > deadline:
+                raise Failure(f"the application stalled: {body}")
+
+    def output(self) -> list[str]:
+        _, body = self.call("/test/v1/topics/output/records")
+        return [record["value"] for record in body["records"]]
+
+    def faults(self) -> list[str]:
+        _, report = self.call("/test/v1/chaos")
+        return [event["fault"] for event in report["events"]]
+
+    def process(self, value: str) -> None:
+        self.call("/test/v1/topics/input/records", {"records": [{"value": value}]})
+        deadline = time.monotonic() + STEP_TIMEOUT_S
+        while value.upper() not in (output := self.output()):
+            self.wait(f"/topics/output/wait?records={len(output) + 1}", deadline)
+
+    def run(self, record_count: int) -> None:
+        # One record at a time, so that each has its own requests.
+        for number in range(record_count):
+            self.process(f"record {number}")
+        self.wait("/groups/processor/wait?for=caught-up", time.monotonic() + STEP_TIMEOUT_S)
+
+
+def main(streamkeeper: str, record_count: str, *command: str) -> None:
+    serve = [streamkeeper, *SERVE.split()]
+    if seed := os.environ.get("STREAMKEEPER_CHAOS"):
+        serve += ["--chaos", seed]
+    with subprocess.Popen(serve, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as broker:
+        ready = json.loads(broker.stdout.readline())
+        application = subprocess.Popen([*command, ready["bootstrap"]], stdout=sys.stderr)
+        test = Test(ready["http"], application)
+        try:
+            test.run(int(record_count))
+        except Failure as failure:
+            sys.exit(str(failure))
+        finally:
+            application.kill()
+            application.wait()
+            faults = test.faults()
+            print(len(faults), "faults:", *faults)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
