@@ -15,6 +15,7 @@ parser = argparse.ArgumentParser()
 parser.add_argument("bootstrap", help="the broker's HOST:PORT")
 parser.add_argument("--bug", action="store_true", help="run the version with the bug")
 parser.add_argument("--group-protocol", choices=["classic", "consumer"], default="classic")
+parser.add_argument("--records", type=int, default=100, help="how many records idempotence.py writes")
 options = parser.parse_args()
 
 # The second setting works around a hang in librdkafka. See "Client problems" in docs/chaos.md.

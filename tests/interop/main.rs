@@ -15,6 +15,7 @@ mod cli;
 mod clients;
 mod connect;
 mod differential;
+mod explore;
 mod first_send;
 mod gateway;
 mod groups;

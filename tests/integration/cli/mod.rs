@@ -4,6 +4,8 @@
 mod addresses;
 #[cfg(unix)]
 mod backup;
+#[cfg(unix)]
+mod chaos;
 mod completions;
 #[cfg(target_os = "linux")]
 mod containers;

@@ -16,5 +16,6 @@ mod fixture_schemas;
 mod held_joins;
 mod openapi;
 mod records;
+mod replay;
 mod server;
 mod topology_descriptions;

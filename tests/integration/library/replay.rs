@@ -1,0 +1,85 @@
+//! Replaying chosen faults of chaos mode, at requests that are counted from the start of a test.
+
+use streamkeeper::types::ErrorCode;
+use streamkeeper::{Chaos, ChaosState, Fixture, FixtureError, NewTopic, Server, ServerBuilder};
+
+use crate::support::kafka::{connect, produce};
+
+const REJECTED: i16 = ErrorCode::NotEnoughReplicas.code();
+const THIRD_REJECTED: &str = "Produce#3:error=NOT_ENOUGH_REPLICAS";
+
+async fn start(builder: ServerBuilder) -> Fixture {
+    Fixture::embedded(builder.topic(NewTopic::new("orders"))).await.expect("the broker starts")
+}
+
+/// Sends Produce requests, and returns their error codes.
+async fn errors(kafka: &Fixture, count: usize) -> Vec<i16> {
+    let mut client = connect(kafka.bootstrap()).await;
+    let mut errors = Vec::new();
+    for _ in 0..count {
+        let (error, _offset) = produce(&mut client, "orders", 0, 1).await;
+        errors.push(error);
+    }
+    errors
+}
+
+#[tokio::test]
+async fn requests_are_counted_from_the_start_of_the_test_and_across_a_reset() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder()).await;
+    errors(&kafka, 2).await;
+    let test = async {
+        errors(&kafka, 1).await;
+        assert_eq!(kafka.server()?.chaos().report().state, ChaosState::Off);
+        kafka.replay_chaos(THIRD_REJECTED).await?;
+        kafka.server()?.reset().await?;
+        assert_eq!(errors(&kafka, 3).await, [0, REJECTED, 0]);
+        let faults: Vec<String> = kafka.server()?.chaos().report().events.into_iter().map(|event| event.fault).collect();
+        assert_eq!(faults, [THIRD_REJECTED]);
+        Ok(())
+    };
+    kafka.run(test).await
+}
+
+#[tokio::test]
+async fn requests_during_a_pause_are_not_counted() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder()).await;
+    kafka.replay_chaos(THIRD_REJECTED).await?;
+    kafka.server()?.chaos().pause().await;
+    assert_eq!(errors(&kafka, 3).await, [0, 0, 0]);
+    assert!(kafka.server()?.chaos().resume());
+    assert_eq!(errors(&kafka, 3).await, [0, 0, REJECTED]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_replay_replaces_a_seed_and_ends_with_its_test() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder().chaos(Chaos::new(7))).await;
+    let test = async {
+        kafka.replay_chaos("Produce#200:disconnect").await?;
+        assert_eq!(errors(&kafka, 100).await, [0; 100]);
+        assert_eq!(kafka.server()?.chaos().report().planned, ["Produce#200:disconnect"]);
+        Ok::<_, FixtureError>(())
+    };
+    kafka.run(test).await?;
+    assert!(kafka.server()?.chaos().report().planned.is_empty());
+    Ok(())
+}
+
+#[tokio::test]
+async fn an_outage_fails_every_later_produce_request() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder()).await;
+    kafka.replay_chaos("Produce#2:outage=600s").await?;
+    assert_eq!(errors(&kafka, 4).await, [0, REJECTED, REJECTED, REJECTED]);
+    assert_eq!(kafka.server()?.chaos().report().events.len(), 1);
+    assert_eq!(kafka.records("orders").await?.len(), 1);
+    Ok(())
+}
+
+#[tokio::test]
+async fn a_fault_that_a_cluster_cannot_produce_is_not_injected() -> Result<(), FixtureError> {
+    let kafka = start(Server::builder()).await;
+    kafka.replay_chaos("Produce#1:error=NOT_COORDINATOR").await?;
+    assert_eq!(errors(&kafka, 1).await, [0]);
+    assert!(kafka.explain().await?.contains("Produce#1:error=NOT_COORDINATOR"));
+    Ok(())
+}

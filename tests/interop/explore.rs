@@ -1,0 +1,99 @@
+//! `streamkeeper chaos` finds the bug of each application in `examples/chaos`, with a pytest test of three records.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use tempfile::TempDir;
+
+use crate::toolchains::{java, python};
+
+const BINARY: &str = env!("CARGO_BIN_EXE_streamkeeper");
+const TESTS_FILE: &str = "test_examples.py";
+
+/// A copy of the examples, in which the tests can be changed.
+struct Examples {
+    dir: TempDir,
+    test: &'static str,
+}
+
+impl Examples {
+    fn copy(test: &'static str) -> Self {
+        let dir = tempfile::tempdir().expect("a temporary directory");
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/chaos");
+        for entry in fs::read_dir(source).expect("the examples exist") {
+            let path = entry.expect("the examples are readable").path();
+            if path.is_file() {
+                let name = path.file_name().expect("a file has a name");
+                fs::copy(&path, dir.path().join(name)).expect("the file is copied");
+            }
+        }
+        Self { dir, test }
+    }
+
+    /// Runs pytest as the arguments of `wrapper`. Returns the exit code and the output.
+    fn run(&self, wrapper: &[&str], bug: &str) -> (Option<i32>, String) {
+        let mut command = Command::new("env");
+        command.args(wrapper).arg(python("").get_program()).args(["-m", "pytest", "-p", "streamkeeper.pytest_plugin"]);
+        command.args(["-q", &format!("{TESTS_FILE}::{}", self.test)]).current_dir(&self.dir);
+        command.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"));
+        command.env("PYTHONPYCACHEPREFIX", self.dir.path()).env("STREAMKEEPER_BINARY", BINARY).env("BUG", bug);
+        if self.test == "test_running_total" {
+            let java = java("4.4.0", "");
+            let class_path = java.get_args().skip_while(|argument| *argument != "-cp").nth(1);
+            command.env("CLASSPATH", class_path.expect("the command has a class path"));
+        }
+        let output = command.output().expect("the command starts");
+        (output.status.code(), String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned())
+    }
+
+    fn add_first_line(&self, line: &str) {
+        let path = self.dir.path().join(TESTS_FILE);
+        let header = format!("def {}(streamkeeper: Streamkeeper) -> None:\n", self.test);
+        let text = fs::read_to_string(&path).expect("the tests are readable");
+        assert!(text.contains(&header));
+        fs::write(path, text.replace(&header, &format!("{header}    {line}\n"))).expect("the tests are written");
+    }
+}
+
+/// Checks that at most two faults are found, and that their line breaks only the version with the bug.
+fn assert_bug_is_found(test: &'static str, consequence: &str) {
+    let examples = Examples::copy(test);
+    let (code, report) = examples.run(&[BINARY, "chaos", "--time=3m", "--outage=5s", "--"], "1");
+    assert_eq!(code, Some(1), "{report}");
+    assert!(report.contains(consequence), "{report}");
+    let line = report.lines().map(str::trim).find(|line| line.starts_with("streamkeeper.replay_chaos("));
+    let line = line.unwrap_or_else(|| panic!("{report}"));
+    assert!(line.matches('#').count() <= 2, "{report}");
+    println!("{test}: {line}, {}", report.lines().last().unwrap_or_default());
+
+    examples.add_first_line(line);
+    let (code, output) = examples.run(&[], "1");
+    assert_eq!(code, Some(1), "{output}");
+    let (code, output) = examples.run(&[], "0");
+    assert_eq!(code, Some(0), "{output}");
+}
+
+#[test]
+fn a_producer_without_idempotence_is_found() {
+    assert_bug_is_found("test_idempotence", "stored twice");
+}
+
+macro_rules! bugs {
+    ($($test:ident: $consequence:literal,)+) => {
+        $(#[test]
+        #[ignore = "takes up to a minute; `.ci/run release` runs it"]
+        fn $test() {
+            assert_bug_is_found(stringify!($test), $consequence);
+        })+
+    };
+}
+
+bugs! {
+    test_commit_order: "abort",
+    test_deduplication: "delivered twice",
+    test_rebalance_state: "delivered twice",
+    test_send_result: "outage",
+    test_transaction_scope: "delivered twice",
+    test_running_total: "delivered twice",
+}
