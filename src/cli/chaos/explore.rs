@@ -8,6 +8,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 
+use super::excerpt::excerpt;
 use super::investigation::Failure;
 use super::search::{Attempt, AttemptResult, Scope, Search, Verdict};
 use super::suite::{Exit, Suite, SuiteError, SuiteRun, TestLog};
@@ -197,7 +198,9 @@ impl Explorer {
 
         for (name, search) in &mut self.tests {
             let result = match run.tests.get(name) {
-                Some(log) if is_unexplained && attempts.contains_key(name) => AttemptResult::Failed(failure(log, run)),
+                Some(log) if is_unexplained && attempts.contains_key(name) => {
+                    AttemptResult::Failed(failure(name, log, run))
+                }
                 _ => result_of(name, run),
             };
             if let Some(attempt) = attempts.get(name) {
@@ -246,15 +249,15 @@ fn result_of(name: &str, run: &SuiteRun) -> AttemptResult {
     if has_passed {
         AttemptResult::Passed { injected_count: log.injected.len() }
     } else {
-        AttemptResult::Failed(failure(log, run))
+        AttemptResult::Failed(failure(name, log, run))
     }
 }
 
-fn failure(log: &TestLog, run: &SuiteRun) -> Failure {
+fn failure(name: &str, log: &TestLog, run: &SuiteRun) -> Failure {
     Failure {
         injected: log.injected.clone(),
         observed: log.observed.clone(),
-        output: run.output.clone(),
+        output: excerpt(&run.output, name),
         has_timed_out: run.exit == Exit::TimedOut && log.outcome != Some(TestOutcome::Failed),
     }
 }

@@ -19,8 +19,8 @@ pub(super) struct Failure {
     pub(super) injected: Vec<Injected>,
     /// The broker's account of the faults and their consequences.
     pub(super) observed: String,
-    /// The end of the command's output.
-    pub(super) output: String,
+    /// The lines of the command's output that concern the test.
+    pub(super) output: Vec<String>,
     pub(super) has_timed_out: bool,
 }
 

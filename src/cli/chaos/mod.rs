@@ -2,6 +2,7 @@
 //!
 //! The first run has no faults and records each test's requests. Every later run gives each test its own faults.
 
+mod excerpt;
 mod explore;
 mod investigation;
 mod report;
@@ -39,8 +40,12 @@ pub(super) struct ChaosArguments {
     /// How many seeds of chaos mode to try after the single faults.
     #[arg(long, value_name = "N", default_value_t = 10)]
     seeds: u64,
-    /// The kinds of faults: error, delay, `lost_response`, disconnect, crash, fence, abort [default: all].
-    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    #[arg(
+        long,
+        value_name = "LIST",
+        value_delimiter = ',',
+        help = "The kinds of faults: error, delay, lost_response, disconnect, crash, fence, abort [default: all]"
+    )]
     kinds: Vec<ChaosKind>,
     /// Also fail all Produce requests for this long. Set it above the producer's delivery timeout, to find ignored send
     /// results.

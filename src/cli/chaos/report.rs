@@ -14,8 +14,6 @@ use crate::types::printable::printable;
 
 /// The exit code if no fault is known to break a test, but the result is not a pass.
 const NO_VERDICT: u8 = 3;
-/// The number of lines that are shown from the end of a failed run's output.
-const OUTPUT_LINES: usize = 20;
 /// The number of unreached faults that are named for one test.
 const UNREACHED_NAMED_MAX: usize = 3;
 
@@ -151,7 +149,7 @@ fn reproduction(faults: &[PlannedFault], language: Option<Language>) -> [String;
     let faults = faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
     let line = match language {
         Some(Language::Python) => format!("streamkeeper.replay_chaos(\"{faults}\")"),
-        Some(Language::Java | Language::Spring) => {
+        Some(Language::Java) => {
             let advice = "To reproduce it, add this annotation to the test method:";
             return [advice.to_owned(), format!("  @streamkeeper.ReplayChaos(\"{faults}\")")];
         }
@@ -163,29 +161,16 @@ fn reproduction(faults: &[PlannedFault], language: Option<Language>) -> [String;
             return [advice.to_owned(), format!("  POST /test/v1/chaos/replay {{\"faults\":\"{faults}\"}}")];
         }
     };
-    ["To reproduce it, add this line at the start of the test:".to_owned(), format!("  {line}")]
+    ["To reproduce it, add this line before the test starts its clients:".to_owned(), format!("  {line}")]
 }
 
 fn output_lines(failure: &Failure) -> Vec<String> {
-    let output: Vec<&str> = failure.output.lines().filter(|line| !line.trim().is_empty()).collect();
-    if output.is_empty() {
+    if failure.output.is_empty() {
         return Vec::new();
     }
-    let last_lines = output.iter().skip(output.len().saturating_sub(OUTPUT_LINES));
-    let mut lines = vec!["The command's output ends with:".to_owned()];
-    lines.extend(last_lines.map(|line| format!("  | {}", without_colors(line).replace('\t', "    "))));
+    let mut lines = vec!["From the command's output:".to_owned()];
+    lines.extend(failure.output.iter().map(|line| format!("  | {line}")));
     lines
-}
-
-/// Removes the escape sequences that set colors, which some test runners also write to a file.
-fn without_colors(line: &str) -> String {
-    let mut parts = line.split("\x1b[");
-    let mut text = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let rest = part.trim_start_matches(|char: char| char.is_ascii_digit() || char == ';');
-        text.push_str(rest.strip_prefix('m').unwrap_or(part));
-    }
-    text
 }
 
 fn coverage_lines(coverage: &Coverage, seeds: u64) -> Vec<String> {
@@ -269,14 +254,4 @@ fn indented(lines: impl IntoIterator<Item = String>) -> impl Iterator<Item = Str
 fn counted(count: impl std::fmt::Display, noun: &str) -> String {
     let count = count.to_string();
     if count == "1" { format!("1 {noun}") } else { format!("{count} {noun}s") }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn colors_are_removed_from_the_output() {
-        assert_eq!(without_colors("[\x1b[1;31mERROR\x1b[m] 3 [m] left"), "[ERROR] 3 [m] left");
-    }
 }

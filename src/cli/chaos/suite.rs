@@ -19,7 +19,7 @@ use crate::server::chaos::plan::PlannedFault;
 
 const OUTPUT_FILE: &str = "output";
 /// How much of the end of the command's output is kept.
-const OUTPUT_BYTES_MAX: u64 = 16 << 10;
+const OUTPUT_BYTES_MAX: u64 = 64 << 10;
 /// How long a command may take to exit after SIGTERM.
 const EXIT_WAIT: Duration = Duration::from_secs(5);
 

@@ -30,10 +30,13 @@ async fn requests_are_counted_from_the_start_of_the_test_and_across_a_reset() ->
     let test = async {
         errors(&kafka, 1).await;
         assert_eq!(kafka.server()?.chaos().report().state, ChaosState::Off);
+        let too_late = kafka.replay_chaos("Produce#1:disconnect").await.expect_err("the first request has arrived");
+        assert!(too_late.to_string().contains("has already arrived"), "{too_late}");
         kafka.replay_chaos(THIRD_REJECTED).await?;
         kafka.server()?.reset().await?;
         assert_eq!(errors(&kafka, 3).await, [0, REJECTED, 0]);
-        let faults: Vec<String> = kafka.server()?.chaos().report().events.into_iter().map(|event| event.fault).collect();
+        let faults: Vec<String> =
+            kafka.server()?.chaos().report().events.into_iter().map(|event| event.fault).collect();
         assert_eq!(faults, [THIRD_REJECTED]);
         Ok(())
     };

@@ -48,8 +48,6 @@ pub(crate) enum Trial {
 pub(crate) enum Language {
     Python,
     Java,
-    /// Java, in a test that has no field with the fixture.
-    Spring,
     Node,
     Go,
     Rust,

@@ -55,6 +55,11 @@ impl Run {
         if self.plan.len() + faults.len() > PLANNED_MAX {
             return Err(format!("at most {PLANNED_MAX} faults can be replayed"));
         }
+        for planned in &faults {
+            if self.requests.get(&planned.api).is_some_and(|count| *count >= planned.request) {
+                return Err(format!("the request for {planned} has already arrived; replay before the clients start"));
+            }
+        }
         self.plan.extend(faults);
         self.schedule = None;
         self.report.options = None;
