@@ -14,7 +14,7 @@ const { relative, sep } = require('node:path');
  * @typedef {{ name: string, parent?: JestBlock }} JestBlock
  * @typedef {JestBlock & { errors: unknown[], concurrent?: boolean }} JestTest
  * @typedef {(event: { name: string, test: JestTest }) => Promise<void>} JestHandler
- * @typedef {{ test: Test, endsInAfterEach?: boolean, hasEnded?: boolean }} Run
+ * @typedef {{ test: Test, endsInAfterEach?: boolean }} Run
  * @typedef {object} Fixture
  * @property {() => Promise<unknown>} start
  * @property {() => Promise<void>} stop
@@ -75,6 +75,8 @@ class Adapter {
   #limit;
   /** The latest run of each test, by the framework's object. @type {WeakMap<object, Run>} */
   #runs = new WeakMap();
+  /** The framework's objects of the tests that have not ended. @type {Set<object>} */
+  #open = new Set();
   /** The end of the tests that node:test does not wait for. */
   #ending = Promise.resolve();
 
@@ -93,8 +95,10 @@ class Adapter {
   async beforeEach(context) {
     await this.#ending;
     const { key, test } = identify(context);
-    this.#runs.set(key, { test, endsInAfterEach: !this.#endLater(context) });
-    await this.#fixture.begin(test);
+    // Before version 3, Vitest runs no hook after `skip()`, and `onTestFinished` only after the last retry.
+    await this.#endSkipped();
+    await this.#end(key);
+    await this.#begin(key, { test, endsInAfterEach: !this.#endLater(context) });
   }
 
   /** @param {unknown} context */
@@ -115,6 +119,7 @@ class Adapter {
     const handlers = jestHandlers();
     if (handlers?.includes(this.#onJestEvent)) handlers.splice(handlers.indexOf(this.#onJestEvent), 1);
     await this.#ending;
+    await this.#endSkipped();
     await this.#fixture.stop();
   }
 
@@ -136,11 +141,23 @@ class Adapter {
     return jestHandlers() !== undefined;
   }
 
+  /** @param {object} key @param {Run} run */
+  async #begin(key, run) {
+    this.#runs.set(key, run);
+    this.#open.add(key);
+    await this.#fixture.begin(run.test);
+  }
+
+  async #endSkipped() {
+    for (const key of this.#open) {
+      if (this.#runs.get(key)?.test.outcome() === 'skipped') await this.#end(key);
+    }
+  }
+
   /** @param {object} key */
   async #end(key) {
     const run = this.#runs.get(key);
-    if (run === undefined || run.hasEnded) return;
-    run.hasEnded = true;
+    if (run === undefined || !this.#open.delete(key)) return;
     try {
       await this.#fixture.explain(run.test);
     } finally {
@@ -151,11 +168,7 @@ class Adapter {
   /** @type {JestHandler} */
   #onJestEvent = async ({ name, test }) => {
     try {
-      if (name === 'test_started' && test.concurrent) {
-        const run = { test: jestTest(test) };
-        this.#runs.set(test, run);
-        await this.#fixture.begin(run.test);
-      }
+      if (name === 'test_started' && test.concurrent) await this.#begin(test, { test: jestTest(test) });
       if (name === 'test_done') await this.#end(test);
     } catch (error) {
       test.errors.push(error);
@@ -175,8 +188,8 @@ const identify = (context) => {
   if (isNodeTest(context)) return { key: context, test: nodeTest(context) };
   const current = currentJestTest();
   if (current) return { key: current, test: jestTest(current) };
-  // Another framework, or an old node:test, reveals no outcome.
-  return { key: context ?? globalThis, test: { outcome: () => 'passed' } };
+  // Another framework, or an old node:test, reveals no outcome. Its tests are taken to run one at a time.
+  return { key: globalThis, test: { outcome: () => 'passed' } };
 };
 
 /**
