@@ -2,6 +2,7 @@
 //! accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 
 use crate::protocol::{Request, Response};
 
@@ -21,6 +22,8 @@ pub(super) struct Checker {
     /// Groups whose config change was acknowledged.
     pub(super) configured_groups: Vec<String>,
     pub(super) commit_count: u64,
+    /// The release that the members ran at each member epoch.
+    pub(super) releases: BTreeMap<i32, u64>,
 }
 
 impl Checker {
@@ -34,6 +37,17 @@ impl Checker {
         }
         let latest = self.latest_owners.entry(partition).or_default();
         *latest = latest.clone().max((epoch, member.to_owned()));
+    }
+
+    /// Records that a member of this release was in the group throughout `epochs`. Two releases share an epoch if the
+    /// topology changed under a live member, or if a failover undid the change.
+    pub(super) fn on_membership(&mut self, release: u64, epochs: RangeInclusive<i32>) {
+        for epoch in epochs {
+            let other = *self.releases.entry(epoch).or_insert(release);
+            if other != release {
+                self.violations.push(format!("releases {other} and {release} both had members at epoch {epoch}"));
+            }
+        }
     }
 
     /// Records accepted commits. Each offset's metadata holds the member id and the partition's assignment epoch.
@@ -51,6 +65,9 @@ impl Checker {
             (Request::OffsetCommit(request), Response::OffsetCommit(response)) => record_commits!(request, response),
             (Request::TxnOffsetCommit(request), Response::TxnOffsetCommit(response)) => {
                 record_commits!(request, response)
+            }
+            (Request::DeleteGroups(_) | Request::OffsetDelete(_), _) => {
+                self.violations.push(format!("the gateway deleted offsets: {request:?}"));
             }
             _ => {}
         }

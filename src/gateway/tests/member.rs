@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::io::DuplexStream;
@@ -70,6 +71,7 @@ impl CoordinatorConnection {
 pub(super) struct Member {
     world: Arc<World>,
     id: String,
+    release: u64,
     pub(super) epoch: i32,
     /// The owned partitions, each with its assignment epoch.
     pub(super) owned: BTreeMap<i32, i32>,
@@ -81,13 +83,32 @@ impl Member {
     pub(super) fn new(world: &Arc<World>, id: &str) -> Self {
         let heartbeats = CoordinatorConnection::new(world, 5);
         let commits = CoordinatorConnection::new(world, 1);
-        Self { world: Arc::clone(world), id: id.to_owned(), epoch: 0, owned: BTreeMap::new(), heartbeats, commits }
+        Self {
+            world: Arc::clone(world),
+            id: id.to_owned(),
+            release: world.release.load(Ordering::Relaxed),
+            epoch: 0,
+            owned: BTreeMap::new(),
+            heartbeats,
+            commits,
+        }
     }
 
-    /// Heartbeats and commits with random pauses, and finally leaves the group or crashes.
+    /// Each release adds a store.
+    fn topology(&self) -> Topology {
+        let changelog = |store| message!(TopicInfo { name: format!("counting-{store}-changelog").into() });
+        let subtopology = message!(Subtopology {
+            subtopology_id: "0".into(),
+            source_topics: vec![TOPIC.into()],
+            state_changelog_topics: (0..=self.release).map(changelog).collect(),
+        });
+        message!(Topology { subtopologies: vec![subtopology] })
+    }
+
+    /// Heartbeats and commits with random pauses, and finally leaves the group or crashes. A deployment ends it early.
     pub(super) async fn run(mut self) {
         let is_transactional = self.world.random_below(2) == 0;
-        while !self.world.fault_one_in(15) {
+        while !self.world.fault_one_in(15) && self.release == self.world.release.load(Ordering::Relaxed) {
             self.heartbeat().await;
             self.world.pause_up_to(if self.world.fault_one_in(20) { 15_000 } else { 2_000 }).await;
             if !self.owned.is_empty() {
@@ -103,11 +124,6 @@ impl Member {
     }
 
     pub(super) async fn heartbeat(&mut self) -> Option<ErrorCode> {
-        let subtopology = message!(Subtopology {
-            subtopology_id: "0".into(),
-            source_topics: vec![TOPIC.into()],
-            state_changelog_topics: vec![message!(TopicInfo { name: "counting-changelog".into() })],
-        });
         let tasks = message!(TaskIds { subtopology_id: "0".into(), partitions: self.owned.keys().copied().collect() });
         let request = message!(StreamsGroupHeartbeatRequest {
             group_id: GROUP.into(),
@@ -115,7 +131,7 @@ impl Member {
             member_epoch: self.epoch,
             process_id: Some(self.id.as_str().into()),
             rebalance_timeout_ms: 10_000,
-            topology: (self.epoch == 0).then(|| message!(Topology { subtopologies: vec![subtopology] })),
+            topology: (self.epoch == 0).then(|| self.topology()),
             active_tasks: Some(if self.owned.is_empty() { Vec::new() } else { vec![tasks] }),
             standby_tasks: Some(Vec::new()),
             warmup_tasks: Some(Vec::new()),
@@ -123,8 +139,15 @@ impl Member {
         let response = self.heartbeats.send(&request, 1).await?;
         let code = self.heartbeats.check_code(response.error_code)?;
         let mut checker = self.world.checker.lock();
+        let may_meet_other_release = self.epoch == 0 && self.world.release.load(Ordering::Relaxed) > 0;
         match code {
-            ErrorCode::None => self.epoch = response.member_epoch,
+            ErrorCode::None => {
+                let first_epoch = if self.epoch > 0 { self.epoch } else { response.member_epoch };
+                self.epoch = response.member_epoch;
+                checker.on_membership(self.release, first_epoch.max(1)..=self.epoch);
+            }
+            // Members of the other release are still live.
+            ErrorCode::InvalidRequest if may_meet_other_release => {}
             ErrorCode::UnknownMemberId | ErrorCode::FencedMemberEpoch => {
                 self.epoch = 0;
                 self.owned.clear();

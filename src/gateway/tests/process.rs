@@ -30,6 +30,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ("group.streams.heartbeat.interval.ms", "1000"),
     ("group.streams.min.session.timeout.ms", "6000"),
     ("group.streams.session.timeout.ms", "6000"),
+    ("group.streams.topology.updates", "when-empty"),
 ];
 
 pub(super) struct GatewayProcess {

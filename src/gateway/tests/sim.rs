@@ -1,9 +1,10 @@
 //! Randomized simulation of two gateways that are stopped, killed, frozen and evicted from their groups. The workload
-//! is members that join and leave, and a tool that alters configs.
+//! is members that join and leave, and a tool that alters configs. With even seeds, the application is also redeployed
+//! with other topologies.
 //!
-//! Safety: no commit takes effect after its partition has a newer owner, no task has two owners in one epoch, and no
-//! acknowledged config change is lost. Liveness: soon after the faults stop, one gateway is active, and each partition
-//! has a single owner that commits offsets for it.
+//! Safety: no commit takes effect after its partition has a newer owner, no task has two owners in one epoch, no epoch
+//! has two topologies, and no acknowledged config change is lost. Liveness: soon after the faults stop, one gateway is
+//! active, the last release runs, and each partition has a single owner that commits offsets for it.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -87,6 +88,15 @@ async fn alter_configs_repeatedly(world: Arc<World>) {
     }
 }
 
+async fn deploy_repeatedly(world: Arc<World>) {
+    world.pause_up_to(20_000).await;
+    while world.faults_enabled.load(Ordering::Relaxed) {
+        let release = world.release.fetch_add(1, Ordering::Relaxed) + 1;
+        world.log(format_args!("release {release} is deployed"));
+        world.pause_up_to(40_000).await;
+    }
+}
+
 async fn check_altered_configs(world: &Arc<World>) {
     let resource = |group: &String| {
         let keys = Some(vec![SETTING.0.into()]);
@@ -119,6 +129,9 @@ async fn simulate(seed: u64, verbose: bool) -> (Checker, Duration) {
         });
     }
     tokio::spawn(alter_configs_repeatedly(Arc::clone(&world)));
+    if seed.is_multiple_of(2) {
+        tokio::spawn(deploy_repeatedly(Arc::clone(&world)));
+    }
     world.pause_up_to(10_000).await;
     for _ in 0..FAULTS_PER_RUN {
         inject_fault(&world, &mut gateways).await;
@@ -140,7 +153,8 @@ async fn simulate(seed: u64, verbose: bool) -> (Checker, Duration) {
         let is_balanced = owned.into_iter().eq(0..PARTITIONS) && checker.owned.values().all(|own| own.len() == 2);
         let are_all_committed = checker.committed.iter().copied().eq(0..PARTITIONS);
         let is_one_active = gateways[0].is_active() != gateways[1].is_active();
-        if is_balanced && are_all_committed && is_one_active {
+        let is_deployed = checker.releases.values().next_back() == Some(&world.release.load(Ordering::Relaxed));
+        if is_balanced && are_all_committed && is_one_active && is_deployed {
             break;
         }
         assert!(

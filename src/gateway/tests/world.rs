@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -36,6 +36,8 @@ pub(super) struct World {
     pub(super) ports: Mutex<BTreeMap<String, mpsc::Sender<DuplexStream>>>,
     /// Whether random faults are injected.
     pub(super) faults_enabled: AtomicBool,
+    /// The release of the application that new members run. Each release has its own topology.
+    pub(super) release: AtomicU64,
     rng: Mutex<Rng>,
     verbose: bool,
 }
@@ -49,6 +51,7 @@ impl World {
             checker: Mutex::default(),
             ports: Mutex::default(),
             faults_enabled: AtomicBool::new(false),
+            release: AtomicU64::new(0),
             rng: Mutex::new(Rng::from_seed(seed)),
             verbose,
         })

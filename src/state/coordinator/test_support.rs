@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::streams::StreamsGroup;
 use super::{
     ClassicGroupState, ConsumerGroupState, Coordinator, GroupCounts, GroupKind, GroupLabel, GroupType, Soft, TimerKey,
 };
@@ -44,6 +45,10 @@ impl Coordinator {
                 soft.classic.get(group).is_some_and(|group| group.has_member(member))
             }
         }
+    }
+
+    pub(crate) fn find_streams_group(&self, group: &str) -> Option<&StreamsGroup> {
+        self.streams_group(group)
     }
 
     /// The group's stored epochs.

@@ -1,11 +1,12 @@
 //! The interface and helpers shared by all model clients.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
 use bytes::BytesMut;
 
+use super::application::Application;
 use super::coverage::Coverage;
 use super::oracle::{Oracle, RecordTag};
 use crate::protocol::Response;
@@ -69,6 +70,8 @@ pub(super) struct SimContext {
     /// Groups whose internal topics no longer match their source topics' partition counts. The admin client must delete
     /// those internal topics.
     pub(super) groups_to_reset: BTreeSet<String>,
+    /// The Streams applications, by group id.
+    pub(super) applications: BTreeMap<String, Application>,
     /// Whether fault injection has ended. Clients then complete a few more operations and finish.
     pub(super) faults_stopped: bool,
 }

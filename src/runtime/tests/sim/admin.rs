@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::actor::{Actor, NEVER, RETRY_MS, SimContext, SimRequest, context, response};
+use super::application::GROUP_UPDATES;
 use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use crate::protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use crate::protocol::messages::delete_topics_request::DeleteTopicState;
@@ -60,7 +61,7 @@ impl Admin {
             step: None,
             next_at: ctx.now,
             does_random_operations: !ctx.is_one_in(3),
-            initial_configs: if groups.is_empty() { 0 } else { 4 },
+            initial_configs: if groups.is_empty() { 0 } else { 5 },
             changes_sources: has_members && ctx.is_one_in(2),
             groups,
             successes_after_faults: 0,
@@ -113,12 +114,14 @@ impl Admin {
         })
     }
 
-    /// Picks a change to a group config that affects assignment.
+    /// Picks a change to a group config that affects assignment or topology changes.
     fn choose_setting(&self, ctx: &mut SimContext) -> Step {
-        let (key, values) = match ctx.rng.below(5) {
+        let (key, values) = match ctx.rng.below(7) {
             0 | 1 => ("streams.num.standby.replicas", ["0", "1", "2"]),
             2 => ("streams.assignor.name", ["sticky", "highly_available", "highly_available"]),
             3 => ("streams.assignment.interval.ms", ["0", "500", "2000"]),
+            4 => ("streams.rack.aware.assignment.tags", ["", "zone", "region,zone"]),
+            5 => (GROUP_UPDATES, ["reject", "when-empty", "when-empty"]),
             _ => ("streams.initial.rebalance.delay.ms", ["0", "300", "3000"]),
         };
         let group = self.groups[usize::try_from(ctx.rng.below(self.groups.len() as u64)).unwrap()].clone();

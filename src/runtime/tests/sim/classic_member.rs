@@ -215,7 +215,7 @@ impl MemberProtocol for ClassicMember {
         &self.group
     }
 
-    fn start(&mut self, _name: Rc<str>) {
+    fn start(&mut self, _name: Rc<str>, _ctx: &mut SimContext) {
         self.reset_generation();
         self.member_id = "".into();
     }

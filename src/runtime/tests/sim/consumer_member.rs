@@ -100,7 +100,7 @@ impl MemberProtocol for ConsumerMember {
         &self.group
     }
 
-    fn start(&mut self, member_id: Rc<str>) {
+    fn start(&mut self, member_id: Rc<str>, _ctx: &mut SimContext) {
         self.abandon_partitions();
         self.member_id = member_id;
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 /// Each of these must be hit by at least one run.
-pub(super) const COVERAGE_POINTS: [&str; 41] = [
+pub(super) const COVERAGE_POINTS: [&str; 50] = [
     "a batch is retried",
     "a checkpoint completes",
     "a crash interrupts a checkpoint",
@@ -14,8 +14,10 @@ pub(super) const COVERAGE_POINTS: [&str; 41] = [
     "a consumer group assigns partitions",
     "a copy is loaded after a power loss",
     "a copy is loaded with journal entries after its checkpoint",
+    "a crash loses a topology change that was not acknowledged",
     "a decision is not durable at a crash",
     "a full disk stops the broker",
+    "a join is rejected because the group's topology is fixed",
     "a member commits offsets",
     "a member times out",
     "a revocation exceeds the rebalance timeout",
@@ -36,6 +38,12 @@ pub(super) const COVERAGE_POINTS: [&str; 41] = [
     "a task has a standby",
     "a task is warmed up",
     "a topic is deleted during a transaction",
+    "a topology change is rejected because of an internal topic",
+    "a topology change waits for old members",
+    "a topology change removes a static member",
+    "a topology change survives a crash",
+    "a topology changes",
+    "a topology changes after offset commits",
     "a source topic grows",
     "a source topic is deleted",
     "a transaction is aborted",
@@ -46,6 +54,7 @@ pub(super) const COVERAGE_POINTS: [&str; 41] = [
     "a write fails partway",
     "internal topics are incorrectly partitioned",
     "power is lost",
+    "replicas are spread over zones that have several processes",
 ];
 
 /// The coverage points that one run has hit.

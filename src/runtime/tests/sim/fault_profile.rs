@@ -1,5 +1,6 @@
 //! The fault rates and broker config of a run, both derived from the seed.
 
+use super::application::BROKER_UPDATES;
 use crate::config::{Config, DEV_SETTINGS};
 use crate::state::coordinator::harness::config;
 use crate::types::Rng;
@@ -108,6 +109,13 @@ impl FaultProfile {
     }
 }
 
+/// Broker settings that half of the runs have.
+const OPTIONAL_SETTINGS: [(&str, &str); 3] = [
+    (BROKER_UPDATES, "when-empty"),
+    ("group.streams.num.standby.replicas", "1"),
+    ("group.streams.rack.aware.assignment.tags", "zone"),
+];
+
 /// Picks a random broker config.
 pub(super) fn random_config(rng: &mut Rng) -> Config {
     let (heartbeat_ms, session_ms) = if rng.below(3) == 0 { ("3000", "12000") } else { ("500", "3000") };
@@ -136,6 +144,11 @@ pub(super) fn random_config(rng: &mut Rng) -> Config {
     ]);
     if rng.below(3) == 0 {
         for (name, value) in DEV_SETTINGS {
+            config.set(name, value).expect("a known setting").expect("a valid value");
+        }
+    }
+    for (name, value) in OPTIONAL_SETTINGS {
+        if rng.below(2) == 0 {
             config.set(name, value).expect("a known setting").expect("a valid value");
         }
     }

@@ -69,6 +69,9 @@ impl World {
         let loaded = self.storage.load(&self.config, self.ctx.now + jump, self.rng.next_u64());
         let loaded = loaded.and_then(|loaded| {
             self.checker.on_restart(loaded.engine(), self.ctx.now);
+            for checker in &mut self.streams_checkers {
+                checker.on_restart(loaded.engine(), &mut self.ctx);
+            }
             loaded.begin_leader_epoch()
         });
         match loaded {
@@ -101,6 +104,18 @@ impl World {
         }
         let ms = self.random_between(0, interval_ms_max);
         self.schedule(ms, Event::Fault);
+    }
+
+    /// Sometimes kills the broker or cuts its power, now or during its next file operations. Random faults would rarely
+    /// hit a step as short as a topology change.
+    pub(super) fn maybe_crash_soon(&mut self) {
+        if self.ctx.faults_stopped || self.chance_percent(50) {
+            return;
+        }
+        let loses_power = *self.config.durability == *"synced" && self.chance_percent(50);
+        let kind = if loses_power { FaultKind::PowerLoss } else { FaultKind::Kill };
+        self.log(format!("{kind:?}"));
+        self.inject_broker_fault(kind);
     }
 
     fn restart_client(&mut self) {

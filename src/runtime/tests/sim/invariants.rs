@@ -9,8 +9,10 @@ use super::coverage::Coverage;
 use super::member::{Member, WorkUnit};
 use super::node::SessionEvent;
 use crate::runtime::engine::Engine;
-use crate::state::coordinator::Coordinator;
+use crate::runtime::persist;
 use crate::state::coordinator::test_support::Epochs;
+use crate::state::coordinator::{Coordinator, Record};
+use crate::storage::journal::{Entry, Item};
 use crate::types::{GroupId, Lsn};
 
 pub(super) struct InvariantChecker {
@@ -51,9 +53,8 @@ impl InvariantChecker {
         self.groups.iter().map(|group| coordinator.epochs(group)).collect()
     }
 
-    /// Checks that no epoch decreased in a commit batch. `classic_groups` lists the groups that were classic groups at
-    /// some point during the batch.
-    pub(super) fn on_batch(&mut self, classic_groups: &[GroupId], engine: &Engine) {
+    /// Checks that no epoch decreased in a commit batch.
+    pub(super) fn on_batch(&mut self, entries: &[Entry], engine: &Engine) {
         let last = self.epochs.last().expect("the history is never empty");
         if engine.last_lsn() == last.0 {
             return;
@@ -63,6 +64,8 @@ impl InvariantChecker {
         if epochs == last.1 {
             return;
         }
+        // This includes groups that were converted later in the batch.
+        let classic_groups: Vec<_> = entries.iter().flat_map(|entry| &entry.items).filter_map(classic_group).collect();
         let were_classic = self.groups.iter().map(|group| classic_groups.iter().any(|other| other.as_str() == group));
         let mut steps = last.1.iter().zip(&epochs).zip(were_classic);
         let is_monotonic = steps.all(|((before, after), was_classic)| after.may_follow(before, was_classic));
@@ -163,5 +166,14 @@ impl InvariantChecker {
                 owned.sort_unstable();
                 expected.iter().eq(&owned)
             })
+    }
+}
+
+/// Returns the group if the item writes a classic group's record.
+fn classic_group(item: &Item) -> Option<GroupId> {
+    let Item::Put { key, .. } = item else { return None };
+    match persist::read(key, None).ok()?.1 {
+        persist::Record::Coordinator(Record::GroupMetadata { group, .. }) => Some(group),
+        _ => None,
     }
 }

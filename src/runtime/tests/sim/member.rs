@@ -46,7 +46,17 @@ pub(super) trait MemberProtocol {
     fn group(&self) -> &str;
 
     /// Starts a new process, with a new member id and the previous process's local state.
-    fn start(&mut self, member_id: Rc<str>);
+    fn start(&mut self, member_id: Rc<str>, ctx: &mut SimContext);
+
+    /// Whether a deployment is replacing this process.
+    fn is_outdated(&self, _ctx: &SimContext) -> bool {
+        false
+    }
+
+    /// The time until which a deployment keeps new processes from starting.
+    fn stopped_until(&self, _ctx: &SimContext) -> i64 {
+        0
+    }
 
     /// Stops the process without notifying the coordinator.
     fn stop(&mut self);
@@ -203,10 +213,19 @@ impl Actor for Member {
             self.next_at = ctx.now + Self::downtime_ms(ctx).max(DELAY_MS_MAX / 4);
             return Some(leave_request);
         }
+        if self.is_up && self.protocol.is_outdated(ctx) {
+            self.restart(ctx);
+            return None;
+        }
         if !self.is_up {
+            let stopped_until = self.protocol.stopped_until(ctx);
+            if ctx.now < stopped_until {
+                self.next_at = stopped_until;
+                return None;
+            }
             self.incarnation += 1;
             self.is_up = true;
-            self.protocol.start(format!("{}-{}", self.name, self.incarnation).into());
+            self.protocol.start(format!("{}-{}", self.name, self.incarnation).into(), ctx);
         }
         if self.offsets_at.take_if(|at| *at <= ctx.now).is_some() {
             let request = self.commits.next_request(&self.protocol.commit_context(&ctx.image), ctx);

@@ -4,10 +4,12 @@
 //! The parts are:
 //!
 //! - **Workload** (`workload.rs`): model producers with and without transactions, offset committers, up to 20 group
-//!   members and an admin client.
+//!   members and an admin client. Streams applications are redeployed with other topologies and zones
+//!   (`application.rs`).
 //! - **Fault injection** (`fault_profile.rs`, `faults.rs`, `world.rs`): crashes, power losses, I/O errors, a full disk,
 //!   process pauses, and delayed, lost or duplicated messages.
 //! - **Invariant checker** (`invariants.rs`): after every step, no task has two owners and no epoch has decreased.
+//!   `streams_invariants.rs` checks topology changes and the placement of replicas.
 //! - **Oracles** (`oracle.rs`, `offset_oracle.rs`): acknowledged data is never lost or changed. The logs are read
 //!   continuously, and from the start after every restart.
 //! - **Recovery check** (`recovery.rs`): a copy of all files is loaded periodically and compared with the live state.
@@ -18,6 +20,7 @@
 
 mod actor;
 mod admin;
+mod application;
 mod classic_member;
 mod commits;
 mod consumer_member;
@@ -35,13 +38,14 @@ mod producer;
 mod recovery;
 mod share_member;
 mod storage_model;
+mod streams_invariants;
 mod streams_member;
 mod subscription;
 mod txn_producer;
 mod workload;
 mod world;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -76,7 +80,7 @@ struct Outcome {
 fn run(seed: u64, verbose: bool) -> Outcome {
     let mut world = world(seed, verbose);
     // Runs with longer session timeouts last longer.
-    let length_ms = 3_000 + i64::try_from(world.ctx.rng.below(10_000)).unwrap();
+    let length_ms = world.length_ms_min + i64::try_from(world.ctx.rng.below(10_000)).unwrap();
     let end = START_MS + length_ms.max(length_ms * world.ctx.session_timeout_ms / 4_000);
     while world.ctx.now < end {
         world.step();
@@ -114,9 +118,10 @@ fn world(seed: u64, verbose: bool) -> World {
         rebalance_timeout_ms: 2 * session_timeout_ms / 3,
         slow_revocation_percent,
         groups_to_reset: BTreeSet::new(),
+        applications: BTreeMap::new(),
         faults_stopped: false,
     };
-    let workload = Workload::random(&mut ctx);
+    let workload = Workload::random(&mut ctx, &config);
     World::new(seed, ctx, profile, config, workload, verbose)
 }
 

@@ -29,14 +29,12 @@ use crate::runtime::handle::{Handle, Shared, Submission};
 use crate::runtime::progress::Progress;
 use crate::runtime::recovery::loader::{self, Recovered, RecoverySource};
 use crate::runtime::sequencer::batching::Batcher;
-use crate::runtime::{
-    BATCHES_QUEUED_MAX, Clock, Durability, Failure, OpenError, Options, Reply, Status, Unavailable, persist,
-};
+use crate::runtime::{BATCHES_QUEUED_MAX, Clock, Durability, Failure, OpenError, Options, Reply, Status, Unavailable};
 use crate::state::ReplyTo;
-use crate::state::coordinator::{Assignors, Record};
+use crate::state::coordinator::Assignors;
 use crate::storage::disk::Disk;
 use crate::storage::disk::sim::SimDisk;
-use crate::storage::journal::Item;
+use crate::storage::journal::Entry;
 use crate::storage::log::Logs;
 use crate::storage::store::{Change, KvStore, MemStore, StoreError, Visit};
 use crate::types::{
@@ -74,7 +72,8 @@ pub(super) struct Node {
     in_flight: Vec<InFlightRequest>,
     /// Session events not yet passed to the invariant checker.
     session_events: Vec<SessionEvent>,
-    classic_groups: Vec<GroupId>,
+    /// Journal entries not yet passed to the invariant checkers.
+    entries: Vec<Entry>,
     last_reply_id: u64,
     /// When the sequencer was woken, if it has not run since.
     woken_at: Option<i64>,
@@ -228,14 +227,6 @@ fn commit_now(committer: &mut Committer, batch: CommitBatch) {
     committer.group_commit().map_err(|failed| failed.1).unwrap();
 }
 
-fn classic_group(item: &Item) -> Option<GroupId> {
-    let Item::Put { key, .. } = item else { return None };
-    match persist::read(key, None).ok()?.1 {
-        persist::Record::Coordinator(Record::GroupMetadata { group, .. }) => Some(group),
-        _ => None,
-    }
-}
-
 fn data_dir() -> PathBuf {
     PathBuf::from("/data")
 }
@@ -318,7 +309,7 @@ impl Loaded {
             inbox: Vec::new(),
             in_flight: Vec::new(),
             session_events: Vec::new(),
-            classic_groups: Vec::new(),
+            entries: Vec::new(),
             last_reply_id: 0,
             woken_at: None,
             group_commit_at: None,
@@ -405,10 +396,9 @@ impl Node {
         std::mem::take(&mut self.session_events)
     }
 
-    /// Returns the groups for which a classic group record was written since the last call. This includes groups that
-    /// were converted later in the same batch.
-    pub(super) fn take_classic_groups(&mut self) -> Vec<GroupId> {
-        std::mem::take(&mut self.classic_groups)
+    /// Returns the journal entries that were decided since the last call. They may not be durable yet.
+    pub(super) fn take_entries(&mut self) -> Vec<Entry> {
+        std::mem::take(&mut self.entries)
     }
 
     /// The time of the broker's next step.
@@ -473,7 +463,7 @@ impl Node {
         expired.retain(|(group, member)| self.has_member(group, member));
         let batch = self.batcher.next_batch(&self.clock, self.inbox.drain(..), checkpointed);
         self.record_expirations(expired);
-        self.classic_groups.extend(batch.entries.iter().flat_map(|entry| &entry.items).filter_map(classic_group));
+        self.entries.extend_from_slice(&batch.entries);
         for request in &mut self.in_flight {
             request.taken_at.get_or_insert(self.now);
         }

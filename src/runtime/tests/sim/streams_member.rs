@@ -5,7 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use super::actor::{SimContext, SimRequest, context};
+use super::actor::{RETRY_MS, SimContext, SimRequest, context};
+use super::application::Release;
 use super::commits::CommitContext;
 use super::member::{Leave, MemberProtocol, NextAction, WorkUnit};
 use crate::protocol::messages::streams_group_heartbeat_request::{TaskIds, TaskOffset, Topology};
@@ -37,8 +38,10 @@ struct Tasks {
 
 pub(super) struct StreamsMember {
     group: Rc<str>,
-    process_id: String,
+    /// The number of the process that runs this member.
+    process: u64,
     instance_id: Option<Rc<str>>,
+    release: Release,
     topology: Topology,
     /// Clients before Kafka 4.4 use version 0 and do not report task offsets.
     version: i16,
@@ -61,12 +64,13 @@ pub(super) struct StreamsMember {
 
 impl StreamsMember {
     /// Creates member `number` of a group. Up to three members share a process, and some are static.
-    pub(super) fn new(group: &str, number: u64, topology: Topology, ctx: &mut SimContext) -> Self {
+    pub(super) fn new(group: &str, number: u64, ctx: &mut SimContext) -> Self {
         Self {
             group: group.into(),
-            process_id: format!("{group}-p{}", number / 3),
+            process: number / ctx.applications[group].members_per_process,
             instance_id: ctx.is_one_in(4).then(|| format!("i{number}").into()),
-            topology,
+            release: Release::default(),
+            topology: Topology::default(),
             version: i16::from(!ctx.is_one_in(5)),
             member_id: "".into(),
             epoch: 0,
@@ -102,7 +106,8 @@ impl StreamsMember {
         }
         if is_full {
             request.instance_id = self.instance_id.as_deref().map(Into::into);
-            request.process_id = Some(self.process_id.as_str().into());
+            request.process_id = Some(format!("{}-p{}", self.group, self.process).into());
+            request.client_tags = Some(self.release.client_tags(self.process));
             request.rebalance_timeout_ms = ctx.rebalance_timeout_ms;
         }
         if is_full || self.reported.as_ref() != Some(&self.assigned) {
@@ -162,6 +167,35 @@ impl StreamsMember {
         }
     }
 
+    /// Handles the error of a join whose topology differs from the group's. If the group's config does not allow the
+    /// change, the operator rolls back sooner or later.
+    fn on_topology_rejected(&mut self, error: ErrorCode, reason: &str, ctx: &mut SimContext) -> NextAction {
+        let gives_up = ctx.faults_stopped || ctx.is_one_in(3);
+        let application = ctx.applications.get_mut(&*self.group).expect("a streams group");
+        assert!(application.release.number > 0, "the only topology of {} was rejected: {reason}", self.group);
+        match error {
+            ErrorCode::CoordinatorLoadInProgress => {
+                ctx.coverage.hit("a topology change waits for old members");
+                self.on_timeout();
+                return NextAction::SendAfter(5 * RETRY_MS);
+            }
+            ErrorCode::StreamsInvalidTopology if reason.contains("number of partitions") => {
+                ctx.coverage.hit("a topology change is rejected because of an internal topic");
+                ctx.groups_to_reset.insert(self.group.to_string());
+            }
+            ErrorCode::StreamsInvalidTopology => assert!(reason.contains("are missing"), "{reason}"),
+            ErrorCode::InvalidRequest if reason == "Topology updates are not supported yet." => {
+                ctx.coverage.hit("a join is rejected because the group's topology is fixed");
+                if gives_up && !application.is_updatable(&self.group, &ctx.image) {
+                    application.roll_back();
+                }
+            }
+            ErrorCode::InvalidRequest => assert!(reason.contains("other members still run"), "{reason}"),
+            other => panic!("{} received {other:?}: {reason}", self.member_id),
+        }
+        NextAction::Exit { leaves: false }
+    }
+
     /// Whether the application shuts down: immediately for incorrectly partitioned topics, and on the third consecutive
     /// response that reports missing source topics.
     fn has_fatal_status(&mut self, response: &StreamsGroupHeartbeatResponse, ctx: &mut SimContext) -> bool {
@@ -193,10 +227,22 @@ impl MemberProtocol for StreamsMember {
         &self.group
     }
 
-    fn start(&mut self, member_id: Rc<str>) {
+    fn start(&mut self, member_id: Rc<str>, ctx: &mut SimContext) {
+        let application = ctx.applications.get_mut(&*self.group).expect("a streams group");
+        self.release = application.release;
+        self.topology = application.topologies[self.release.version].clone();
+        application.member_versions.insert(Rc::clone(&member_id), self.release.version);
         self.abandon_tasks();
         self.member_id = member_id;
         self.heartbeats_without_source = 0;
+    }
+
+    fn is_outdated(&self, ctx: &SimContext) -> bool {
+        self.release != ctx.applications[&*self.group].release
+    }
+
+    fn stopped_until(&self, ctx: &SimContext) -> i64 {
+        ctx.applications[&*self.group].stopped_until
     }
 
     fn stop(&mut self) {
@@ -220,13 +266,17 @@ impl MemberProtocol for StreamsMember {
 
     fn on_response(&mut self, response: Response, ctx: &mut SimContext) -> NextAction {
         let Response::StreamsGroupHeartbeat(heartbeat) = response else { panic!("{response:?}") };
+        let text = heartbeat.error_message.as_deref().unwrap_or_default();
+        if self.epoch == 0 && text.to_lowercase().contains("topology") {
+            let error = ErrorCode::from_code(heartbeat.error_code).expect("a known error code");
+            return self.on_topology_rejected(error, text, ctx);
+        }
         if self.epoch == 0 && self.join_count == 1 {
             self.check_first_join(&heartbeat, ctx);
         }
         match ErrorCode::from_code(heartbeat.error_code) {
             Some(ErrorCode::None) => {}
             Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId) => {
-                let text = heartbeat.error_message.as_deref().unwrap_or_default();
                 assert!(
                     !text.contains("has a greater member epoch"),
                     "the coordinator lost an acknowledged epoch: {text}"

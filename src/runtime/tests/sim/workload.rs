@@ -2,6 +2,7 @@
 
 use super::actor::{Actor, SimContext};
 use super::admin::Admin;
+use super::application::{Application, BROKER_UPDATES, Deployer};
 use super::classic_member::ClassicMember;
 use super::consumer_member::ConsumerMember;
 use super::member::{Member, MemberProtocol};
@@ -10,15 +11,14 @@ use super::producer::Producer;
 use super::share_member;
 use super::streams_member::StreamsMember;
 use super::txn_producer::TxnProducer;
-use crate::protocol::messages::streams_group_heartbeat_request::Topology;
-use crate::state::coordinator::streams::tests::script::parse_topology;
+use crate::config::Config;
 
 /// Maximum number of members across all groups.
 const MEMBERS_MAX: u64 = 20;
 
 /// The protocol that a group's members use.
 enum GroupKind {
-    Streams(Topology),
+    Streams,
     Consumers,
     Classic,
     /// A mix of classic and KIP-848 consumers, as during a migration.
@@ -30,16 +30,18 @@ pub(super) struct Workload {
     pub(super) groups: Vec<String>,
     pub(super) members: Vec<Member>,
     pub(super) others: Vec<Box<dyn Actor>>,
+    /// The shortest time for which faults are injected. Deployments need more time than the rest.
+    pub(super) length_ms_min: i64,
 }
 
 impl Workload {
-    pub(super) fn random(ctx: &mut SimContext) -> Self {
+    pub(super) fn random(ctx: &mut SimContext, config: &Config) -> Self {
         let groups: &[&str] = match ctx.rng.below(8) {
             0..=2 => &[],
             3..=6 => &["app"],
             _ => &["app", "app2"],
         };
-        let kinds: Vec<GroupKind> = groups.iter().map(|group| GroupKind::random(group, ctx)).collect();
+        let kinds: Vec<GroupKind> = groups.iter().map(|group| GroupKind::random(group, ctx, config)).collect();
         // Prefer small groups, which are as hard to get right as large ones and faster to simulate.
         let max = 1 + ctx.rng.below(MEMBERS_MAX);
         let count = (1 + ctx.rng.below(max)).max(groups.len() as u64);
@@ -49,9 +51,14 @@ impl Workload {
             Member::new(format!("{group}-m{number}"), model, ctx)
         });
         let members = members.collect();
-        let streams = groups.iter().zip(&kinds).filter(|(_, kind)| matches!(kind, GroupKind::Streams(_)));
-        let streams = streams.map(|(group, _)| (*group).to_owned()).collect();
-        let mut others: Vec<Box<dyn Actor>> = vec![Box::new(Admin::new(streams, !groups.is_empty(), ctx))];
+        let streams: Vec<String> = ctx.applications.keys().cloned().collect();
+        let mut others: Vec<Box<dyn Actor>> = vec![Box::new(Admin::new(streams.clone(), !groups.is_empty(), ctx))];
+        let has_deployments = !streams.is_empty() && ctx.is_one_in(2);
+        if has_deployments {
+            for group in &streams {
+                others.push(Box::new(Deployer::new(group, ctx)));
+            }
+        }
         for name in 1..=1 + ctx.rng.below(5) {
             others.push(match ctx.rng.below(3) {
                 0 => Box::new(Producer::new(name, ctx)),
@@ -62,14 +69,20 @@ impl Workload {
         if ctx.is_one_in(3) {
             others.extend(share_member::group(ctx));
         }
-        Self { groups: groups.iter().map(ToString::to_string).collect(), members, others }
+        let length_ms_min = if has_deployments { 12_000 } else { 3_000 };
+        Self { groups: groups.iter().map(ToString::to_string).collect(), members, others, length_ms_min }
     }
 }
 
 impl GroupKind {
-    fn random(group: &str, ctx: &mut SimContext) -> Self {
+    /// Picks a kind. For a streams group, also adds its application to `ctx`.
+    fn random(group: &str, ctx: &mut SimContext, config: &Config) -> Self {
         match ctx.rng.below(6) {
-            0..=2 => Self::Streams(random_topology(group, ctx)),
+            0..=2 => {
+                let is_updatable = config.explicit_text(BROKER_UPDATES) == Some("when-empty");
+                ctx.applications.insert(group.to_owned(), Application::random(group, is_updatable, &mut ctx.rng));
+                Self::Streams
+            }
             3 => Self::Consumers,
             4 => Self::Classic,
             _ => Self::Mixed,
@@ -79,7 +92,7 @@ impl GroupKind {
     /// Creates member `number` of a group of this kind.
     fn member(&self, group: &str, number: u64, ctx: &mut SimContext) -> Box<dyn MemberProtocol> {
         let is_classic = match self {
-            Self::Streams(topology) => return Box::new(StreamsMember::new(group, number, topology.clone(), ctx)),
+            Self::Streams => return Box::new(StreamsMember::new(group, number, ctx)),
             Self::Consumers => false,
             Self::Classic => true,
             Self::Mixed => ctx.is_one_in(2),
@@ -89,18 +102,5 @@ impl GroupKind {
         } else {
             Box::new(ConsumerMember::new(group, number, ctx))
         }
-    }
-}
-
-/// Picks a stateless topology, a stateful one, or two subtopologies connected by a repartition topic.
-fn random_topology(group: &str, ctx: &mut SimContext) -> Topology {
-    let sink = format!("sink={group}-rep");
-    let repartition = format!("repartition={group}-rep");
-    let changelog0 = format!("changelog={group}-c0");
-    let changelog1 = format!("changelog={group}-c1");
-    match ctx.rng.below(3) {
-        0 => parse_topology(&["0:", "source=in"]),
-        1 => parse_topology(&["0:", "source=in", &changelog0]),
-        _ => parse_topology(&["0:", "source=in", &sink, &changelog0, "1:", &repartition, "source=in2", &changelog1]),
     }
 }

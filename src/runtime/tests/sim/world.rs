@@ -10,8 +10,9 @@ use super::actor::{Actor, Duplication, SimContext, SimRequest};
 use super::fault_profile::FaultProfile;
 use super::invariants::InvariantChecker;
 use super::member::Member;
-use super::node::{Node, Storage};
+use super::node::{Node, SessionEvent, Storage};
 use super::recovery::assert_same;
+use super::streams_invariants::StreamsChecker;
 use super::workload::Workload;
 use crate::config::Config;
 use crate::runtime::{Reply, Unavailable};
@@ -63,6 +64,8 @@ pub(super) struct World {
     others: Vec<Box<dyn Actor>>,
     pub(super) connections: Vec<Connection>,
     pub(super) checker: InvariantChecker,
+    pub(super) streams_checkers: Vec<StreamsChecker>,
+    pub(super) length_ms_min: i64,
     queue: BTreeMap<(i64, u64), Event>,
     last_id: u64,
     steps: u64,
@@ -81,7 +84,7 @@ impl World {
         workload: Workload,
         verbose: bool,
     ) -> Self {
-        let Workload { groups, members, others } = workload;
+        let Workload { groups, members, others, length_ms_min } = workload;
         let mut rng = Rng::from_seed(!seed);
         let recovery_check_interval = 32 << rng.below(5);
         let mut world = Self {
@@ -96,6 +99,8 @@ impl World {
             members,
             others,
             checker: InvariantChecker::new(groups, ctx.session_timeout_ms),
+            streams_checkers: ctx.applications.keys().map(|group| StreamsChecker::new(group)).collect(),
+            length_ms_min,
             ctx,
             queue: BTreeMap::new(),
             last_id: 0,
@@ -257,10 +262,20 @@ impl World {
             self.ctx.coverage.hit(step_name);
         }
         let replies = node.take_replies();
+        let entries = node.take_entries();
+        let mut has_changed_topology = false;
+        if !entries.is_empty() {
+            for checker in &mut self.streams_checkers {
+                has_changed_topology |= checker.on_batch(&entries, node.engine(), &mut self.ctx);
+            }
+        }
         for event in node.take_session_events() {
+            if let SessionEvent::Renewed(member, at) = &event {
+                self.streams_checkers.iter_mut().for_each(|checker| checker.on_acknowledged(member, *at));
+            }
             self.checker.on_session_event(event, &mut self.ctx.coverage);
         }
-        self.checker.on_batch(&node.take_classic_groups(), node.engine());
+        self.checker.on_batch(&entries, node.engine());
         let last_lsn = node.engine().last_lsn();
         self.ctx.image = node.image();
         self.log((step_name, last_lsn));
@@ -272,6 +287,9 @@ impl World {
                 let delay = self.delay();
                 self.schedule(delay, Event::Reply(caller, outcome.ok()));
             }
+        }
+        if has_changed_topology {
+            self.maybe_crash_soon();
         }
     }
 
@@ -299,6 +317,7 @@ impl World {
             && node.has_replied_to_all()
             && node.is_checkpointed()
             && self.checker.has_converged(node.engine(), &self.members)
+            && self.streams_checkers.iter().all(|checker| checker.has_converged(&self.ctx))
             && self.ctx.oracle.is_all_stable(&node.logs, &self.ctx.image)
     }
 

@@ -21,7 +21,7 @@ mod records;
 mod responses;
 pub(crate) mod script;
 mod show;
-mod test_support;
+pub(crate) mod test_support;
 mod timing;
 mod topics;
 mod topology_updates;
