@@ -31,3 +31,5 @@ mod reset;
 mod share_groups;
 mod streams;
 mod toolchains;
+mod topology_changes;
+mod zones;

@@ -15,6 +15,7 @@ use std::time::Duration;
 use crate::streams::JavaProcess;
 use crate::support::gateway::{active, command};
 use crate::toolchains::java;
+use crate::topology_changes::{INITIAL_DELAY, change_topology};
 use cluster::Cluster;
 
 /// Polls until `poll` returns a value, and panics after five minutes. Changes take a moment to propagate through a
@@ -87,4 +88,14 @@ fn every_client_in_front_of_kafka_3_9() {
 #[ignore = "takes minutes; `.ci/run release` runs it"]
 fn every_client_in_front_of_kafka_4_1() {
     run_all_clients_against_kafka("4.1.1", &["classic", "consumer"]);
+}
+
+#[test]
+#[ignore = "takes a minute; `.ci/run release` runs it"]
+fn topology_changes_in_front_of_kafka_3_9() {
+    let mut cluster = Cluster::kafka("3.9.1", 1);
+    tokio::runtime::Runtime::new().expect("a runtime").block_on(cluster.wait_until_healthy());
+    let mut start = command("topology", &cluster.bootstrap(), cluster.first_port + 10);
+    start.args(["--override", INITIAL_DELAY]);
+    change_topology(active(&mut start), &mut start);
 }
