@@ -74,6 +74,9 @@ fn store_task_offsets(group: &mut SoftGroup, plan: &HeartbeatPlan<'_>) {
         group.members.entry(plan.member.member_id.clone()).or_default().omits_offsets = plan.offsets.omits_offsets;
     }
     let reported = &plan.offsets;
+    if let Some(member) = group.members.get_mut(&plan.member.member_id) {
+        member.unknown_lags.clone_from(&reported.unknown_lags);
+    }
     if reported.offsets.is_none() && reported.end_offsets.is_none() {
         return;
     }

@@ -105,7 +105,8 @@ pub(super) fn build<'a>(
 
     report::check_owned(request, &configured)?;
     let soft_member = soft_state_of(view, &member);
-    let offsets = report::offsets(context, soft_member)?;
+    let mut offsets = report::offsets(context, soft_member)?;
+    report::resolve_unknown_lags(&mut offsets, view, &member, soft_member);
     let warmed_up = report::warmed_up(&member, &offsets, soft_member, view.config.streams_acceptable_recovery_lag);
 
     let metadata = next_metadata.as_ref().unwrap_or(&member.metadata);

@@ -1,5 +1,6 @@
 //! Validates the owned tasks and reads the task offsets that a member reports.
 
+use super::HeartbeatView;
 use super::lookup::ResolvedMember;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
@@ -10,6 +11,7 @@ use crate::state::coordinator::members::validation::invalid;
 use crate::state::coordinator::streams::assignor::{self, TaskOffsets};
 use crate::state::coordinator::streams::configure::ConfiguredTopology;
 use crate::state::coordinator::streams::soft::SoftMember;
+use crate::state::coordinator::streams::soft::unknown_lags::UnknownLags;
 use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet};
 use crate::state::coordinator::streams::wire::{self, FIRST_VERSION_WITH_LAG};
 
@@ -20,6 +22,8 @@ pub(super) struct ReportedOffsets {
     pub(super) end_offsets: Option<TaskOffsets>,
     /// Whether the member cannot report task offsets, like clients before Kafka 4.4.
     pub(super) omits_offsets: bool,
+    /// The warm-up tasks whose lag is unknown after the heartbeat.
+    pub(super) unknown_lags: UnknownLags,
 }
 
 /// Rejects owned tasks that are not in the topology. Skipped while the topology is not ready, because the task counts
@@ -64,7 +68,33 @@ pub(super) fn offsets(
     let offsets = read(context.request.task_offsets.as_ref())?;
     let end_offsets = read(context.request.task_end_offsets.as_ref())?;
     let omits_offsets = offsets.is_none() && lacks_offset_support(context, soft_member);
-    Ok(ReportedOffsets { offsets, end_offsets, omits_offsets })
+    Ok(ReportedOffsets { offsets, end_offsets, omits_offsets, unknown_lags: UnknownLags::default() })
+}
+
+/// Tracks the warm-up tasks whose lag is unknown, and fills in the end offsets of those that count as caught up.
+pub(super) fn resolve_unknown_lags(
+    reported: &mut ReportedOffsets,
+    view: &HeartbeatView<'_, '_>,
+    member: &ResolvedMember<'_>,
+    soft_member: Option<&SoftMember>,
+) {
+    let Some(target) = member.target else { return };
+    let Some(soft_member) = soft_member else { return };
+    let offsets = reported.offsets.as_ref().unwrap_or(&soft_member.task_offsets);
+    let end_offsets = reported.end_offsets.as_ref().unwrap_or(&soft_member.task_end_offsets);
+    // A client pauses its replicas while it restores an active task, so their progress means nothing then.
+    let is_active = |task: &(SubtopologyId, i32)| member.current.assigned.active.contains(&task.0, task.1);
+    if target.warmup.is_empty() || end_offsets.keys().any(is_active) {
+        return;
+    }
+    let now = view.env.now;
+    reported.unknown_lags = soft_member.unknown_lags.next(&target.warmup, offsets, end_offsets, now);
+    let assumed = reported.unknown_lags.assumed_end_offsets(view.config.streams_task_offset_interval_ms, now);
+    if !assumed.is_empty() {
+        let mut end_offsets = end_offsets.clone();
+        end_offsets.extend(assumed);
+        reported.end_offsets = Some(end_offsets);
+    }
 }
 
 /// Whether a heartbeat without task offsets comes from a client that cannot report them.

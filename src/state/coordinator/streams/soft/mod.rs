@@ -5,6 +5,7 @@ pub(super) mod draft;
 pub(super) mod held_joins;
 mod offload;
 pub(super) mod settled;
+pub(super) mod unknown_lags;
 mod waiting_joins;
 
 use std::collections::BTreeMap;
@@ -13,6 +14,7 @@ use std::sync::Arc;
 use self::description_backoff::DescriptionBackoff;
 use self::offload::Offload;
 use self::settled::Settled;
+use self::unknown_lags::UnknownLags;
 use self::waiting_joins::WaitingJoins;
 use super::assignor::TaskOffsets;
 use super::configure::{ConfiguredTopology, configure};
@@ -74,6 +76,8 @@ pub(super) struct SoftMember {
     pub(super) omits_offsets: bool,
     /// The warm-up tasks that have caught up and have already triggered an assignment.
     pub(super) warmed_up: TaskSet,
+    /// The progress of the warm-up tasks whose lag is unknown.
+    pub(super) unknown_lags: UnknownLags,
     /// The member epoch at which the rebalance timer was armed.
     pub(super) rebalance_epoch: Option<i32>,
     /// The values last sent to the member (draft dialect only).

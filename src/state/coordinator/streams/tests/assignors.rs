@@ -213,6 +213,48 @@ fn highly_available_shortens_the_heartbeat_interval_while_a_task_is_unreleased()
     }
 }
 
+/// A Kafka 4.4 client reports this end offset while one of the task's changelogs is empty.
+const UNKNOWN: i64 = i64::MAX;
+
+/// Lets B warm up task 0:1 and report these offsets, one every 40 seconds. Returns how many reports it takes until the
+/// group moves the task.
+fn reports_until_moved(offsets: impl IntoIterator<Item = i64>) -> Option<usize> {
+    let mut script = Script::with_config(settings());
+    let setup = [
+        "config streams.assignor.name=highly_available",
+        "topology 0: source=in changelog=log",
+        "topic in 2",
+        "topic log 2",
+        "J A pA",
+        "J B pB offsets= ends=",
+        "H A 2 own=0:0,1",
+    ];
+    for line in setup {
+        script.command(line);
+    }
+    for (index, offset) in offsets.into_iter().enumerate() {
+        script.command(&format!("H B 3 offsets=0:1:{offset} ends=0:1:{UNKNOWN}"));
+        if script.streams_group().epoch() > 3 {
+            assert!(script.streams_group().target_of("B").unwrap().active.contains("0", 1));
+            return Some(index + 1);
+        }
+        script.command("wait 40000");
+        script.command("H A 3");
+    }
+    None
+}
+
+#[test]
+fn warmup_with_unknown_lag_ends_when_it_is_idle_for_two_minutes() {
+    assert_eq!(reports_until_moved([0; 20]), Some(4));
+    assert_eq!(reports_until_moved([0, 10, 20, 20, 20, 20, 20]), Some(6));
+}
+
+#[test]
+fn warmup_with_unknown_lag_ends_after_ten_minutes_at_most() {
+    assert_eq!(reports_until_moved(0..20), Some(16));
+}
+
 #[test]
 fn warmup_is_skipped_for_a_client_that_reports_no_task_offsets() {
     check(
