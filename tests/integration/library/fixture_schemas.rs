@@ -176,7 +176,7 @@ async fn invalid_data_is_rejected_with_its_record_and_nothing_is_written() -> Re
 
     let valid = || Record::json(r#"{"id": 1}"#);
     for (invalid, expected) in [
-        (Record::json(r#"{"id": "one"}"#), "id: expected a long"),
+        (Record::json(r#"{"id": "one"}"#), "invalid value: field 'id': expected a long"),
         (Record::json("a book"), "invalid value: invalid JSON"),
         (valid().subject("named"), "name"),
         (valid().subject("other"), "invalid value: subject other does not exist"),
