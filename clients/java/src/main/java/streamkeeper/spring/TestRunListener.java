@@ -37,6 +37,9 @@ final class TestRunListener extends AbstractTestExecutionListener {
             addBeans(test.getApplicationContext(), fixtures);
         }
         fixtures.removeIf(TestRunListener::isExtension);
+        if (fixtures.isEmpty()) {
+            return;
+        }
         TestCase testCase = TestCase.next(test.getTestClass(), test.getTestMethod());
         for (Streamkeeper fixture : fixtures) {
             runs.add(new TestRun(fixture, testCase));
