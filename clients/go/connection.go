@@ -86,8 +86,8 @@ func (s *Server) attach(t testing.TB) {
 	}
 	s.HTTP, config.token = parts[2], os.Getenv("STREAMKEEPER_HTTP_TOKEN")
 	var info struct {
-		Bootstrap      string
-		SchemaRegistry bool `json:"schema_registry"`
+		Bootstrap   string
+		HasRegistry bool `json:"has_registry"`
 	}
 	if _, err := s.send(http.MethodGet, controlPath+"/shared", nil, &info); err != nil {
 		t.Fatalf("cannot attach to %s: %v. The URL must be the broker's HTTP address, not its Kafka port. "+
@@ -97,7 +97,7 @@ func (s *Server) attach(t testing.TB) {
 	if s.Bootstrap = os.Getenv("STREAMKEEPER_BOOTSTRAP"); s.Bootstrap == "" {
 		s.Bootstrap = info.Bootstrap
 	}
-	config.hasSchemaRegistry = info.SchemaRegistry
+	config.hasSchemaRegistry = info.HasRegistry
 	config.users = attachedUsers(s.HTTP)
 	exclusive, _ := numberVariable(t, "STREAMKEEPER_EXCLUSIVE")
 	config.isShared = exclusive == 0

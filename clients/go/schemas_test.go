@@ -25,13 +25,13 @@ func TestStructuredDataIsEncodedAndDecoded(t *testing.T) {
 	expectFailure(t, "id", func(t testing.TB) { kafka.ProduceData(t, "orders", wrong) })
 }
 
-func TestKeysAndProtobufMessages(t *testing.T) {
+func TestAttachedFixtureDecodesKeysAndProtobufMessages(t *testing.T) {
 	kafka := Start(t, SchemaRegistry())
 	id := kafka.RegisterSchema(t, "bills-key", Schema{Text: `"string"`})
 	schema := `syntax = "proto3"; message First {} message Bill { string name = 1; }`
 	kafka.RegisterSchema(t, "bills-value", Schema{Text: schema, Type: "PROTOBUF"})
 	kafka.ProduceData(t, "bills", Data{Key: "ann", Value: JSON{Text: `{"name": "tea"}`, Message: "Bill"}})
-	record := kafka.DecodedRecords(t, "bills")[0]
+	record := Start(t, URL(kafka.HTTP)).DecodedRecords(t, "bills")[0]
 	var key string
 	var bill map[string]string
 	record.DecodeKey(t, &key)

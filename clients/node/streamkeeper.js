@@ -29,7 +29,7 @@ const IS_WINDOWS = process.platform === 'win32';
  * @typedef {ChaosReport & {
  *   reached: boolean, reason: string, bootstrap: string, name: string, text: string, id: number, lag: number,
  *   faults: { left: number }[], records: import('./records.js').JsonRecord[], offsets: GroupOffset[],
- *   members: (Omit<Member, 'clientId'> & { client_id: string })[], warning?: string, schema_registry?: unknown,
+ *   members: (Omit<Member, 'clientId'> & { client_id: string })[], warning?: string, has_registry?: boolean,
  * }} ApiResponse The fields of all responses.
  */
 
@@ -369,7 +369,7 @@ class Streamkeeper {
     try {
       const broker = await this.#request('GET', this.isShared ? CONTROL : `${CONTROL}/shared`);
       this.bootstrap = process.env.STREAMKEEPER_BOOTSTRAP || broker.bootstrap;
-      this.#hasRegistry = Boolean(broker.schema_registry);
+      this.#hasRegistry = Boolean(broker.has_registry);
     } catch (cause) {
       this.#isStarted = false;
       const advice =

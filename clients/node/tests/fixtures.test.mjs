@@ -102,13 +102,14 @@ describe('with a schema registry', () => {
     await expect(server.produce('orders', { value: { id: 'one' } })).rejects.toThrow('id');
   });
 
-  test('keys and Protobuf messages', async () => {
+  test('attached fixture decodes keys and Protobuf messages', async () => {
     const id = await server.registerSchema('bills-key', '"string"');
     const schema = 'syntax = "proto3"; message First {} message Bill { string name = 1; }';
     await server.registerSchema('bills-value', schema, { type: 'PROTOBUF' });
     await server.produce('bills', { key: 'ann', value: json('{"name": "tea"}', { message: 'Bill' }) });
     const key = Buffer.from([0, 0, 0, 0, id, 6, ...Buffer.from('ann')]);
-    expect(await server.records('bills')).toMatchObject([{ key, keyData: 'ann', data: { name: 'tea' } }]);
+    const attached = await new Streamkeeper({ url: server.http }).start();
+    expect(await attached.records('bills')).toMatchObject([{ key, keyData: 'ann', data: { name: 'tea' } }]);
   });
 });
 

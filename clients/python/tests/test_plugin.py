@@ -60,6 +60,15 @@ def test_fails(app): assert False
 def test_skips(app): pytest.skip()
 def test_needs_no_broker(): pass
 def test_setup(broken_setup): pass
+
+class TestOverride:
+    @pytest.fixture(scope="class")
+    def streamkeeper_server(self):
+        with Streamkeeper() as server:
+            yield server
+
+    def test_it(self, app_without_reset): pass
+
 def test_server_only(app_without_reset): pass
 def test_two_brokers(streamkeeper, own): pass
 def test_last_teardown(broken_teardown): pass
@@ -77,6 +86,7 @@ def test_each_test_is_reported_with_its_outcome(tmp_path: Path) -> None:
         *("reset", "test_fails", "app", "failed"),
         *("reset", "test_skips", "app", "skipped"),
         *("reset", "test_setup", "app", "failed"),
+        *("TestOverride::test_it", "app", "passed"),
         *("test_server_only", "app", "passed"),
         *("reset", "test_two_brokers", "test_two_brokers", "passed", "passed"),
         *("reset", "test_last_teardown", "app", "failed"),

@@ -42,12 +42,13 @@ def test_structured_data_is_encoded_and_decoded(registry_server: Streamkeeper) -
         registry_server.produce("orders", {**order, "id": "one"})
 
 
-def test_keys_and_protobuf_messages(registry_server: Streamkeeper) -> None:
+def test_attached_fixture_decodes_keys_and_protobuf_messages(registry_server: Streamkeeper) -> None:
     key_id = registry_server.register_schema("bills-key", '"string"')
     schema = 'syntax = "proto3"; message First {} message Bill { string name = 1; }'
     registry_server.register_schema("bills-value", schema, "PROTOBUF")
     registry_server.produce("bills", Record(Json('{"name": "tea"}', message="Bill"), key="ann"))
-    [read] = registry_server.records("bills")
+    with Streamkeeper(url=registry_server.http) as attached:
+        [read] = attached.records("bills")
     assert read.key == b"\0" + key_id.to_bytes(4, "big") + b"\x06ann"
     assert (read.key_data, read.data) == ("ann", {"name": "tea"})
 

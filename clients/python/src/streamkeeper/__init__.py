@@ -426,7 +426,7 @@ class Streamkeeper:
                 "If it has an http.token, set STREAMKEEPER_HTTP_TOKEN"
             ) from error
         self.bootstrap = os.environ.get("STREAMKEEPER_BOOTSTRAP") or broker["bootstrap"]
-        self._has_registry = bool(broker.get("schema_registry"))
+        self._has_registry = bool(broker.get("has_registry"))
 
     def _prepare(self) -> None:
         """Apply the options that the broker forgets in a reset."""

@@ -11,8 +11,8 @@ import pytest
 from streamkeeper import Streamkeeper, StreamkeeperError
 from streamkeeper._tests import Outcome
 
-_servers: dict[str, Streamkeeper] = {}
-"""The servers of the fixtures that are set up and that outlive a test, by the fixture's name."""
+_servers: dict[pytest.FixtureDef[object], Streamkeeper] = {}
+"""The servers of the fixtures that are set up and that outlive a test."""
 _tests: dict[pytest.Item, _Test] = {}
 """The tests that are between their setup and the end of their teardown."""
 
@@ -37,7 +37,9 @@ class _Test:
 
     def __init__(self, item: pytest.Item) -> None:
         self.item = item
-        self.fixture_names: list[str] = getattr(item, "fixturenames", [])
+        # The names in `item.fixturenames` are not enough, because another file may override a fixture.
+        definitions = getattr(getattr(item, "_fixtureinfo", None), "name2fixturedefs", {})
+        self.fixtures: list[pytest.FixtureDef[object]] = [overrides[-1] for overrides in definitions.values()]
         self.servers: list[Streamkeeper] = []
         self.is_explained = False
 
@@ -50,10 +52,10 @@ class _Test:
 
     def awaits_reset(self) -> bool:
         """Whether the test must not begin before its `streamkeeper` fixture has reset the server."""
-        return "streamkeeper" in self.fixture_names and "streamkeeper" not in _servers
+        return any(fixture.argname == "streamkeeper" and fixture.scope == "function" for fixture in self.fixtures)
 
     def long_lived_servers(self) -> list[Streamkeeper]:
-        return [server for name, server in _servers.items() if name in self.fixture_names]
+        return [_servers[fixture] for fixture in self.fixtures if fixture in _servers]
 
     def record(self, outcome: Outcome) -> None:
         for server in self.servers:
@@ -104,8 +106,8 @@ def pytest_fixture_setup(
         return
     is_long_lived = fixturedef.scope != "function"
     if is_long_lived:
-        _servers[fixturedef.argname] = server
-        request.addfinalizer(lambda: _servers.pop(fixturedef.argname, None))
+        _servers[fixturedef] = server
+        request.addfinalizer(lambda: _servers.pop(fixturedef, None))
     if test is not None and not (is_long_lived and test.awaits_reset()):
         test.begin([server, *test.long_lived_servers()])
 
