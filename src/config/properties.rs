@@ -134,6 +134,27 @@ pub fn nearest<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) ->
     candidates.into_iter().min_by_key(|candidate| strsim::levenshtein(name, candidate))
 }
 
+/// The candidate that a user who wrote `name` may have meant: one that differs by a typing error, or else the shortest
+/// one that contains `name`. Case is ignored. Returns `None` if no candidate is that close.
+pub(crate) fn similar<'a>(name: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    const NAME_BYTES_MAX: usize = 256;
+    const EDITS_MAX: usize = 4;
+    const PART_CHARS_MIN: usize = 4;
+    if name.len() > NAME_BYTES_MAX {
+        return None;
+    }
+    let name = name.to_lowercase();
+    let char_count = name.chars().count();
+    let edits_max = EDITS_MAX.min(char_count / 3);
+    let close = candidates.into_iter().filter_map(|candidate| {
+        let lowercase = candidate.to_lowercase();
+        let edits = strsim::osa_distance(&name, &lowercase);
+        let is_part = char_count >= PART_CHARS_MIN && lowercase.contains(&name);
+        (edits <= edits_max || is_part).then_some((edits, candidate))
+    });
+    close.min_by_key(|(edits, _)| *edits).map(|(_, candidate)| candidate)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -218,6 +239,23 @@ mod tests {
             let lines: Vec<String> = pairs.iter().map(|(key, value)| format!("{key} = {value}\n")).collect();
             let text = lines.concat();
             proptest::prop_assert_eq!(super::tests::pairs(&text), pairs);
+        }
+    }
+
+    #[test]
+    fn similar_finds_only_close_names() {
+        let known = ["Produce", "Fetch", "TxnOffsetCommit", "OffsetCommit", "b"];
+        for (name, expected) in [
+            ("Prodce", Some("Produce")),
+            ("fecth", Some("Fetch")),
+            ("B", Some("b")),
+            ("Commit", Some("OffsetCommit")),
+            ("Consume", None),
+            ("set", None),
+            ("a", None),
+            ("", None),
+        ] {
+            assert_eq!(similar(name, known), expected, "{name}");
         }
     }
 

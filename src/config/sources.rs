@@ -6,7 +6,7 @@ use std::fmt;
 
 use super::properties::last_setting;
 use super::security::is_security;
-use super::{BROKER_KEYS, Config, ConfigError, SECURITY_KEYS, Setting, hints, known, nearest};
+use super::{BROKER_KEYS, Config, ConfigError, SECURITY_KEYS, Setting, hints, known, similar};
 
 /// A problem in the settings that does not prevent the broker from starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -192,7 +192,7 @@ fn unknown_key_warning(setting: &Setting) -> Warning {
         return Warning::new(setting, message.to_owned());
     }
     let names = BROKER_KEYS.iter().chain(SECURITY_KEYS).chain(known::KNOWN_WITHOUT_EFFECT).map(|key| key.name);
-    let message = match nearest(&setting.key, names) {
+    let message = match similar(&setting.key, names) {
         Some(name) => format!("unknown key {}; the closest known key is {name}", setting.key),
         None => format!("unknown key {}", setting.key),
     };
@@ -290,6 +290,7 @@ mod tests {
             warnings("a=1\nnum.partition=3").last().unwrap(),
             "server.properties, line 2: unknown key num.partition; the closest known key is num.partitions"
         );
+        assert_eq!(warnings("colour=red"), ["server.properties, line 1: unknown key colour"]);
         assert_eq!(read("num.partition=3").unwrap().0.num_partitions, 1);
     }
 

@@ -6,9 +6,10 @@ use hyper::StatusCode;
 use serde::{Deserialize, Serialize};
 
 use super::enabled;
-use crate::config::nearest;
+use crate::config::similar;
 use crate::http::WaitError;
 use crate::http::call::Call;
+use crate::http::explain::with_suggestion;
 use crate::http::parameters::Parameter;
 use crate::http::responses::{HttpError, HttpResult, bounded_duration, done, ok};
 use crate::http::waits::routes::{TIMEOUT, Timeout, acquire_permit, not_reached};
@@ -241,6 +242,6 @@ fn find_by_name<T: Copy>(
         return Ok(*item);
     }
     let truncated: String = name.chars().take(QUOTED_CHARS_MAX).collect();
-    let nearest = nearest(&truncated, candidates.iter().map(|item| name_of(*item))).unwrap_or_default();
-    Err(HttpError::bad_request(format!("unknown {kind} {truncated:?} (did you mean {nearest}?)")))
+    let nearest = similar(&truncated, candidates.iter().map(|item| name_of(*item)));
+    Err(HttpError::bad_request(with_suggestion(format!("unknown {kind} {truncated:?}"), nearest)))
 }

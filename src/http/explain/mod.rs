@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::requests::submit;
 use super::sampler::{Sampler, query_stats};
-use crate::config::nearest;
+use crate::config::similar;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::protocol::{Response, StrBytes, message};
 use crate::runtime::{Call, Handle, Input, Unavailable};
@@ -199,7 +199,7 @@ pub(crate) fn with_suggestion(message: String, nearest: Option<&str>) -> String 
     }
 }
 
-/// Returns the topic name most similar to `target`, ignoring internal topics.
+/// Returns a topic name that is close to `target`, ignoring internal topics.
 pub(super) fn nearest_topic(image: &MetadataImage, target: &str) -> Option<String> {
     let names = image.topics.keys().map(TopicName::as_str).filter(|name| !name.starts_with("__"));
     nearest_name(target, names, image.topics.len())
@@ -211,10 +211,10 @@ fn nearest_name<'a>(target: &str, names: impl Iterator<Item = &'a str>, name_cou
     }
     let names = names.filter(|name| name.len() <= NEAREST_NAME_BYTES_MAX).take(NEAREST_CANDIDATES_MAX);
     let is_long_search = name_count > 100;
-    in_place(is_long_search, || nearest(target, names).map(str::to_owned))
+    in_place(is_long_search, || similar(target, names).map(str::to_owned))
 }
 
-/// Returns the group id most similar to `target`.
+/// Returns a group id that is close to `target`.
 pub(super) async fn nearest_group(handle: &Handle, target: &str) -> Result<Option<String>, Unavailable> {
     let groups = group_ids(handle, &[]).await?;
     Ok(nearest_name(target, groups.iter().map(|group| &**group), groups.len()))

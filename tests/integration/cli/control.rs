@@ -260,7 +260,8 @@ async fn injected_faults_affect_matching_requests() {
 
     for (body, expected) in [
         (json!({"api": "Prodce", "error": "X"}), "unknown API \"Prodce\" (did you mean Produce?)"),
-        (json!({"api": "Produce", "error": "NOT_LEADER"}), "unknown error \"NOT_LEADER\" (did you mean NOT_"),
+        (json!({"api": "Commit", "error": "X"}), "unknown API \"Commit\" (did you mean OffsetCommit?)"),
+        (json!({"api": "Produce", "error": "NOT_LEADER"}), "(did you mean NOT_LEADER_OR_FOLLOWER?)"),
         (json!({"api": "Produce", "error": "NONE"}), "unknown error \"NONE\""),
         (json!({"api": "Produce"}), "a fault needs one of"),
         (json!({"api": "Produce", "disconnect": true, "lost_answer": true}), "mutually exclusive"),
