@@ -3,14 +3,14 @@
 //!
 //! Each connection records its own fetches. A fetch that continues a session records only what has changed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-use crate::types::{Offset, TimestampMs, TopicPartition};
+use crate::types::{Offset, TimestampMs, TopicId, TopicPartition};
 
 /// The maximum number of entries, one per partition and connection. A connection that pushes the total over this limit
 /// drops its own entries.
@@ -211,6 +211,20 @@ impl RecentFetches {
         found
     }
 
+    /// The topics of the open connections that have fetched one of these partitions.
+    pub(crate) fn topics_fetched_with(&self, partitions: &BTreeSet<TopicPartition>) -> BTreeSet<TopicId> {
+        let mut topics = BTreeSet::new();
+        for fetcher in self.open_fetchers() {
+            let state = fetcher.0.lock();
+            let Some(fetches) = &*state else { continue };
+            let own = || fetches.current.keys().chain(fetches.earlier.keys());
+            if own().any(|partition| partitions.contains(partition)) {
+                topics.extend(own().map(|partition| partition.topic_id));
+            }
+        }
+        topics
+    }
+
     /// Takes the sequence number for a fetch that has just arrived.
     pub(super) fn next_sequence(&self) -> u64 {
         self.last_sequence.fetch_add(1, Ordering::AcqRel) + 1
@@ -231,7 +245,6 @@ mod tests {
     use super::*;
     use crate::server::context::Context;
     use crate::server::testing::{Fixture, partition};
-    use crate::types::TopicId;
 
     #[tokio::test]
     async fn connection_that_exceeds_the_limit_forgets_only_its_own_fetches_and_the_earlier_ones_first() {

@@ -8,7 +8,8 @@ pub enum GroupGoal {
     /// The group has no members or does not exist.
     Empty,
     /// The group has committed offsets and no records left to read. This covers every partition that is assigned to
-    /// the group or has a committed offset. The changelog topics that Faust and Quix Streams applications assign to
+    /// the group or has a committed offset. During a rebalance, and once the members have gone, it covers all
+    /// partitions of the group's topics. The changelog topics that Faust and Quix Streams applications assign to
     /// themselves are ignored.
     CaughtUp,
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::consuming::ConsumingCheck;
+use super::inputs::InputTopics;
 use super::lists::format_list;
 use super::records::has_records_from;
 use super::{CheckResult, Goal, GroupWait, WaitOutcome, changelogs};
@@ -26,6 +27,7 @@ pub(super) async fn check(
     group: &str,
     wait: GroupWait,
     consuming: &mut ConsumingCheck,
+    inputs: &mut InputTopics,
 ) -> Result<CheckResult, Unavailable> {
     let GroupWait { goal, members: expected_count } = wait;
     let explained = query_group(handle, group).await?;
@@ -44,10 +46,10 @@ pub(super) async fn check(
         Goal::Stable if expected_count.is_some() => describe_rebalance(&explained, &explanation, expected_count),
         Goal::Stable if is_stable(&explained, &explanation) => None,
         Goal::Stable => Some(describe_state(&explanation)),
-        Goal::CaughtUp if expected_count.is_none() => describe_lag(handle, group, &explained).await?,
+        Goal::CaughtUp if expected_count.is_none() => describe_lag(handle, &explained, &explanation, inputs).await?,
         Goal::CaughtUp => match describe_rebalance(&explained, &explanation, expected_count) {
             Some(reason) => Some(reason),
-            None => describe_lag(handle, group, &explained).await?,
+            None => describe_lag(handle, &explained, &explanation, inputs).await?,
         },
         Goal::Consuming => match describe_rebalance(&explained, &explanation, expected_count) {
             Some(reason) => Some(reason),
@@ -137,30 +139,42 @@ impl Lagging {
 /// Describes what the group still has to read. Returns `None` if it has caught up.
 async fn describe_lag(
     handle: &Handle,
-    group: &str,
     explained: &GroupExplanation,
+    explanation: &Explanation,
+    inputs: &mut InputTopics,
 ) -> Result<Option<String>, Unavailable> {
+    let group = &explanation.group;
+    let image = handle.image();
+    let rebalance = describe_rebalance(explained, explanation, None);
+    inputs.update(group, explained, &image, rebalance.is_none());
     let committed = committed_offsets(handle, group, explained).await?;
     if committed.is_empty() {
         return Ok(Some(format!("{group} has no committed offsets")));
     }
-    let partitions = lagging(handle, group, explained, &committed).await;
+    let unassigned =
+        if rebalance.is_some() { inputs.partitions(explained, &committed, &image) } else { BTreeSet::new() };
+    let partitions = lagging(handle, group, explained, &committed, unassigned).await;
     if partitions.is_empty() {
-        return Ok(None);
+        // Members that wait for their first assignment may have subscribed to further topics.
+        let members = members_of(explained, &image);
+        let is_unassigned = !members.is_empty() && members.iter().all(|member| member.partitions.is_empty());
+        return Ok(if is_unassigned { rebalance } else { None });
     }
     let descriptions: Vec<String> = partitions.iter().map(Lagging::describe).collect();
     Ok(Some(format!("{group} has not caught up on {}", format_list("partition", &descriptions))))
 }
 
-/// Returns the committed or assigned partitions that have records after their committed offset.
+/// Returns the partitions that have records after their committed offset, among the committed ones, the assigned ones
+/// and `partitions`.
 pub(super) async fn lagging(
     handle: &Handle,
     group: &str,
     explained: &GroupExplanation,
     committed: &BTreeMap<PartitionKey, Option<Offset>>,
+    mut partitions: BTreeSet<PartitionKey>,
 ) -> Vec<Lagging> {
     let image = handle.image();
-    let mut partitions: BTreeSet<PartitionKey> = committed.keys().cloned().collect();
+    partitions.extend(committed.keys().cloned());
     if !matches!(explained, GroupExplanation::Share(_)) {
         partitions.extend(members_of(explained, &image).into_iter().flat_map(|member| member.partitions));
     }

@@ -1,6 +1,8 @@
 //! The likely causes of a timeout. They are looked for only once the wait has timed out, because that is too expensive
 //! to do on every check.
 
+use std::collections::BTreeSet;
+
 use super::groups::{Lagging, committed_offsets, lagging};
 use super::{Goal, GroupWait, WaitCondition};
 use crate::http::explain::{nearest_group, nearest_topic, warnings, with_suggestion};
@@ -98,7 +100,7 @@ async fn lag_causes(
         return Ok(Vec::new());
     }
     let offsets = committed_offsets(handle, group, explained).await?;
-    let lagging = lagging(handle, group, explained, &offsets).await;
+    let lagging = lagging(handle, group, explained, &offsets, BTreeSet::new()).await;
     let Some(Lagging { key, log, committed }) = lagging.into_iter().next() else {
         return Ok(if offsets.is_empty() { vec![NOTHING_TO_READ] } else { Vec::new() });
     };

@@ -9,6 +9,7 @@ mod consuming;
 mod goals;
 mod groups;
 mod hints;
+mod inputs;
 mod lists;
 pub(super) mod records;
 pub(super) mod routes;
@@ -24,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use consuming::ConsumingCheck;
 use goals::Goal;
 pub use goals::{GroupGoal, GroupWait};
+use inputs::InputTopics;
 use records::RecordCounter;
 
 use crate::runtime::Unavailable;
@@ -110,6 +112,7 @@ impl Waiter {
     async fn poll(&mut self, condition: &WaitCondition) -> Result<WaitOutcome, WaitError> {
         let mut counter = RecordCounter::default();
         let mut consuming = ConsumingCheck::new(Arc::clone(&self.connections));
+        let mut inputs = InputTopics::new(Arc::clone(&self.connections));
         let deadline = Instant::now() + self.timeout;
         let mut reason = "the server is starting".to_owned();
         let mut backoff = PAUSE_MIN;
@@ -122,7 +125,7 @@ impl Waiter {
                 let mut receiver = running.handle.changes();
                 receiver.mark_unchanged();
                 changes = Some(receiver);
-                match check(running, condition, &mut counter, &mut consuming).await {
+                match check(running, condition, &mut counter, &mut consuming, &mut inputs).await {
                     Ok(CheckResult::Met(outcome)) => return Ok(outcome),
                     Ok(CheckResult::NotMet(unmet_reason)) => reason = unmet_reason,
                     // Keep waiting: the runtime may be restarting.
@@ -166,9 +169,10 @@ async fn check(
     condition: &WaitCondition,
     counter: &mut RecordCounter,
     consuming: &mut ConsumingCheck,
+    inputs: &mut InputTopics,
 ) -> Result<CheckResult, Unavailable> {
     match condition {
-        WaitCondition::Group { group, wait } => groups::check(&running.handle, group, *wait, consuming).await,
+        WaitCondition::Group { group, wait } => groups::check(&running.handle, group, *wait, consuming, inputs).await,
         WaitCondition::Records { topic, count } => {
             let image = running.handle.image();
             let total = counter.count(running.handle.logs(), &image, topic, *count).await;
