@@ -48,6 +48,7 @@ async fn execute(host: &Host, command: Command) -> Result<(), ControlError> {
         Command::Reset => host.reset().await?,
         Command::Restart { is_crash, down } => {
             let mode = if is_crash { Shutdown::Crash } else { Shutdown::Graceful };
+            host.faults().observer.record_restart(is_crash);
             host.restart(mode, down).await?;
         }
         Command::Snapshot(name) => host.take_snapshot(&name).await?,

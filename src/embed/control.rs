@@ -70,7 +70,7 @@ impl Server {
     /// # Errors
     /// Returns a [`ControlError`] if the member does not exist.
     pub async fn fence(&self, group: &str, member: &str) -> Result<(), ControlError> {
-        fence(&self.host.running()?, group, member).await
+        fence(&self.host.running()?, self.faults(), group, member).await
     }
 
     /// Commits or aborts an open transaction.
@@ -139,6 +139,7 @@ impl Server {
     /// # Errors
     /// Returns a [`StartError`] if the server fails to restart.
     pub async fn crash_and_restart(self) -> Result<Self, StartError> {
+        self.host.faults().observer.record_restart(true);
         self.run_to_completion(async |host| host.restart(Shutdown::Crash, Duration::ZERO).await).await?;
         Ok(self)
     }

@@ -150,6 +150,12 @@ impl Host {
         &self.options.faults
     }
 
+    /// See [`Faults::end_observation`].
+    pub(super) fn end_observation(&self) {
+        let running = self.running().ok();
+        self.faults().end_observation(running.as_ref().map(|running| &running.handle));
+    }
+
     pub(super) fn registry(&self) -> &ConnectionRegistry {
         &self.options.registry
     }
@@ -289,6 +295,7 @@ impl Host {
                 blocking(recreate).await?
             };
             self.options.clock.set_shift(shift);
+            self.faults().observer.clear();
             Ok((Arc::new(dir), Some(Predecessor { state, topic_ids })))
         })
         .await

@@ -356,10 +356,11 @@ impl ServerBuilder {
         self.has_test_control || self.config.test_control_enable
     }
 
-    /// Only a broker with test control takes faults from `streamkeeper chaos`.
+    /// Only a broker with test control observes requests, and takes faults from `streamkeeper chaos`.
     fn faults(&self) -> Arc<Faults> {
         let faults = Arc::<Faults>::default();
         if self.is_under_test_control() {
+            faults.observer.enable();
             faults.chaos.join_exploration();
         }
         faults
@@ -574,7 +575,7 @@ impl Server {
     /// # Errors
     /// Returns [`ServerFailed`] if a write has failed.
     pub async fn stop(self) -> Result<(), ServerFailed> {
-        self.host.faults().end_observation();
+        self.host.end_observation();
         self.host.close();
         for task in self.http_tasks {
             // If the task panicked, the panic has already been reported.

@@ -28,6 +28,7 @@ pub use apis::exchange::Exchange;
 pub use apis::{ApiKey, Numbering, Request, Response, WireError};
 pub(crate) use error_messages::{ErrorMessages, shortened};
 pub use kafka_wire_core::StrBytes;
+pub(crate) use kafka_wire_core::Uuid;
 pub(crate) use response_meter::{ResponseMeter, TooLarge};
 pub use segments::Segments;
 

@@ -49,7 +49,7 @@ use crate::runtime::Handle;
 use authentication::AuthState;
 pub(crate) use authentication::ListenerSecurity;
 use blocking::ReadPool;
-pub(crate) use faults::{CoordinatorState, FaultEffect, FaultTarget, Selector, chaos};
+pub(crate) use faults::{CoordinatorState, FaultEffect, FaultTarget, ReportScope, Selector, chaos};
 pub use faults::{Fault, FaultError, Faults};
 use fetch_memory::FetchMemory;
 use handlers::fetch::FetchSessionCache;

@@ -98,7 +98,8 @@ pub(in crate::http) async fn end_test(call: &Call<'_>) -> HttpResult {
     let id = call.get(&TEST_ID)?;
     let EndBody { outcome } = call.body.parse()?;
     let faults = &enabled(call.context)?.faults;
-    if !faults.end_test(id, outcome) {
+    let running = call.running().ok();
+    if !faults.end_test(id, outcome, running.as_ref().map(|running| &running.handle)) {
         return Err(HttpError::not_found(format!("test {id} does not exist")));
     }
     // The test's last request may have triggered a crash.

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use super::enabled;
 use crate::http::ControlError;
 use crate::http::body::NoFields;
 use crate::http::call::Call;
@@ -12,7 +13,7 @@ use crate::http::responses::{HttpResult, done};
 use crate::protocol::messages::{DescribeTransactionsRequest, EndTxnRequest};
 use crate::protocol::{Response, message};
 use crate::runtime::{Expiry, Handle, Input, Unavailable};
-use crate::server::Running;
+use crate::server::{Faults, Running};
 use crate::state::transactions;
 use crate::types::{ErrorCode, GroupId, MemberId, TransactionalId};
 
@@ -37,7 +38,7 @@ pub(in crate::http) async fn member(call: &Call<'_>) -> HttpResult {
     let running = call.running()?;
     let group = call.get(&GROUP)?;
     let member = call.get(&MEMBER)?;
-    fence(&running, &group, &member).await?;
+    fence(&running, &enabled(call.context)?.faults, &group, &member).await?;
     Ok(done())
 }
 
@@ -50,11 +51,12 @@ pub(in crate::http) async fn transaction(call: &Call<'_>) -> HttpResult {
 }
 
 /// Fences a member as if its session had timed out.
-pub(crate) async fn fence(running: &Running, group: &str, member: &str) -> Result<(), ControlError> {
+pub(crate) async fn fence(running: &Running, faults: &Faults, group: &str, member: &str) -> Result<(), ControlError> {
     let handle = &running.handle;
     let session = Expiry::Session(GroupId::from(group), MemberId::from(member));
     let is_fenced = handle.expire_now(session).await?;
     if is_fenced {
+        faults.observer.record_fence(group);
         return Ok(());
     }
 

@@ -18,6 +18,8 @@ use crate::server::KafkaListener;
 /// start with `Sec-`.
 pub(crate) const TOOL_HEADER: &str = "sec-streamkeeper-tool";
 
+pub(super) const RECORDS_DISABLED: &str = "records are not shown: http.records.enable is false";
+
 /// The access policy of a server's web UI.
 #[derive(Debug, Default)]
 pub(crate) struct UiAccess {
@@ -27,6 +29,8 @@ pub(crate) struct UiAccess {
     requires_auth: bool,
     /// The reason records are hidden, or `None` if they are shown.
     pub(super) records_hidden_reason: Option<&'static str>,
+    /// Whether `http.records.enable` is false.
+    pub(super) are_records_disabled: bool,
 }
 
 impl UiAccess {
@@ -45,7 +49,7 @@ impl UiAccess {
             || config.has_secured_listener()
             || listeners.iter().any(|listener| !listener.security.is_plaintext());
         let records_hidden_reason = match config.http_records_enable {
-            Some(false) => Some("records are not shown: http.records.enable is false"),
+            Some(false) => Some(RECORDS_DISABLED),
             _ if requires_auth => None,
             _ if is_secured => Some(
                 "records are not shown: the Kafka listeners are secured but the web UI has no authentication; \
@@ -57,7 +61,8 @@ impl UiAccess {
             ),
             Some(true) | None => None,
         };
-        Self { allowed_hosts, requires_auth, records_hidden_reason }
+        let are_records_disabled = config.http_records_enable == Some(false);
+        Self { allowed_hosts, requires_auth, records_hidden_reason, are_records_disabled }
     }
 
     /// Rejects a request whose `Host` is not an IP address or a known name.

@@ -32,7 +32,7 @@ use super::admission::{Admission, Blocked, MemoryCost, PRODUCE_COPIES, RequestMe
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
-use super::faults::{Handling, InjectedFault};
+use super::faults::{Handling, Hit, InjectedFault, ObservedConnection, ObservedRequest};
 use super::frames::{FrameBuffer, FramePrefix};
 use super::handlers::api_versions;
 use super::offload::{self, LONG_COST};
@@ -72,6 +72,8 @@ struct InFlight {
     is_long: bool,
     /// Ends the request's long poll, if that may have to end early.
     interrupt: Option<CancellationToken>,
+    /// `None` without test control.
+    observed: Option<Box<ObservedRequest>>,
 }
 
 impl InFlight {
@@ -104,6 +106,7 @@ struct Starting<'a> {
     cost: usize,
     /// See [`InFlight::is_long`].
     is_long: bool,
+    observed: Option<Box<ObservedRequest>>,
 }
 
 /// A fully received request that has not started.
@@ -129,6 +132,9 @@ enum Event {
 
 /// A client connection after authentication.
 pub(super) struct Connection<S> {
+    /// `None` without test control. It is dropped before the stream, so that the observer knows of the close before the
+    /// client can reconnect.
+    observed: Option<ObservedConnection>,
     stream: S,
     context: Context,
     /// `None` on a listener without SASL.
@@ -164,6 +170,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         let registration = shared.registry.register();
         registration.set_client_id(&context.client_id);
         Self {
+            observed: ObservedConnection::open(shared),
             stream,
             context,
             sasl,
@@ -194,6 +201,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         };
         let Context { shared, client_host, client_id, .. } = &self.context;
         shared.rejection_log.log_close(client_host, client_id, &reason);
+        if let Some(observed) = &self.observed {
+            observed.close(&reason);
+        }
         reason
     }
 
@@ -360,14 +370,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.context.interrupt = may_end_early.then(|| self.context.stop.child_token());
         let items_cost = cost::of_items(elements);
         let cost = items_cost.max(cost::of_frame(api.code(), frame_bytes));
-        let mut request = Starting { api, body: &body, memory: &memory, cost, is_long: items_cost > LONG_COST };
+        let is_long = items_cost > LONG_COST;
+        let mut request = Starting { api, body: &body, memory: &memory, cost, is_long, observed: None };
         let mut work = match self.begin(&mut request).await {
             // The client cannot know yet which versions of `ApiVersions` are supported, so it gets a response instead
             // of a disconnect.
             Err(WireError::UnsupportedVersion { api: ApiKey::ApiVersions, .. }) => api_versions::unsupported(),
             result => result?,
         };
-        let is_long = request.is_long;
+        let Starting { is_long, observed, .. } = request;
         let interrupt = self.context.interrupt.take();
         if let Some(interrupt) = &interrupt
             && let Some(reservation) = &memory.request
@@ -395,6 +406,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             work,
             is_long,
             interrupt,
+            observed,
         });
         Ok(())
     }
@@ -420,11 +432,19 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
 
         let decode = || Request::decode(api, version, body.clone());
+        if let Some(connection) = &self.observed {
+            request.observed = Some(connection.begin(&self.context, api, decode)?);
+        }
         let faults = &self.context.shared.faults;
         if faults.has_any(api) {
             let decoded = decode()?;
-            let injected = faults.intercept(&self.context, decoded).await;
-            if let Some(fault) = injected {
+            let hit = faults.intercept(&self.context, decoded).await;
+            if let Some(hit) = &hit
+                && let Some(observed) = &mut request.observed
+            {
+                observed.hit(hit);
+            }
+            if let Some(Hit { injected: Some(fault), .. }) = hit {
                 return self.begin_with_fault(request, fault).await;
             }
         }
@@ -438,7 +458,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             None => None,
         };
         let work = match handling {
-            Handling::Process(selected) => self.begin_without_faults(request, || Ok(selected.clone())).await?,
+            Handling::Process(selected) => {
+                let work = self.begin_without_faults(request, || Ok(selected.clone())).await?;
+                match &mut request.observed {
+                    Some(observed) => observed.watch(work),
+                    None => work,
+                }
+            }
             Handling::Respond(response) => Work::respond(response),
             Handling::Close(reason) => {
                 // A real connection that loses a request also loses all later ones, so start no further requests.
@@ -548,18 +574,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             let Poll::Ready(outcome) = oldest.poll_outcome(context) else { break };
             let mut request = self.in_flight.pop_front().expect("the polled request is still in flight");
             has_completed_any = true;
-            self.finish(&request, outcome);
+            self.finish(&mut request, outcome);
             self.admission.release(&mut request.memory);
         }
         has_completed_any
     }
 
-    fn finish(&mut self, request: &InFlight, outcome: Outcome) {
+    fn finish(&mut self, request: &mut InFlight, outcome: Outcome) {
         let mut result = match outcome {
             Outcome::Unavailable(cause) => unavailable::outcome(request.api, request.version, &request.body, cause),
             outcome => Ok(outcome),
         };
         self.throttle.end(&self.context, result.as_mut().ok().and_then(Outcome::response_mut));
+        if let Some(observed) = &mut request.observed
+            && let Ok(outcome) = &result
+        {
+            observed.finish(outcome);
+        }
         let (response, reservation) = match result {
             Ok(Outcome::Response(ready)) => (ready, None),
             Ok(Outcome::LargeResponse(ready, memory)) => (ready, Some(memory)),

@@ -4,6 +4,7 @@ pub(crate) mod chaos;
 mod coordinator;
 mod fault;
 mod injected;
+mod observer;
 mod selector;
 
 use std::collections::VecDeque;
@@ -13,16 +14,22 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use chaos::ChaosControl;
 use chaos::exploration::{Language, TestOutcome};
+use chaos::{ChaosControl, Triggered};
 pub(crate) use coordinator::CoordinatorState;
 pub use fault::Fault;
 pub(crate) use fault::{FaultEffect, FaultTarget};
+use injected::Applied;
 pub(super) use injected::{Handling, InjectedFault};
+pub(crate) use observer::ReportScope;
+use observer::{FaultId, Observer};
+pub(super) use observer::{ObservedConnection, ObservedRequest};
 pub(crate) use selector::Selector;
 
+use super::blocking::in_place;
 use super::context::Context;
 use crate::protocol::{ApiKey, Request};
+use crate::runtime::Handle;
 use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.
@@ -56,6 +63,15 @@ pub struct Faults {
     changed: Notify,
     /// Decides on the requests that no pending fault affects.
     pub(crate) chaos: ChaosControl,
+    pub(crate) observer: Observer,
+}
+
+/// A fault that has hit a request.
+pub(super) struct Hit {
+    /// `None` if the fault is not observed.
+    pub(super) id: Option<FaultId>,
+    /// `None` if the request itself is processed normally.
+    pub(super) injected: Option<InjectedFault>,
 }
 
 // This marker trait is part of the public API. The locks of `parking_lot` lack it only because they are never poisoned.
@@ -170,35 +186,50 @@ impl Faults {
         has_pending && self.pending.lock().faults.iter().any(|entry| entry.fault.covers(api))
     }
 
-    /// Returns the fault to apply to a request, if any.
-    pub(super) async fn intercept(&self, context: &Context, request: Request) -> Option<InjectedFault> {
-        match self.take_matching(context, &request) {
-            Some(fault) => Some(fault),
-            None => self.chaos.intercept(context, &request).await?.injected,
+    /// Returns the fault that hits a request, if any.
+    pub(super) async fn intercept(&self, context: &Context, request: Request) -> Option<Hit> {
+        if let Some(hit) = self.take_matching(context, &request) {
+            return Some(hit);
         }
+        let Triggered { event, injected } = self.chaos.intercept(context, &request).await?;
+        Some(Hit { id: self.observer.record_chaos(event.as_ref(), context, &request), injected })
+    }
+
+    /// Lists the faults since the test began, each with its consequences. The text is empty if there is nothing to
+    /// report. `scope` limits the consequences to those of one test.
+    pub(crate) fn report(&self, handle: &Handle, scope: Option<&ReportScope>) -> String {
+        in_place(true, || self.observer.report(handle, scope))
     }
 
     /// Begins a test, and returns its id.
     pub(crate) fn begin_test(&self, name: String, language: Option<Language>) -> u64 {
         let begun = self.chaos.begin_test(name, language);
         if begun.is_new_run {
-            tracing::debug!(id = begun.id, "a test began");
+            self.observer.clear();
         }
         begun.id
     }
 
-    /// Ends a test. Returns false if no test had this id.
-    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome) -> bool {
-        self.chaos.end_test(id, outcome, self.chaos.report().to_string())
+    /// Ends a test. Returns false if no test had this id. `handle` is `None` if the broker is down.
+    pub(crate) fn end_test(&self, id: u64, outcome: TestOutcome, handle: Option<&Handle>) -> bool {
+        self.chaos.end_test(id, outcome, self.report_for_exploration(handle))
     }
 
     /// Tells `streamkeeper chaos` what the broker observed outside the announced tests.
-    pub(crate) fn end_observation(&self) {
-        self.chaos.log_observed(self.chaos.report().to_string());
+    pub(crate) fn end_observation(&self, handle: Option<&Handle>) {
+        self.chaos.log_observed(self.report_for_exploration(handle));
+    }
+
+    /// The report for `streamkeeper chaos`. It is empty unless that command can use it, because it reads the logs.
+    fn report_for_exploration(&self, handle: Option<&Handle>) -> String {
+        match handle {
+            Some(handle) if self.chaos.is_exploring() && self.observer.has_faults() => self.report(handle, None),
+            _ => String::new(),
+        }
     }
 
     /// Consumes one occurrence of the first pending fault that matches a request.
-    fn take_matching(&self, context: &Context, request: &Request) -> Option<InjectedFault> {
+    fn take_matching(&self, context: &Context, request: &Request) -> Option<Hit> {
         let api = request.api();
         let mut pending = self.pending.lock();
         for entry in &mut pending.faults {
@@ -206,9 +237,11 @@ impl Faults {
                 continue;
             }
             match entry.hit(context, request) {
-                Ok(injected) => {
+                Ok(Applied { injected, is_hit }) => {
+                    let id =
+                        if is_hit { self.observer.record_hit(entry.id, &entry.fault, context, request) } else { None };
                     self.finish(&mut pending, |entry| entry.fault.times == 0);
-                    return Some(injected);
+                    return Some(Hit { id, injected: Some(injected) });
                 }
                 Err(miss) => entry.last_miss = Some(format!("the last {} request {miss}", api.name())),
             }
@@ -233,7 +266,7 @@ impl Faults {
 
 impl Entry {
     /// Applies the fault to a request. If the request does not match, the error describes why.
-    fn hit(&mut self, context: &Context, request: &Request) -> Result<InjectedFault, String> {
+    fn hit(&mut self, context: &Context, request: &Request) -> Result<Applied, String> {
         if self.fault.client_id.as_deref().is_some_and(|id| id != &*context.client_id) {
             return Err(format!("was from client {:?}", abbreviated(&context.client_id, EXCERPT_BYTES_MAX)));
         }
@@ -246,6 +279,6 @@ impl Entry {
             self.hits += 1;
             self.last_miss = None;
         }
-        Ok(applied.injected)
+        Ok(applied)
     }
 }

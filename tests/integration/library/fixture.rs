@@ -7,8 +7,8 @@ use std::time::Duration;
 use serde_json::json;
 use streamkeeper::client::admin::{Admin, AdminOptions, all};
 use streamkeeper::protocol::message;
-use streamkeeper::protocol::messages::FetchRequest;
 use streamkeeper::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use streamkeeper::protocol::messages::{ConsumerGroupHeartbeatRequest, FetchRequest};
 use streamkeeper::{Chaos, Config, Fixture, FixtureError, GroupWait, NewTopic, Record, Server, WaitError};
 
 use crate::support::http;
@@ -137,6 +137,37 @@ async fn offsets_include_assigned_partitions_and_ignore_trailing_markers() -> Re
 }
 
 #[tokio::test]
+async fn group_without_members_is_not_caught_up_while_its_topics_have_unread_partitions() -> Result<(), FixtureError> {
+    let kafka = start(&[]).await;
+    kafka.create_topic("orders:2").await?;
+    kafka.create_topic("refunds").await?;
+    kafka.produce("orders", [Record::new("a").partition(0), Record::new("b").partition(1)]).await?;
+    kafka.produce("refunds", [Record::new("c")]).await?;
+    kafka.commit("billing", "orders", 0, 1).await?;
+    let mut client = connect(kafka.bootstrap()).await;
+    let join = message!(ConsumerGroupHeartbeatRequest {
+        group_id: "billing".into(),
+        member_id: "m1".into(),
+        rebalance_timeout_ms: 60_000,
+        subscribed_topic_names: Some(vec!["orders".into(), "refunds".into()]),
+        topic_partitions: Some(Vec::new()),
+    });
+    assert_eq!(call!(client, ConsumerGroupHeartbeat 1, join).error_code, 0);
+    let mut both_topics = fetch(0, 0);
+    both_topics.topics.extend(fetch(0, 0).topics);
+    both_topics.topics[1].topic = "refunds".into();
+    call!(client, Fetch 12, both_topics);
+    kafka.server()?.fence("billing", "m1").await.expect("the member exists");
+
+    let caught_up = async || kafka.wait_for_group("billing", GroupWait::caught_up(), Duration::ZERO).await;
+    assert_fails(caught_up().await, "orders-1 (no committed offset, end offset 1)");
+    kafka.commit("billing", "orders", 1, 1).await?;
+    assert_fails(caught_up().await, "partition refunds-0 (no committed offset, end offset 1)");
+    kafka.commit("billing", "refunds", 0, 1).await?;
+    caught_up().await
+}
+
+#[tokio::test]
 async fn consuming_needs_a_valid_fetch_that_no_other_group_can_account_for() -> Result<(), FixtureError> {
     let kafka = start(&[]).await;
     kafka.create_topic("orders").await?;
@@ -252,6 +283,16 @@ async fn routes_default_to_text_and_reject_global_operations_when_shared() {
     assert_eq!(http::post(&address, &format!("{records}?encoding=base64"), &binary).0, 200);
     let error = "record at offset 1 of partition 0: it is not UTF-8; use encoding=base64";
     assert_eq!(http::json(&address, "GET", records, ""), (400, json!({"error": error})));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn records_of_a_secured_broker_are_read_by_the_fixture_but_not_by_the_web_ui() -> Result<(), FixtureError> {
+    let kafka = start(&[("authorizer.class.name", "StandardAuthorizer")]).await;
+    kafka.produce("orders", [Record::new("a book")]).await?;
+    assert_eq!(kafka.records("orders").await?[0].text(), Some("a book"));
+    let address = kafka.server()?.http_address().expect("an address").to_string();
+    assert_eq!(http::json(&address, "GET", "/api/records?topic=orders&partition=0", "").0, 403);
+    Ok(())
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@ mod control;
 mod coordinator;
 mod draft;
 mod explain;
+mod failure_report;
 mod faults;
 mod fixture;
 #[cfg(unix)]

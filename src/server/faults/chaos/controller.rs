@@ -37,6 +37,10 @@ impl Controller {
         self.run.as_ref().is_some_and(|run| run.report.state != ChaosState::Paused)
     }
 
+    pub(super) const fn is_exploring(&self) -> bool {
+        self.exploration.is_some()
+    }
+
     pub(super) fn join(&mut self, exploration: Exploration) {
         self.run = Some(explored_run(&exploration, WHOLE_COMMAND));
         self.exploration = Some(exploration);

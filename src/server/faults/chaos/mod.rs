@@ -60,7 +60,6 @@ impl std::panic::RefUnwindSafe for ChaosControl {}
 /// What chaos mode does to one request.
 pub(super) struct Triggered {
     /// The fault that begins with this request. `None` if the request only meets an outage that began earlier.
-    #[allow(dead_code, reason = "read by the observer")]
     pub(super) event: Option<ChaosEvent>,
     /// `None` if the request itself is processed normally.
     pub(super) injected: Option<InjectedFault>,
@@ -121,6 +120,11 @@ impl ChaosControl {
                 directory.display()
             ),
         }
+    }
+
+    /// Whether `streamkeeper chaos` directs this broker.
+    pub(super) fn is_exploring(&self) -> bool {
+        self.controller.lock().is_exploring()
     }
 
     pub(super) fn begin_test(&self, name: String, language: Option<Language>) -> BegunTest {
