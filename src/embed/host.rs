@@ -414,8 +414,16 @@ impl Host {
         };
         log_start(&listeners, &handle.image(), &data_dir, loaded.groups);
         let task = tokio::spawn(server::serve(Arc::clone(&listeners), server_options, serving.clone()));
+        let bootstrap = listeners.first().map(advertised_address).unwrap_or_default().into();
         // Publish the state here and not in a task, so that the server is ready when the caller returns.
-        self.state.send_replace(ServerState::Running(Running { handle, metrics, loaded, ready_after, data_dir }));
+        self.state.send_replace(ServerState::Running(Running {
+            handle,
+            metrics,
+            loaded,
+            ready_after,
+            data_dir,
+            bootstrap,
+        }));
         Ok(ActiveServer {
             listeners,
             connections: Connections { serving: serving.drop_guard(), task },
@@ -471,11 +479,9 @@ async fn allocate_producer_id(handle: &Handle) -> Option<i64> {
 }
 
 fn log_start(bound: &[KafkaListener], image: &MetadataImage, data_dir: &Path, groups: usize) {
-    let listeners =
-        bound.iter().map(|listener| Address { host: listener.endpoint.host.to_string(), port: listener.endpoint.port });
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
-        listeners = listeners.map(|address| address.to_string()).collect::<Vec<_>>().join(","),
+        listeners = bound.iter().map(advertised_address).collect::<Vec<_>>().join(","),
         ?data_dir,
         cluster_id = image.cluster_id.as_str(),
         leader_epoch = image.leader_epoch,
@@ -483,6 +489,10 @@ fn log_start(bound: &[KafkaListener], image: &MetadataImage, data_dir: &Path, gr
         groups,
         "server started"
     );
+}
+
+fn advertised_address(listener: &KafkaListener) -> String {
+    Address { host: listener.endpoint.host.to_string(), port: listener.endpoint.port }.to_string()
 }
 
 /// Runs `work` on the blocking thread pool.

@@ -71,7 +71,14 @@ pub(super) async fn serve(
     }
     let bootstrap = listeners::open_for_bootstrap(&gateway).await?;
     maintenance::start(&gateway);
-    let running = Running { handle, metrics, loaded, ready_after: started.elapsed(), data_dir: PathBuf::new() };
+    let running = Running {
+        handle,
+        metrics,
+        loaded,
+        ready_after: started.elapsed(),
+        data_dir: PathBuf::new(),
+        bootstrap: bootstrap.to_string().into(),
+    };
     options.state.send_replace(ServerState::Running(running));
     (options.on_role_change)(Role::Active { bootstrap, loaded });
 

@@ -82,6 +82,10 @@ impl HttpAuth {
         base_url(address, self.tls.is_some())
     }
 
+    pub(super) fn has_tls(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// Logs a warning if `address` is reachable from other hosts without authentication. `exposed` describes the data
     /// that the listener serves.
     pub(crate) fn warn_if_open(&self, address: std::net::SocketAddr, exposed: &str) {

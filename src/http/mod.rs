@@ -353,6 +353,7 @@ mod tests {
             loaded: Loaded::default(),
             ready_after: Duration::ZERO,
             data_dir: std::path::PathBuf::new(),
+            bootstrap: Arc::default(),
         };
         let (_state_sender, state) = watch::channel(ServerState::Running(running));
         let ui = WebUi::new(ui::UiAccess::default(), Arc::default());

@@ -112,7 +112,7 @@ pub(super) async fn explain_group(call: &Call<'_>) -> HttpResult {
     let Ok(group) = call.get(&GROUP) else {
         return Ok(text(StatusCode::BAD_REQUEST, "the group id is not valid UTF-8\n"));
     };
-    let result = explain(&running.handle, &call.context.ui.sampler, &group).await;
+    let result = explain(call, running, &group).await;
     Ok(match result {
         Ok(explanation) => ok(&explanation),
         Err(error @ ExplainError::UnknownGroup(_)) => text(StatusCode::NOT_FOUND, &format!("{error}\n")),

@@ -30,6 +30,8 @@ pub(crate) struct Running {
     /// How long startup took.
     pub(crate) ready_after: Duration,
     pub(crate) data_dir: PathBuf,
+    /// The address that the first listener advertises to Kafka clients.
+    pub(crate) bootstrap: Arc<str>,
 }
 
 impl ServerState {

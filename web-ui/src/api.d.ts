@@ -43,6 +43,7 @@ export interface Group {
   explanation: {
     why: string;
     warnings?: string[];
+    diagnoses?: Diagnosis[];
     waits: string[];
     members: { id: string; client_id: string; host: string; epoch: number }[];
     partitions?: { topic: string; partitions: number[]; member: string }[];
@@ -64,6 +65,15 @@ export interface Group {
   }>;
 }
 
+export interface Diagnosis {
+  kind: 'topology_accepted' | 'topology_waiting' | 'topology_rejected' | 'shutdown_requested' | 'shutdown_loop';
+  title: string;
+  summary: string;
+  differences: string[];
+  state_changes: string[];
+  steps: { text: string; command?: string }[];
+}
+
 export interface Streams {
   topology_epoch: number | null;
   subtopologies: Subtopology[];
@@ -79,6 +89,7 @@ export interface Streams {
     instance_id: string | null;
     endpoint: string | null;
     topology_epoch: number;
+    tags: Record<string, string>;
   }[];
   task_offset_interval_ms: number;
 }

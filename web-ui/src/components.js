@@ -1,6 +1,7 @@
 // UI components shared by the views.
 
 import { Fragment } from 'preact';
+import { useState } from 'preact/hooks';
 import { html } from './html.js';
 import { number, short } from './format.js';
 import { change, link, route } from './route.js';
@@ -160,4 +161,15 @@ export function paged(rows, name) {
   const requested = Number(route().parameters[name]);
   const skip = requested > 0 && requested < rows.length ? requested : 0;
   return { total: rows.length, skip, rows: rows.slice(skip, skip + PAGE_SIZE) };
+}
+
+/** Browsers provide the clipboard only on HTTPS and loopback addresses. @param {{ label: string, text: () => string }} props */
+export function CopyButton({ label, text }) {
+  const [result, setResult] = useState('');
+  const copy = () =>
+    navigator.clipboard.writeText(text()).then(
+      () => setResult('Copied'),
+      () => setResult('Not copied'),
+    );
+  return isSecureContext && html`<button onClick=${copy} onBlur=${() => setResult('')}>${result || label}</button>`;
 }

@@ -74,21 +74,22 @@ export class Wire {
    * Sends a streams group heartbeat that reports no owned tasks. A heartbeat with a topology joins the group.
    * @param {string} group
    * @param {string} member
-   * @param {{ epoch?: number, topology?: Subtopology[], topologyEpoch?: number }} options
+   * @param {{ epoch?: number, topology?: Subtopology[], topologyEpoch?: number, tags?: Record<string, string> }} options
    * @returns {Promise<{ error: number, epoch: number }>}
    */
-  async heartbeat(group, member, { epoch = 0, topology, topologyEpoch = 0 }) {
+  async heartbeat(group, member, { epoch = 0, topology, topologyEpoch = 0, tags }) {
     /** @param {string[]} names */
     const internal = (names) => list(names.map((name) => [text(name), int(4, 0), int(2, 0), list([]), NO_TAGS]));
     const subtopologies = topology?.map(({ sources = [], changelogs = [], writes = [], reads = [] }, id) => [
       [text(`${id}`), list(sources.map(text)), list([]), internal(changelogs)],
       [list(writes.map(text)), internal(reads), list([]), NO_TAGS],
     ]);
+    const clientTags = tags ? list(Object.entries(tags).map((tag) => [tag.map(text), NO_TAGS])) : NULL;
     const response = await this.request(88, 0, member, [
       [text(group), text(member), int(4, epoch), int(4, 0), NULL, NULL, int(4, 600000)],
       subtopologies ? [STRUCT, int(4, topologyEpoch), list(subtopologies), NO_TAGS] : NO_STRUCT,
       Array(3).fill(subtopologies ? list([]) : NULL),
-      [text(`process-of-${member}`), NO_STRUCT, NULL, NULL, NULL, 0],
+      [text(`process-of-${member}`), NO_STRUCT, clientTags, NULL, NULL, 0],
     ]);
     const error = response.readInt16BE(4);
     return { error, epoch: error ? 0 : response.readInt32BE(7 + response[7]) };

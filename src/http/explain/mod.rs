@@ -3,21 +3,27 @@
 //!
 //! The coordinator returns structured data, and [`messages`] turns it into sentences.
 
+mod commands;
+pub(super) mod diagnoses;
 mod messages;
+mod tags;
 pub(super) mod warnings;
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+pub(super) use self::commands::Commands;
+use self::diagnoses::Diagnosis;
+use super::call::Call;
 use super::requests::submit;
-use super::sampler::{Sampler, query_stats};
+use super::sampler::query_stats;
 use crate::config::similar;
 use crate::protocol::messages::ListGroupsRequest;
 use crate::protocol::{Response, StrBytes, message};
-use crate::runtime::{Call, Handle, Input, Unavailable};
+use crate::runtime::{self, Handle, Input, Unavailable};
 use crate::server::blocking::in_place;
-use crate::server::lookups;
+use crate::server::{Running, lookups};
 use crate::state::coordinator::stats::StatsQuery;
 use crate::state::coordinator::{self, GroupExplanation, GroupType};
 use crate::types::{GroupId, MetadataImage, TopicName};
@@ -45,6 +51,9 @@ pub(crate) struct Explanation {
     /// Likely mistakes that the state does not show: missing topics, idle members, lag that keeps rising.
     #[serde(skip_serializing_if = "Vec::is_empty", default)]
     pub(crate) warnings: Vec<String>,
+    /// The topology changes and the shutdown request of a streams group, with the steps that resolve them.
+    #[serde(skip_serializing_if = "Vec::is_empty", default)]
+    pub(crate) diagnoses: Vec<Diagnosis>,
     /// What the group or its members are waiting for. Each entry completes the phrase "Waiting for".
     pub(crate) waits: Vec<String>,
     pub(crate) members: Vec<Member>,
@@ -160,16 +169,18 @@ pub(super) enum ExplainError {
 /// Queries the coordinator for the state of a group.
 pub(super) async fn query_group(handle: &Handle, group: &str) -> Result<GroupExplanation, Unavailable> {
     let group = GroupId::from(group);
-    handle.call(|to| Call::explain(to, group)).await
+    handle.call(|to| runtime::Call::explain(to, group)).await
 }
 
-/// Builds the explanation, without warnings. Returns `None` if the group does not exist.
+/// Builds the explanation, without warnings and diagnoses. Returns `None` if the group does not exist.
 pub(super) fn to_explanation(handle: &Handle, group: &str, explained: &GroupExplanation) -> Option<Explanation> {
     messages::explanation(group, explained, handle.now(), handle.wall())
 }
 
-/// Explains a group, including warnings.
-pub(super) async fn explain(handle: &Handle, sampler: &Sampler, group: &str) -> Result<Explanation, ExplainError> {
+/// Explains a group, including warnings and diagnoses.
+pub(super) async fn explain(call: &Call<'_>, running: &Running, group: &str) -> Result<Explanation, ExplainError> {
+    let handle = &running.handle;
+    let sampler = &call.context.ui.sampler;
     let image = handle.image();
     let lookups = sampler.lookups();
     let explained = query_group(handle, group).await?;
@@ -183,8 +194,10 @@ pub(super) async fn explain(handle: &Handle, sampler: &Sampler, group: &str) -> 
     if let Some(mut stats) = page.groups.pop() {
         lookups::attribute_missing_topics(&mut stats.findings, &lookups, &image);
         let rise = sampler.history().lag_rise(group);
-        explanation.warnings = warnings::for_group(&stats, rise, &image);
+        let streams = page.details.and_then(|details| details.streams);
+        explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, &image);
     }
+    explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, running, group), handle.now());
     if explanation.members.is_empty() {
         explanation.warnings.extend(warnings::absent_consumer_hints(&lookups, &image));
     }
@@ -233,6 +246,9 @@ pub(crate) async fn group_ids(handle: &Handle, states: &[&str]) -> Result<Vec<St
 impl fmt::Display for Explanation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "{} ({}) is {}. {}", self.group, self.group_type, self.state, self.why)?;
+        for diagnosis in &self.diagnoses {
+            write!(out, "\n{diagnosis}")?;
+        }
         let epoch_label = if self.group_type == GroupType::Classic.name() { "generation" } else { "epoch" };
         let sections: [(&str, Vec<String>); 8] = [
             ("Warnings", self.warnings.clone()),

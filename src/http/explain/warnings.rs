@@ -1,23 +1,29 @@
-//! Warnings about problems that a group's state does not show: missing topics, idle members and rising lag.
+//! Warnings about problems that a group's state does not show: missing topics, idle members, tags and rising lag.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{nearest_topic, pluralize, with_suggestion};
+use super::{nearest_topic, pluralize, tags, with_suggestion};
 use crate::http::sampler::LagRise;
 use crate::server::lookups::Lookup;
 use crate::state::coordinator::GroupType;
-use crate::state::coordinator::members::findings::NameSample;
 use crate::state::coordinator::stats::GroupStats;
+use crate::state::coordinator::streams::stats::StreamsDetails;
 use crate::types::MetadataImage;
 
 /// Maximum number of clients named in hints about missing topics.
 const CLIENTS_MAX: usize = 3;
 
 /// Returns all warnings for a group.
-pub(in crate::http) fn for_group(stats: &GroupStats, rise: Option<LagRise>, image: &MetadataImage) -> Vec<String> {
+pub(in crate::http) fn for_group(
+    stats: &GroupStats,
+    streams: Option<&StreamsDetails>,
+    rise: Option<LagRise>,
+    image: &MetadataImage,
+) -> Vec<String> {
     let mut warnings = about_topics(stats, image);
     warnings.extend(idle_members(stats));
+    warnings.extend(streams.into_iter().flat_map(tags::warnings));
     if let Some(LagRise { from, to, over }) = rise {
         let seconds = over.as_secs();
         let no_members_note = if stats.membership.member_count == 0 { ", and the group has no members" } else { "" };
@@ -87,14 +93,11 @@ pub(in crate::http) fn absent_consumer_hints(lookups: &[Arc<Lookup>], image: &Me
 }
 
 fn idle_members(stats: &GroupStats) -> Option<String> {
-    let NameSample { first, count: idle_count } = &stats.findings.idle_members;
-    let names = first.join(", ");
-    let unnamed_count = idle_count - first.len();
-    let subject = match (idle_count, unnamed_count) {
-        (0, _) => return None,
-        (1, _) => format!("Member {names} is"),
-        (_, 0) => format!("Members {names} are"),
-        (_, more) => format!("Members {names} and {more} more are"),
+    let idle = &stats.findings.idle_members;
+    let subject = match idle.count {
+        0 => return None,
+        1 => format!("Member {} is", idle.listed()),
+        _ => format!("Members {} are", idle.listed()),
     };
 
     let unit = assignment_unit(stats);

@@ -11,7 +11,7 @@ use super::listing::{ListQuery, Listing};
 pub(crate) use super::streams::StreamsView;
 use super::to_json;
 use crate::http::call::Call;
-use crate::http::explain::{Explanation, to_explanation, warnings};
+use crate::http::explain::{Commands, Explanation, diagnoses, to_explanation, warnings};
 use crate::http::parameters::{Parameter, ParameterValue, invalid};
 use crate::http::responses::HttpError;
 use crate::http::sampler::{GroupSample, TopicSample, query_stats};
@@ -78,7 +78,8 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let order = call.get(&SORT)?;
 
     let ui = &call.context.ui;
-    let handle = &call.running()?.handle;
+    let running = call.running()?;
+    let handle = &running.handle;
     let mut page = query_stats(handle, StatsQuery::Group(id.as_str().into())).await?;
     let (Some(mut stats), Some(GroupDetails { explained, streams })) = (page.groups.pop(), page.details) else {
         return Err(HttpError::not_found(format!("group {id} does not exist")));
@@ -91,7 +92,8 @@ pub(in crate::http) async fn view(call: &Call<'_>) -> Result<Bytes, HttpError> {
     let image = handle.image();
     lookups::attribute_missing_topics(&mut stats.findings, &ui.sampler.lookups(), &image);
     let rise = ui.sampler.history().lag_rise(&id);
-    explanation.warnings = warnings::for_group(&stats, rise, &image);
+    explanation.warnings = warnings::for_group(&stats, streams.as_ref(), rise, &image);
+    explanation.diagnoses = diagnoses::of(&explained, &Commands::new(call, &running, &id), handle.now());
 
     let committed = stats.positions.iter().map(|(topic, _)| &topic.name);
     let names: BTreeSet<&TopicName> = committed.chain(owners.keys().map(|(topic, _)| topic)).collect();

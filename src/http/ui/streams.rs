@@ -65,6 +65,8 @@ struct Member {
     instance_id: Option<InstanceId>,
     endpoint: Option<String>,
     topology_epoch: i32,
+    #[serde(default)]
+    tags: BTreeMap<String, String>,
 }
 
 impl StreamsView {
@@ -94,6 +96,7 @@ impl StreamsView {
             instance_id: metadata.instance_id,
             endpoint: metadata.user_endpoint.map(|endpoint| format!("{}:{}", endpoint.host, endpoint.port)),
             topology_epoch: metadata.topology_epoch,
+            tags: metadata.client_tags,
         });
         Self {
             topology_epoch: details.topology_epoch,

@@ -10,6 +10,8 @@ mod completions;
 #[cfg(target_os = "linux")]
 mod containers;
 mod control;
+#[cfg(unix)]
+mod diagnoses;
 mod events;
 mod explain;
 mod faults;

@@ -309,7 +309,9 @@ async fn use_groups(api: &mut Api, prefix: &str, name: &str) {
     let _member = Member::join(api.server.bootstrap(), name, "first", name).await;
     api.get(&format!("/groups/{name}/wait?for=stable&members=1"));
     api.expect(400, &format!("GET /groups/{name}/wait?for=ready"), &Value::Null);
-    api.get(&format!("/groups/{name}/explain"));
+    let mut changed = Member::new(api.server.bootstrap(), 1, Member::join_request(name, "second", "other")).await;
+    assert_ne!(changed.heartbeat().await.error_code, 0);
+    assert_eq!(api.get(&format!("/groups/{name}/explain"))["diagnoses"][0]["kind"], "topology_rejected");
     api.get(&format!("{group}/members"));
     api.get(&format!("{group}/offsets"));
 

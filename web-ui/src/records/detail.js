@@ -1,11 +1,11 @@
 // One record in full: below its row in the record browser, or as a view of its own.
 
-import { useMemo, useState } from 'preact/hooks';
+import { useMemo } from 'preact/hooks';
 import { html } from '../html.js';
 import { bytes, number, time } from '../format.js';
 import { indent } from '../json.js';
 import { useLive } from '../live.js';
-import { topicLink } from '../components.js';
+import { CopyButton, topicLink } from '../components.js';
 import { link } from '../route.js';
 import { ProduceButton } from '../actions/produce.js';
 import { formatNote, formatsOf, formatted, transactionMark, truncationNote, windowNote } from './fields.js';
@@ -93,15 +93,4 @@ function headers({ headers, header_count }) {
       )}
     </dl>
   </section>`;
-}
-
-/** Browsers provide the clipboard only on HTTPS and loopback addresses. @param {{ label: string, text: () => string }} props */
-function CopyButton({ label, text }) {
-  const [result, setResult] = useState('');
-  const copy = () =>
-    navigator.clipboard.writeText(text()).then(
-      () => setResult('Copied'),
-      () => setResult('Not copied'),
-    );
-  return isSecureContext && html`<button onClick=${copy} onBlur=${() => setResult('')}>${result || label}</button>`;
 }

@@ -112,8 +112,10 @@ export function instances({ instances, streams }) {
       staleTopologyEpoch === -1
         ? 'unknown to the group'
         : `epoch ${staleTopologyEpoch}, the group has ${streams.topology_epoch}`;
+    const tags = new Set(members.flatMap((member) => Object.entries(member.tags).map((tag) => tag.join('='))));
     return html`<li key=${instance.id}>
       <div>${instanceName(instance)}<small>${taskCounts.filter(Boolean).join(' · ')}</small></div>
+      ${tags.size > 0 && html`<p class="tags">${[...tags].map((tag) => html`<code>${tag}</code>`)}</p>`}
       ${staleTopologyEpoch != null && html`<p class="state bad">Different topology: ${mismatch}</p>`}
       <details>
         <summary>${instance.address} · ${count(members.length, 'thread')}</summary>

@@ -7,6 +7,7 @@ import { useLive } from '../live.js';
 import { card, paged, pager, search, spark, state, table, tile, topicLink, trend } from '../components.js';
 import { ResetOffsetsButton } from '../actions/offsets.js';
 import { Plot } from '../plots.js';
+import { diagnosis } from '../streams/diagnoses.js';
 import { Topology } from '../streams/graph.js';
 import { Tracker, shortTopicName } from '../streams/model.js';
 import { instanceName, instances, tasks } from '../streams/tables.js';
@@ -29,7 +30,8 @@ export function Group({ parameters, features }) {
   </div>`;
   if (!data) return [title, notice];
   return html`
-    ${title} ${notice} ${explanationNotice(data, tracker)} ${tiles(data, app)}
+    ${title} ${notice} ${explanationNotice(data, tracker)}
+    ${data.explanation.diagnoses?.map((found) => diagnosis(found, tracker))} ${tiles(data, app)}
     ${!!app?.subtopologies.length && html`<${Topology} app=${app} parameters=${parameters} />`}
     <div class="columns">
       <div>${app && tasks(app, parameters.task)} ${partitions(data, app, sort)} ${!app && members(data)}</div>
@@ -47,8 +49,8 @@ const hasOffsets = (group) => group.summary.type !== 'share' && Object.keys(grou
 
 /** Renders the same explanation as `streamkeeper explain`. @type {(group: api.Group, tracker: Tracker) => unknown} */
 function explanationNotice({ summary, explanation: { why, warnings = [], waits, refused_join } }, tracker) {
-  const tone =
-    summary.state === 'NotReady' ? 'bad' : summary.is_troubled || waits.length || refused_join ? 'warn' : 'neutral';
+  const hasFindings = warnings.length > 0 || waits.length > 0 || refused_join;
+  const tone = summary.state === 'NotReady' ? 'bad' : summary.is_troubled || hasFindings ? 'warn' : 'neutral';
   const lines = [
     ...warnings,
     ...waits.slice(0, WAITS_MAX).map((wait) => `Waiting for ${wait}`),

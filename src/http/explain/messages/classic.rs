@@ -25,6 +25,7 @@ pub(super) fn explanation(
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
         warnings: Vec::new(),
+        diagnoses: Vec::new(),
         waits: explained.waits.iter().map(|wait| wait_text(wait, now)).collect(),
         members: members.collect(),
         tasks: Vec::new(),

@@ -25,6 +25,7 @@ pub(super) fn explanation(group: &str, explained: &ExplainedGroup, now: Timestam
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
         warnings: Vec::new(),
+        diagnoses: Vec::new(),
         waits,
         members: members.collect(),
         tasks: Vec::new(),

@@ -33,6 +33,7 @@ pub(super) fn explanation(
             state: StreamsGroupState::Empty.name().to_owned(),
             why: format!("It has no members, only {}.", pluralize(*offset_count, "committed offset")),
             warnings: Vec::new(),
+            diagnoses: Vec::new(),
             waits: Vec::new(),
             members: Vec::new(),
             tasks: Vec::new(),
@@ -64,6 +65,7 @@ fn streams_explanation(group: &str, explained: &ExplainedGroup, now: TimestampMs
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
         warnings: Vec::new(),
+        diagnoses: Vec::new(),
         waits,
         members: members.collect(),
         tasks: explained.members.iter().flat_map(assigned_tasks).collect(),
@@ -133,7 +135,7 @@ fn group_wait(wait: &StreamsGroupWait, now: TimestampMs) -> String {
         }
         StreamsGroupWait::Assignor { reason } => format!("a new assignment: {reason}"),
         StreamsGroupWait::Heartbeat => "a heartbeat from any member, which triggers a new assignment".to_owned(),
-        StreamsGroupWait::Shutdown { requested_by } => {
+        StreamsGroupWait::Shutdown { requested_by, .. } => {
             format!("all members to shut down, as requested by {requested_by} after a fatal error")
         }
     }

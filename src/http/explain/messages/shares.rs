@@ -36,6 +36,7 @@ pub(super) fn explanation(
         state: explained.state.name().to_owned(),
         why: state_reason(explained),
         warnings: Vec::new(),
+        diagnoses: Vec::new(),
         waits: waits(explained, now),
         members,
         tasks: Vec::new(),

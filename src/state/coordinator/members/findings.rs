@@ -56,6 +56,15 @@ impl NameSample {
         }
     }
 
+    /// Formats the list as `a, b` or `a, b and 3 more`.
+    pub(crate) fn listed(&self) -> String {
+        let names = self.first.join(", ");
+        match self.count - self.first.len() {
+            0 => names,
+            more => format!("{names} and {more} more"),
+        }
+    }
+
     /// Collects the `topics` that do not exist.
     pub(in crate::state::coordinator) fn missing<'a>(
         topics: impl Iterator<Item = &'a str>,

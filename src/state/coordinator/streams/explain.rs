@@ -4,14 +4,18 @@
 //! Explaining a group changes no state. It uses the latest metadata image, so it shows what a heartbeat would find now.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use super::history::History;
 use super::reconcile::MemberState;
 use super::records::{StreamsGroupCurrentMemberAssignmentValue, StreamsGroupMemberMetadataValue};
 use super::soft::configured;
+pub(crate) use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::tasks::{AssignedTasks, SubtopologyId, TaskSet, Tasks};
+pub(crate) use super::topology::diff::{Bounded, Difference, TopicRole};
+pub(crate) use super::topology::state_changes::StateChange;
 use super::{StreamsGroup, StreamsGroupState, config};
-use crate::config::GroupConfig;
+use crate::config::{GroupConfig, TopologyUpdates};
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::Env;
 use crate::state::coordinator::members::schedule::is_interval_over;
@@ -33,6 +37,10 @@ pub(crate) struct ExplainedGroup {
     /// The input topics of each subtopology.
     pub(crate) sources: BTreeMap<SubtopologyId, Vec<TopicName>>,
     pub(crate) history: History,
+    /// The recent attempts to change the topology, newest first.
+    pub(crate) topology_changes: Vec<Arc<TopologyChange>>,
+    pub(crate) topology_updates: TopologyUpdates,
+    pub(crate) session_timeout_ms: i32,
 }
 
 /// A condition that a group is waiting for.
@@ -48,8 +56,9 @@ pub(crate) enum StreamsGroupWait {
     Assignor { reason: String },
     /// The next heartbeat from any member will compute the assignment.
     Heartbeat,
-    /// A member has requested an application shutdown, and not all members have left.
-    Shutdown { requested_by: MemberId },
+    /// A member has requested an application shutdown, and not all members have left. `join_count` joins have
+    /// been told to shut down since.
+    Shutdown { requested_by: MemberId, join_count: usize },
 }
 
 /// The explanation of one member.
@@ -93,6 +102,7 @@ pub(in crate::state::coordinator) fn group(
 ) -> ExplainedGroup {
     let config = config::effective(env, group_id, group);
     let explainer = Explainer { group_id, group, soft, env, config: &config };
+    let soft_group = soft.streams.get(group_id);
     ExplainedGroup {
         state: group.state(),
         epoch: group.epoch(),
@@ -100,7 +110,10 @@ pub(in crate::state::coordinator) fn group(
         waits: explainer.waits(),
         members: explainer.members(),
         sources: explainer.sources(),
-        history: soft.streams.get(group_id).map(|soft| soft.history.clone()).unwrap_or_default(),
+        history: soft_group.map(|soft| soft.history.clone()).unwrap_or_default(),
+        topology_changes: soft_group.map(|soft| soft.topology_changes.recent(env.now)).unwrap_or_default(),
+        topology_updates: TopologyUpdates::of(&env.config, &env.image, group_id),
+        session_timeout_ms: config.streams_session_timeout_ms,
     }
 }
 
@@ -122,8 +135,10 @@ impl Explainer<'_> {
         }
         let soft = self.soft.streams.get(self.group_id);
         let mut waits = Vec::new();
-        if let Some(requested_by) = soft.and_then(|soft| soft.shutdown_requested_by.clone()) {
-            waits.push(StreamsGroupWait::Shutdown { requested_by });
+        if let Some(soft) = soft
+            && let Some(requested_by) = soft.shutdown_requested_by.clone()
+        {
+            waits.push(StreamsGroupWait::Shutdown { requested_by, join_count: soft.joins_since_shutdown });
         }
         if let Some(topology) = &self.group.topology
             && let Ok(configured) = configured(soft, topology, &self.env.image)

@@ -81,6 +81,7 @@ pub(super) fn fence_member(
     if is_last {
         if let Some(soft_group) = soft.streams.get_mut(group_id) {
             soft_group.shutdown_requested_by = None;
+            soft_group.joins_since_shutdown = 0;
             soft_group.endpoint_has_left = false;
         }
     } else if group.members.get(member_id).is_some_and(|metadata| metadata.user_endpoint.is_some()) {

@@ -4,7 +4,7 @@
 //! These structs are written to disk, so the compatibility rule on [`crate::state::coordinator::Record`] applies. In
 //! text output the fields have Kafka's names.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -153,6 +153,15 @@ impl Subtopology {
     /// Returns the repartition topics that the subtopology reads, then its changelog topics.
     pub(crate) fn internal_topics(&self) -> impl Iterator<Item = &TopicInfo> {
         self.repartition_source_topics.iter().chain(&self.state_changelog_topics)
+    }
+
+    /// Returns the topics in one of the subtopology's copartition groups.
+    pub(crate) fn topics_of(&self, group: &CopartitionGroup) -> BTreeSet<&TopicName> {
+        let to_usize = |index: &i16| usize::try_from(*index).ok();
+        let sources = group.source_topics.iter().filter_map(|index| self.source_topics.get(to_usize(index)?));
+        let indexes = group.repartition_source_topics.iter();
+        let repartition = indexes.filter_map(|index| self.repartition_source_topics.get(to_usize(index)?));
+        sources.chain(repartition.map(|info| &info.name)).collect()
     }
 }
 

@@ -62,6 +62,8 @@ pub(crate) struct StreamsDetails {
     pub(crate) members: Vec<StreamsMemberDetails>,
     /// The interval at which members report task offsets.
     pub(crate) task_offset_interval_ms: i32,
+    /// The client tags by which standby tasks are spread.
+    pub(crate) rack_aware_tags: Vec<String>,
 }
 
 /// A member with its tasks.
@@ -195,13 +197,15 @@ pub(in crate::state::coordinator) fn details(
     let configured_subtopologies = configured.iter().flat_map(|configured| configured.subtopologies.iter().flatten());
     let task_counts =
         configured_subtopologies.map(|(id, subtopology)| (SubtopologyId::clone(id), subtopology.task_count));
+    let config = config::effective(env, group_id, group);
     StreamsDetails {
         topology_epoch: topology.map(|topology| topology.epoch),
         subtopologies: topology.map(|topology| topology.subtopologies.clone()).unwrap_or_default(),
         task_counts: task_counts.collect(),
         description: group.current_description().cloned(),
         members: group.members.iter().map(|(id, metadata)| member_details(group, id, metadata)).collect(),
-        task_offset_interval_ms: config::effective(env, group_id, group).streams_task_offset_interval_ms,
+        task_offset_interval_ms: config.streams_task_offset_interval_ms,
+        rack_aware_tags: config.streams_rack_aware_assignment_tags,
     }
 }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::counts::PartitionCounts;
 use super::{ConfigureError, incorrectly_partitioned, invalid};
-use crate::state::coordinator::streams::records::{CopartitionGroup, Subtopology};
+use crate::state::coordinator::streams::records::Subtopology;
 use crate::types::TopicName;
 
 /// Checks every copartition group and adjusts the partition counts of its repartition topics.
@@ -22,7 +22,7 @@ pub(super) fn enforce<'a>(
     }
     for subtopology in subtopologies {
         for group in &subtopology.copartition_groups {
-            enforce_group(&topics_of(subtopology, group), &repartition, counts)?;
+            enforce_group(&subtopology.topics_of(group), &repartition, counts)?;
         }
     }
     Ok(())
@@ -71,14 +71,6 @@ fn enforce_group<'a>(
         counts.set(topic, required);
     }
     Ok(())
-}
-
-fn topics_of<'a>(subtopology: &'a Subtopology, group: &CopartitionGroup) -> BTreeSet<&'a TopicName> {
-    let to_usize = |index: &i16| usize::try_from(*index).ok();
-    let sources = group.source_topics.iter().filter_map(|index| subtopology.source_topics.get(to_usize(index)?));
-    let indexes = group.repartition_source_topics.iter();
-    let repartition = indexes.filter_map(|index| subtopology.repartition_source_topics.get(to_usize(index)?));
-    sources.chain(repartition.map(|info| &info.name)).collect()
 }
 
 struct CountMismatch;

@@ -12,6 +12,7 @@ mod repartition;
 pub(crate) mod testing;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use self::counts::PartitionCounts;
 use super::group::NO_TOPOLOGY_EPOCH;
@@ -27,6 +28,9 @@ use crate::types::{ErrorCode, MetadataImage, TopicName};
 /// The maximum number of tasks in a topology. The limit keeps an assignment from blocking the sequencer for long.
 pub(crate) const TASKS_MAX: i64 = 200_000;
 
+/// The configured subtopologies of a topology, by id.
+pub(crate) type ConfiguredSubtopologies = BTreeMap<SubtopologyId, ConfiguredSubtopology>;
+
 /// A topology configured against one metadata image.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ConfiguredTopology {
@@ -34,7 +38,7 @@ pub(crate) struct ConfiguredTopology {
     /// The metadata hash of the topics it was configured against.
     pub(crate) metadata_hash: i64,
     /// `None` if the group has no topology, or if there is a problem other than missing internal topics.
-    pub(crate) subtopologies: Option<BTreeMap<SubtopologyId, ConfiguredSubtopology>>,
+    pub(crate) subtopologies: Option<ConfiguredSubtopologies>,
     /// The first problem found.
     pub(crate) problem: Option<TopicProblem>,
     /// The internal topics to create, sorted by name.
@@ -124,11 +128,24 @@ pub(crate) fn configure(
     Ok(configured)
 }
 
+/// Returns the subtopologies as they would be if no internal topic existed yet, or `None` if the topology is invalid or
+/// its source topics are not ready. An existing repartition topic would hide the counts that later subtopologies need.
+pub(crate) fn from_source_topics(
+    topology: &StreamsGroupTopologyValue,
+    image: &MetadataImage,
+) -> Option<ConfiguredSubtopologies> {
+    let mut sources = MetadataImage::default();
+    for name in topology.subtopologies.iter().flat_map(Subtopology::sources) {
+        sources.topics.insert(name.clone(), Arc::clone(image.topic(name)?));
+    }
+    configure_subtopologies(topology, &sources).ok()
+}
+
 /// Runs the configuration steps. Their order determines which problem is reported when there are several.
 fn configure_subtopologies(
     topology: &StreamsGroupTopologyValue,
     image: &MetadataImage,
-) -> Result<BTreeMap<SubtopologyId, ConfiguredSubtopology>, ConfigureError> {
+) -> Result<ConfiguredSubtopologies, ConfigureError> {
     // Kafka processes subtopologies in id order. A topology from a request is already sorted, but a stored one may not
     // be.
     let mut by_id: Vec<&Subtopology> = topology.subtopologies.iter().collect();

@@ -75,7 +75,7 @@ fn prepare(
         && !topology::is_same_in_draft_form(&requested, stored)
     {
         return invalid(
-            "The group has a different topology, and topology updates are not supported yet. Use another \
+            "The group has a different topology, and the draft dialect does not support topology updates. Use another \
              application id, or delete the group once it is empty.",
         );
     }

@@ -32,6 +32,9 @@ pub(super) fn update_soft_state(
         Some(CachedTopology { topics_version: env.image.topics_version, topology: Arc::clone(&plan.configured) });
     store_task_offsets(group, plan);
     soft.meters.streams_warmups += record_caught_up_warmups(group, plan);
+    if plan.is_join && group.shutdown_requested_by.is_some() {
+        group.joins_since_shutdown = group.joins_since_shutdown.saturating_add(1);
+    }
     if context.request.shutdown_application && group.shutdown_requested_by.is_none() {
         group.shutdown_requested_by = Some(member_id.clone());
     }

@@ -5,6 +5,7 @@ pub(super) mod draft;
 pub(super) mod held_joins;
 mod offload;
 pub(super) mod settled;
+pub(super) mod topology_changes;
 pub(super) mod unknown_lags;
 mod waiting_joins;
 
@@ -14,6 +15,7 @@ use std::sync::Arc;
 use self::description_backoff::DescriptionBackoff;
 use self::offload::Offload;
 use self::settled::Settled;
+use self::topology_changes::TopologyChanges;
 use self::unknown_lags::UnknownLags;
 use self::waiting_joins::WaitingJoins;
 use super::assignor::TaskOffsets;
@@ -39,6 +41,8 @@ pub(crate) struct SoftGroup {
     pub(super) endpoint_has_left: bool,
     /// The first member that requested an application shutdown. Cleared when the group becomes empty.
     pub(super) shutdown_requested_by: Option<MemberId>,
+    /// The number of joins since that request.
+    pub(super) joins_since_shutdown: usize,
     /// Per-member soft state. Entries are created on demand.
     pub(super) members: BTreeMap<MemberId, SoftMember>,
     /// The in-flight and failed creations of internal topics.
@@ -51,6 +55,8 @@ pub(crate) struct SoftGroup {
     pub(super) description_backoff: DescriptionBackoff,
     /// The members that wait to join with a changed topology.
     pub(super) waiting_joins: WaitingJoins,
+    /// The recent attempts to change the topology.
+    pub(super) topology_changes: TopologyChanges,
     /// The group's recent rebalance history.
     pub(in crate::state::coordinator) history: History,
 }

@@ -232,7 +232,7 @@ fn draft_member_gets_tasks_in_a_released_protocol_group_after_sending_the_same_t
             DJ B t1
               3 topology "" [0 The group is waiting for a member to initialize its topology.] A[] !
             initialize
-              INVALID_REQUEST The group has a different topology, and topology updates are not supported yet. Use another application id, or delete the group once it is empty.
+              INVALID_REQUEST The group has a different topology, and the draft dialect does not support topology updates. Use another application id, or delete the group once it is empty.
             initialize
               NONE
             H A 2 own
@@ -371,7 +371,7 @@ fn invalid_topology_is_rejected_with_a_reason() {
             initialize
               NONE
             initialize
-              INVALID_REQUEST The group has a different topology, and topology updates are not supported yet. Use another application id, or delete the group once it is empty.
+              INVALID_REQUEST The group has a different topology, and the draft dialect does not support topology updates. Use another application id, or delete the group once it is empty.
         "#]],
     );
 }

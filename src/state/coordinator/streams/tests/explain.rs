@@ -1,8 +1,12 @@
 //! Tests `explain` for streams groups: the causes of recent decisions and what each member is waiting for.
 
+use std::fmt::Write as _;
+
+use expect_test::expect;
+
 use super::Script;
 use crate::state::coordinator::GroupExplanation;
-use crate::state::coordinator::streams::explain::{ExplainedGroup, MemberWait};
+use crate::state::coordinator::streams::explain::{ExplainedGroup, MemberWait, Outcome};
 use crate::state::coordinator::streams::history::Cause;
 use crate::types::GroupId;
 
@@ -78,4 +82,84 @@ fn history_keeps_the_last_64_decisions_and_is_deleted_with_the_group() {
     assert_eq!((causes.len(), &causes[63]), (64, &vec![Cause::Left("second".into())]));
     run(&mut script, "L first\ndelete\nJ third pC");
     assert_eq!(explain(&script).history.decisions.len(), 1);
+}
+
+fn outcomes(script: &Script) -> Vec<Outcome> {
+    explain(script).topology_changes.iter().map(|change| change.outcome).collect()
+}
+
+/// Offers `new` to a group that has the topology `old`, and returns the differences and the effects on state.
+fn diff(topics: &str, old: &str, new: &str) -> String {
+    let mut script = Script::new();
+    run(&mut script, &format!("{topics}\ntopology {old}\nJ A pA\ncreate-topics\ntopology {new}\nJ B pB"));
+    let group = explain(&script);
+    let diff = &group.topology_changes[0].diff;
+    let mut out = String::new();
+    for difference in &diff.differences.first {
+        writeln!(out, "{difference:?}").unwrap();
+    }
+    for change in &diff.state_changes.first {
+        writeln!(out, "-> {change:?}").unwrap();
+    }
+    out
+}
+
+#[test]
+fn last_accepted_topology_change_and_last_attempt_are_reported_for_a_day() {
+    let mut script = Script::new();
+    run(&mut script, "topic in 2\ntopic more 2\nJ A pA\nL A\nrestart\ntopology 0: source=more\nJ B pB");
+    assert_eq!(outcomes(&script), [Outcome::Disabled]);
+    assert!(explain(&script).history.rejected_join.is_some(), "even if the group had no soft state");
+
+    run(&mut script, "config streams.topology.updates=when-empty\nJ B pB");
+    assert_eq!(outcomes(&script), [Outcome::Accepted]);
+    assert_eq!(causes(&script)[0][..2], [Cause::TopologyChanged, Cause::Joined("B".into())]);
+    assert_eq!(explain(&script).history.rejected_join, None);
+    assert_eq!(script.harness.soft.meters().streams_rebalances, 1);
+
+    run(&mut script, "topology 0: source=in\nJ C pC");
+    assert_eq!(outcomes(&script), [Outcome::Waiting, Outcome::Accepted]);
+    script.harness.env.now = script.harness.env.now.plus_ms(24 * 3_600_000);
+    assert_eq!(outcomes(&script), []);
+}
+
+#[test]
+fn inserted_operator_shifts_a_subtopology_and_renumbers_its_store() {
+    let old = "0: source=in changelog=g-STORE-01-changelog,g-named-changelog";
+    let new = "0: source=in sink=g-r 1: repartition=g-r changelog=g-STORE-03-changelog,g-named-changelog";
+    expect![[""]].assert_eq(&diff("topic in 2", old, new));
+}
+
+#[test]
+fn wrong_partition_counts_are_found_after_a_repartition_topic_too() {
+    let old = "0: source=in sink=g-r 1: repartition=g-r changelog=g-c";
+    let new = "0: source=in sink=g-r 1: repartition=g-r/3 changelog=g-c";
+    expect![[""]].assert_eq(&diff("topic in 2", old, new));
+}
+
+#[test]
+fn source_topic_that_served_as_a_changelog_is_not_orphaned() {
+    let old = "0: source=g-table,in changelog=g-table copartition=s0,s1";
+    expect![[""]].assert_eq(&diff("topic in 2\ntopic g-table 2", old, "0: source=in"));
+}
+
+#[test]
+fn reordered_topology_still_has_a_difference() {
+    assert_eq!(diff("topic a 1\ntopic b 1", "0: source=a,b", "0: source=b,a"), "Other\n");
+}
+
+#[test]
+fn difference_to_a_large_topology_is_bounded() {
+    let stores: Vec<String> = (0..500).map(|index| format!("s{index}")).collect();
+    let long_id = "x".repeat(100_000);
+    let mut script = Script::new();
+    run(
+        &mut script,
+        &format!("topic in 1\nJ A pA\ntopology {long_id}: source=in changelog={}\nJ B pB", stores.join(",")),
+    );
+    let group = explain(&script);
+    let diff = &group.topology_changes[0].diff;
+    assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (50, 453));
+    assert_eq!((diff.state_changes.first.len(), diff.state_changes.omitted_count), (50, 450));
+    assert!(format!("{diff:?}").len() < 20_000);
 }

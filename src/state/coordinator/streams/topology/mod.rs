@@ -3,6 +3,9 @@
 //!
 //! Checks that depend on the cluster's topics are in [`super::configure`].
 
+pub(super) mod diff;
+pub(super) mod state_changes;
+
 use std::collections::BTreeSet;
 
 use super::records::{CopartitionGroup, StreamsGroupTopologyValue, Subtopology, TopicInfo};

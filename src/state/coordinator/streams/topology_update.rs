@@ -12,17 +12,22 @@
 //! live until their sessions expire, so a join that finds live members gets a retriable error for one session timeout.
 //! After that the error is fatal. Otherwise a forgotten old instance would roll the topology back at the next restart.
 
-use super::configure::{ConfiguredTopology, configure};
+use std::sync::Arc;
+
+use super::configure::configure;
 use super::group::{NO_TOPOLOGY_EPOCH, initial_metadata};
 use super::member::tombstones;
 use super::records::{
     StreamsGroupMetadataValue, StreamsGroupTargetAssignmentMetadataValue, StreamsGroupTopologyValue, Subtopology,
 };
+use super::soft::topology_changes::{Outcome, TopologyChange};
 use super::status::Status;
+use super::topology::diff::TopologyDiff;
 use super::{StreamsGroup, config, topology};
 use crate::config::{GroupConfig, TopologyUpdates};
 use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
+use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::{GroupError, Record, Soft};
@@ -32,11 +37,13 @@ use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
 pub(super) struct TopologyUpdate {
     /// The group after the update and before the join: it has the new topology and no members.
     pub(super) next_group: StreamsGroup,
+    change: Arc<TopologyChange>,
 }
 
 /// Returns the update if `request` is a join with a changed topology that the group accepts now.
 ///
 /// Returns `None` for any other request, and also if the group rejects all changes. The join then fails as in Kafka.
+/// An attempt that is not accepted is recorded for explanations.
 pub(super) fn prepare(
     group: &StreamsGroup,
     soft: &mut Soft,
@@ -44,57 +51,79 @@ pub(super) fn prepare(
     group_id: &GroupId,
     request: &StreamsGroupHeartbeatRequest,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
-    let Some(offered) = changed_topology(group, request) else { return Ok(None) };
-    if TopologyUpdates::of(&env.config, &env.image, group_id) == TopologyUpdates::Reject {
-        return Ok(None);
-    }
+    let Some(stored) = &group.topology else { return Ok(None) };
+    let Some(offered) = changed_topology(stored, request) else { return Ok(None) };
+
     // Check the topics first, so that the user learns of a problem before stopping the running application.
-    let configured = configure(&offered, &env.image)?;
-    check_topics(&offered, &configured, &env.image)?;
-    check_no_live_members(group, soft, env, group_id, &MemberId::from(&*request.member_id))?;
-    Ok(Some(TopologyUpdate { next_group: next_group(group, offered) }))
+    let problem = find_problem(&offered, &env.image);
+    let outcome = match TopologyUpdates::of(&env.config, &env.image, group_id) {
+        TopologyUpdates::Reject => Outcome::Disabled,
+        TopologyUpdates::WhenEmpty if problem.is_some() => Outcome::Unusable,
+        TopologyUpdates::WhenEmpty => check_members(group, soft, env, group_id, &MemberId::from(&*request.member_id)),
+    };
+    let diff = TopologyDiff::new(stored, &offered, &env.image);
+    let change = Arc::new(TopologyChange { at: env.now, outcome, diff, problem });
+    if outcome == Outcome::Accepted {
+        return Ok(Some(TopologyUpdate { next_group: next_group(group, offered), change }));
+    }
+
+    soft.streams.entry(group_id.clone()).or_default().topology_changes.record(Arc::clone(&change));
+    match outcome {
+        Outcome::Accepted | Outcome::Disabled => Ok(None),
+        Outcome::Unusable => {
+            let problem = change.problem.as_deref().unwrap_or_default();
+            let text = format!("The changed topology cannot run on the existing topics. {problem}");
+            Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
+        }
+        Outcome::Waiting => Err(GroupError::new(
+            ErrorCode::CoordinatorLoadInProgress,
+            "The topology differs from the group's. Waiting for the group's members to leave or for their sessions to \
+             expire.",
+        )),
+        Outcome::StillRunning => Err(GroupError::invalid_request(
+            "The topology differs from the group's, and other members still run the group's topology. Stop all \
+             instances of the application before you start a changed topology.",
+        )),
+    }
 }
 
-/// Returns the topology of a join if it is well-formed and would replace the stored one.
-fn changed_topology(group: &StreamsGroup, request: &StreamsGroupHeartbeatRequest) -> Option<StreamsGroupTopologyValue> {
-    let requested = request.topology.as_ref()?;
-    let stored = group.topology.as_ref()?;
-    let offered = topology::from_wire(requested).ok()?;
+/// Returns the topology of a join if it is well-formed and would replace the `stored` one.
+fn changed_topology(
+    stored: &StreamsGroupTopologyValue,
+    request: &StreamsGroupHeartbeatRequest,
+) -> Option<StreamsGroupTopologyValue> {
+    let offered = topology::from_wire(request.topology.as_ref()?).ok()?;
     topology::is_update(&offered, stored).then_some(offered)
 }
 
-/// Rejects a topology that the existing topics cannot serve.
-fn check_topics(
-    offered: &StreamsGroupTopologyValue,
-    configured: &ConfiguredTopology,
-    image: &MetadataImage,
-) -> Result<(), GroupError> {
-    let Some(problem) = &configured.problem else { return Ok(()) };
-    let mut internal_topics = offered.subtopologies.iter().flat_map(Subtopology::internal_topics);
-    let reason = match problem.status {
-        Status::IncorrectlyPartitionedTopics => "the existing topics cannot serve it",
-        // The partition counts of internal topics follow from those of the source topics.
-        Status::MissingSourceTopics if internal_topics.any(|topic| image.topic(&topic.name).is_some()) => {
-            "the existing internal topics cannot be checked against it"
-        }
-        _ => return Ok(()),
+/// Returns why a topology cannot run on the existing topics, if it cannot.
+fn find_problem(offered: &StreamsGroupTopologyValue, image: &MetadataImage) -> Option<String> {
+    let problem = match configure(offered, image) {
+        Ok(configured) => configured.problem?,
+        Err(error) => return Some(shortened(error.message.unwrap_or_default())),
     };
-    let text = format!("The changed topology was rejected because {reason}. {}", problem.detail);
-    Err(GroupError::new(ErrorCode::StreamsInvalidTopology, text))
+    let mut internal_topics = offered.subtopologies.iter().flat_map(Subtopology::internal_topics);
+    let is_obstacle = match problem.status {
+        Status::IncorrectlyPartitionedTopics => true,
+        // Without the source topics, the partition counts of existing internal topics cannot be checked.
+        Status::MissingSourceTopics => internal_topics.any(|topic| image.topic(&topic.name).is_some()),
+        _ => false,
+    };
+    is_obstacle.then(|| shortened(problem.detail))
 }
 
-/// Fails if the group has live members other than the joining one, which gives up its tasks by joining.
-fn check_no_live_members(
+/// Decides by the group's live members. The joining member does not count, because it gives up its tasks by joining.
+fn check_members(
     group: &StreamsGroup,
     soft: &mut Soft,
     env: &Env,
     group_id: &GroupId,
     joining_id: &MemberId,
-) -> Result<(), GroupError> {
+) -> Outcome {
     let others = group.members.keys().filter(|member_id| *member_id != joining_id);
     let live: Vec<&MemberId> = others.filter(|member_id| group.epoch_of(member_id) != LEAVE_STATIC_EPOCH).collect();
     if live.is_empty() {
-        return Ok(());
+        return Outcome::Accepted;
     }
 
     let config = config::effective(env, group_id, group);
@@ -104,17 +133,9 @@ fn check_no_live_members(
     let has_timed_out = waiting.record_attempt(joining_id, env.now, timeout_ms);
     if has_timed_out && is_running {
         waiting.remove(joining_id);
-        return Err(GroupError::invalid_request(
-            "The topology differs from the group's, and other members still run the group's topology. Stop all \
-             instances of the application before you start a changed topology.",
-        ));
+        return Outcome::StillRunning;
     }
-    let text = format!(
-        "The topology differs from the group's. Waiting for the group's live members ({}) to leave or for their \
-         sessions to expire.",
-        live.len()
-    );
-    Err(GroupError::new(ErrorCode::CoordinatorLoadInProgress, text))
+    Outcome::Waiting
 }
 
 /// Whether a member has missed its recent heartbeats.
@@ -143,7 +164,10 @@ impl TopologyUpdate {
     ///
     /// The group metadata is not among them. The join of a first member always bumps the group epoch, and writes it.
     pub(super) fn apply(&self, group: &StreamsGroup, soft: &mut Soft, group_id: &GroupId) -> Vec<Record> {
-        soft.streams.entry(group_id.clone()).or_default().forget_topology();
+        let soft_group = soft.streams.entry(group_id.clone()).or_default();
+        soft_group.forget_topology();
+        soft_group.topology_changes.record(Arc::clone(&self.change));
+
         let mut records = Vec::new();
         for member_id in group.members.keys() {
             timers::cancel_member(&mut soft.timers, group_id, member_id);

@@ -1,0 +1,87 @@
+//! Builds the commands that an explanation suggests. They address this server, and are quoted for a POSIX shell.
+
+use hyper::header::HOST;
+
+use crate::config::TopologyUpdates;
+use crate::http::call::Call;
+use crate::server::Running;
+use crate::types::TopicName;
+use crate::types::printable::printable;
+
+/// The time that a wait allows for stopping the application, in addition to the session timeout.
+const STOP_SECONDS: i32 = 60;
+/// The longest wait that the server accepts.
+const WAIT_SECONDS_MAX: i32 = 600;
+
+/// Builds commands about one group. There is no command if a name cannot be printed without escaping.
+pub(in crate::http) struct Commands<'a> {
+    pub(super) group: &'a str,
+    bootstrap: &'a str,
+    /// The URL at which the caller reached the HTTP server.
+    http_url: Option<String>,
+}
+
+impl<'a> Commands<'a> {
+    pub(in crate::http) fn new(call: &Call<'_>, running: &'a Running, group: &'a str) -> Self {
+        let scheme = if call.context.auth.has_tls() { "https" } else { "http" };
+        let host = call.head.headers.get(HOST).and_then(|host| host.to_str().ok());
+        Self { group, bootstrap: &running.bootstrap, http_url: host.map(|host| format!("{scheme}://{host}")) }
+    }
+
+    pub(super) fn allow_topology_updates(&self) -> Option<String> {
+        let setting = format!("{}={}", TopologyUpdates::GROUP_KEY, TopologyUpdates::WHEN_EMPTY);
+        command_line(&["configs", "set", "-b", self.bootstrap], &["group", self.group, &setting])
+    }
+
+    pub(super) fn wait_until_empty(&self, session_timeout_ms: i32) -> Option<String> {
+        let timeout = format!("{}s", (session_timeout_ms / 1000 + STOP_SECONDS).min(WAIT_SECONDS_MAX));
+        let mut options = vec!["explain", "--wait", "empty", "--timeout", &timeout];
+        if let Some(url) = &self.http_url {
+            options.extend(["--http", url.as_str()]);
+        }
+        command_line(&options, &[self.group])
+    }
+
+    pub(super) fn delete_topics(&self, topics: &[&TopicName]) -> Option<String> {
+        // The tool takes the name of a missing topic for a regex, in which a dot would match other topics.
+        let patterns: Vec<String> = topics.iter().map(|topic| topic.replace('.', "[.]")).collect();
+        let operands: Vec<&str> = patterns.iter().map(String::as_str).collect();
+        command_line(&["topics", "delete", "--if-exists", "-b", self.bootstrap], &operands)
+    }
+}
+
+fn command_line(options: &[&str], operands: &[&str]) -> Option<String> {
+    let mut words = vec!["streamkeeper"];
+    words.extend(options);
+    if operands.iter().any(|operand| operand.starts_with('-')) {
+        words.push("--");
+    }
+    words.extend(operands);
+    let line = words.into_iter().map(quoted).collect::<Vec<_>>().join(" ");
+    // A terminal shows control characters escaped, and the command would then name something else.
+    if printable(&line) == line { Some(line) } else { None }
+}
+
+fn quoted(word: &str) -> String {
+    let is_plain = |char: char| char.is_ascii_alphanumeric() || "._-:/=".contains(char);
+    // In zsh, a leading `=` expands to the path of a command.
+    if !word.is_empty() && !word.starts_with('=') && word.chars().all(is_plain) {
+        return word.to_owned();
+    }
+    format!("'{}'", word.replace('\'', r"'\''"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn operands_are_quoted_and_never_taken_for_options() {
+        let line = |operand| command_line(&["explain"], &[operand]);
+        assert_eq!(line("word-count.v1").unwrap(), "streamkeeper explain word-count.v1");
+        assert_eq!(line("-x").unwrap(), "streamkeeper explain -- -x");
+        assert_eq!(line("=ls").unwrap(), "streamkeeper explain '=ls'");
+        assert_eq!(line("it's $HOME; é").unwrap(), r"streamkeeper explain 'it'\''s $HOME; é'");
+        assert_eq!([line("two\nlines"), line("\u{202e}")], [None, None]);
+    }
+}

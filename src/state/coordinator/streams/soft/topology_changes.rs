@@ -1,0 +1,56 @@
+//! The recent attempts to change a group's topology, for explanations.
+
+use std::sync::Arc;
+
+use crate::state::coordinator::streams::topology::diff::TopologyDiff;
+use crate::types::TimestampMs;
+
+/// How long an attempt is reported. Its remedies can delete topics, so they must not outlive the deployment by much.
+const REPORTED_MS: i64 = 24 * 3_600_000;
+
+/// A join with a changed topology. The topology itself is not kept, so the size is bounded.
+#[derive(Debug)]
+pub(crate) struct TopologyChange {
+    pub(crate) at: TimestampMs,
+    pub(crate) outcome: Outcome,
+    pub(crate) diff: TopologyDiff,
+    /// Why the offered topology cannot run on the existing topics.
+    pub(crate) problem: Option<String>,
+}
+
+/// What became of a changed topology.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Outcome {
+    Accepted,
+    /// The member retries its join until the group has no live members.
+    Waiting,
+    /// Rejected, because the group accepts no changes.
+    Disabled,
+    /// Rejected, because of [`TopologyChange::problem`].
+    Unusable,
+    /// Rejected, because members kept running the stored topology.
+    StillRunning,
+}
+
+/// The last accepted change, and the last attempt after it.
+#[derive(Debug, Default)]
+pub(in crate::state::coordinator::streams) struct TopologyChanges {
+    accepted: Option<Arc<TopologyChange>>,
+    attempted: Option<Arc<TopologyChange>>,
+}
+
+impl TopologyChanges {
+    pub(in crate::state::coordinator::streams) fn record(&mut self, change: Arc<TopologyChange>) {
+        if change.outcome == Outcome::Accepted {
+            *self = Self { accepted: Some(change), attempted: None };
+        } else {
+            self.attempted = Some(change);
+        }
+    }
+
+    /// Returns the changes that are still reported, newest first.
+    pub(in crate::state::coordinator::streams) fn recent(&self, now: TimestampMs) -> Vec<Arc<TopologyChange>> {
+        let changes = self.attempted.iter().chain(&self.accepted);
+        changes.filter(|change| now < change.at.plus_ms(REPORTED_MS)).cloned().collect()
+    }
+}

@@ -1,0 +1,244 @@
+//! Compares a group's stored topology with one that a member offers. Kafka has no counterpart.
+//!
+//! The result has a bounded size, because the coordinator keeps it for explanations.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::state_changes::{self, StateChange};
+use crate::state::coordinator::streams::configure::{ConfiguredSubtopologies, from_source_topics};
+use crate::state::coordinator::streams::records::{StreamsGroupTopologyValue, Subtopology, TopicInfo};
+use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use crate::types::{MetadataImage, TopicName};
+
+/// The maximum number of entries in each list of a [`TopologyDiff`]. Further entries are only counted.
+const ENTRIES_MAX: usize = 50;
+
+/// How two topologies differ, and what the change means for the application's state.
+#[derive(Debug)]
+pub(crate) struct TopologyDiff {
+    pub(crate) differences: Bounded<Difference>,
+    pub(crate) state_changes: Bounded<StateChange>,
+}
+
+/// The first entries of a list.
+#[derive(Debug)]
+pub(crate) struct Bounded<T> {
+    pub(crate) first: Vec<T>,
+    pub(crate) omitted_count: usize,
+}
+
+/// How a subtopology uses a topic.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TopicRole {
+    Source,
+    RepartitionSink,
+    RepartitionSource,
+    Changelog,
+}
+
+/// One difference between two topologies. Long subtopology ids and settings are abbreviated.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Difference {
+    Epoch {
+        from: i32,
+        to: i32,
+    },
+    SubtopologyAdded(String),
+    SubtopologyRemoved(String),
+    TopicAdded {
+        role: TopicRole,
+        topic: TopicName,
+        subtopology: String,
+    },
+    TopicRemoved {
+        role: TopicRole,
+        topic: TopicName,
+        subtopology: String,
+    },
+    /// The topic has the same role in another subtopology.
+    TopicMoved {
+        role: TopicRole,
+        topic: TopicName,
+        from: String,
+        to: String,
+    },
+    TaskCount {
+        subtopology: String,
+        from: i32,
+        to: i32,
+    },
+    Copartitioning {
+        subtopology: String,
+    },
+    /// The partition count, the replication factor or a config of an internal topic. `None` means not specified.
+    TopicSetting {
+        topic: TopicName,
+        name: String,
+        from: Option<String>,
+        to: Option<String>,
+    },
+    /// Nothing differs but the order of a list, or a source regex.
+    Other,
+}
+
+/// A topology, indexed for the comparison.
+pub(super) struct Indexed<'a> {
+    subtopologies: BTreeMap<&'a str, &'a Subtopology>,
+    /// The subtopologies that use each topic in each role.
+    users: BTreeMap<(TopicRole, &'a TopicName), BTreeSet<&'a str>>,
+    internal_topics: BTreeMap<&'a TopicName, &'a TopicInfo>,
+    /// Empty if the partition counts cannot be derived from the source topics.
+    pub(super) configured: ConfiguredSubtopologies,
+}
+
+impl TopologyDiff {
+    pub(crate) fn new(
+        stored: &StreamsGroupTopologyValue,
+        offered: &StreamsGroupTopologyValue,
+        image: &MetadataImage,
+    ) -> Self {
+        let before = Indexed::new(stored, image);
+        let after = Indexed::new(offered, image);
+        let mut differences = Vec::new();
+        if stored.epoch != offered.epoch {
+            differences.push(Difference::Epoch { from: stored.epoch, to: offered.epoch });
+        }
+        differences.extend(subtopology_differences(&before, &after));
+        differences.extend(topic_differences(&before, &after));
+        differences.extend(setting_differences(&before, &after));
+        if differences.is_empty() {
+            differences.push(Difference::Other);
+        }
+        let state_changes = state_changes::find(&before, &after, image);
+        Self { differences: Bounded::new(differences), state_changes: Bounded::new(state_changes) }
+    }
+}
+
+impl<T> Bounded<T> {
+    fn new(mut entries: Vec<T>) -> Self {
+        let omitted_count = entries.len().saturating_sub(ENTRIES_MAX);
+        entries.truncate(ENTRIES_MAX);
+        entries.shrink_to_fit();
+        Self { first: entries, omitted_count }
+    }
+}
+
+impl<'a> Indexed<'a> {
+    fn new(topology: &'a StreamsGroupTopologyValue, image: &MetadataImage) -> Self {
+        let mut indexed = Self {
+            subtopologies: BTreeMap::new(),
+            users: BTreeMap::new(),
+            internal_topics: BTreeMap::new(),
+            configured: from_source_topics(topology, image).unwrap_or_default(),
+        };
+        for subtopology in &topology.subtopologies {
+            let id = &*subtopology.subtopology_id;
+            indexed.subtopologies.insert(id, subtopology);
+            indexed.internal_topics.extend(subtopology.internal_topics().map(|info| (&info.name, info)));
+            let names = |infos: &'a [TopicInfo]| infos.iter().map(|info| &info.name);
+            indexed.add_user(id, TopicRole::Source, subtopology.sources());
+            indexed.add_user(id, TopicRole::RepartitionSink, subtopology.repartition_sink_topics.iter());
+            indexed.add_user(id, TopicRole::RepartitionSource, names(&subtopology.repartition_source_topics));
+            indexed.add_user(id, TopicRole::Changelog, names(&subtopology.state_changelog_topics));
+        }
+        indexed
+    }
+
+    fn add_user(&mut self, id: &'a str, role: TopicRole, topics: impl Iterator<Item = &'a TopicName>) {
+        for topic in topics {
+            self.users.entry((role, topic)).or_default().insert(id);
+        }
+    }
+
+    /// Returns the topics that have `role`, each with the first subtopology that uses it.
+    pub(super) fn topics(&self, role: TopicRole) -> BTreeMap<&'a TopicName, &'a str> {
+        let with_role = self.users.iter().filter(|(key, _)| key.0 == role);
+        with_role.filter_map(|(key, users)| Some((key.1, *users.first()?))).collect()
+    }
+}
+
+/// Bounds a text that the client chose.
+pub(super) fn excerpt(text: &str) -> String {
+    abbreviated(text, EXCERPT_BYTES_MAX).into_owned()
+}
+
+fn subtopology_differences(before: &Indexed<'_>, after: &Indexed<'_>) -> Vec<Difference> {
+    let removed = before.subtopologies.keys().filter(|id| !after.subtopologies.contains_key(*id));
+    let mut differences: Vec<Difference> = removed.map(|id| Difference::SubtopologyRemoved(excerpt(id))).collect();
+    for (id, offered) in &after.subtopologies {
+        let Some(stored) = before.subtopologies.get(id) else {
+            differences.push(Difference::SubtopologyAdded(excerpt(id)));
+            continue;
+        };
+        if let (Some(from), Some(to)) = (before.configured.get(*id), after.configured.get(*id))
+            && from.task_count != to.task_count
+        {
+            let subtopology = excerpt(id);
+            differences.push(Difference::TaskCount { subtopology, from: from.task_count, to: to.task_count });
+        }
+        if copartitioned_topics(stored) != copartitioned_topics(offered) {
+            differences.push(Difference::Copartitioning { subtopology: excerpt(id) });
+        }
+    }
+    differences
+}
+
+/// Returns the copartition groups by topic name, because their indexes shift when a topic is added.
+fn copartitioned_topics(subtopology: &Subtopology) -> BTreeSet<BTreeSet<&TopicName>> {
+    subtopology.copartition_groups.iter().map(|group| subtopology.topics_of(group)).collect()
+}
+
+fn topic_differences<'a>(before: &Indexed<'a>, after: &Indexed<'a>) -> Vec<Difference> {
+    let no_users = BTreeSet::new();
+    let keys: BTreeSet<_> = before.users.keys().chain(after.users.keys()).copied().collect();
+    let mut differences = Vec::new();
+    for (role, topic) in keys {
+        let old_users = before.users.get(&(role, topic)).unwrap_or(&no_users);
+        let new_users = after.users.get(&(role, topic)).unwrap_or(&no_users);
+        let removed: Vec<String> = old_users.difference(new_users).map(|id| excerpt(id)).collect();
+        let added: Vec<String> = new_users.difference(old_users).map(|id| excerpt(id)).collect();
+        if let ([from], [to]) = (removed.as_slice(), added.as_slice()) {
+            differences.push(Difference::TopicMoved { role, topic: topic.clone(), from: from.clone(), to: to.clone() });
+            continue;
+        }
+        for subtopology in removed {
+            differences.push(Difference::TopicRemoved { role, topic: topic.clone(), subtopology });
+        }
+        for subtopology in added {
+            differences.push(Difference::TopicAdded { role, topic: topic.clone(), subtopology });
+        }
+    }
+    differences
+}
+
+fn setting_differences<'a>(before: &Indexed<'a>, after: &Indexed<'a>) -> Vec<Difference> {
+    let mut differences = Vec::new();
+    for (topic, offered) in &after.internal_topics {
+        let Some(stored) = before.internal_topics.get(topic) else { continue };
+        let old_settings = settings(stored);
+        let new_settings = settings(offered);
+        let names: BTreeSet<&str> = old_settings.keys().chain(new_settings.keys()).copied().collect();
+        for name in names.into_iter().filter(|name| old_settings.get(name) != new_settings.get(name)) {
+            differences.push(Difference::TopicSetting {
+                topic: TopicName::clone(topic),
+                name: excerpt(name),
+                from: old_settings.get(name).map(|value| excerpt(value)),
+                to: new_settings.get(name).map(|value| excerpt(value)),
+            });
+        }
+    }
+    differences
+}
+
+/// Returns everything that the topology specifies for an internal topic.
+fn settings(topic: &TopicInfo) -> BTreeMap<&str, String> {
+    let configs = topic.topic_configs.iter().map(|(name, value)| (name.as_str(), value.clone()));
+    let mut settings: BTreeMap<&str, String> = configs.collect();
+    if topic.partitions != 0 {
+        settings.insert("partition count", topic.partitions.to_string());
+    }
+    if topic.replication_factor != 0 {
+        settings.insert("replication factor", topic.replication_factor.to_string());
+    }
+    settings
+}

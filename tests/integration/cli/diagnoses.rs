@@ -1,0 +1,216 @@
+//! What `streamkeeper explain` says about topology changes, shutdown loops and tags. The tests run the commands that it
+//! prints in a shell.
+
+use std::path::Path;
+use std::process::Command;
+
+use expect_test::expect;
+use regex::Regex;
+use streamkeeper::client::admin::{Admin, AdminOptions};
+use streamkeeper::protocol::message;
+use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestTopic;
+use streamkeeper::protocol::messages::streams_group_heartbeat_request::{KeyValue, Subtopology, TopicInfo, Topology};
+use streamkeeper::protocol::messages::{
+    OffsetFetchRequest, StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse,
+};
+use streamkeeper::types::ErrorCode;
+
+use crate::support::kafka::{Member, commit_offsets, connect, create_topic};
+use crate::support::{Launcher, Process, gateway, http};
+
+const BINARY: &str = env!("CARGO_BIN_EXE_streamkeeper");
+const SHUTDOWN_APPLICATION: i8 = 4;
+
+fn start(dir: &Path) -> Process {
+    let launcher = Launcher::ephemeral(dir).argument("--dev").argument("--test-control");
+    launcher.set("group.streams.initial.rebalance.delay.ms", "0").start()
+}
+
+fn explain(server: &Process, group: &str) -> String {
+    let output = Command::new(BINARY).args(["explain", "--http", server.http(), "--", group]).output();
+    let output = output.expect("the binary starts");
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).expect("UTF-8 output")
+}
+
+/// The first section of the explanation, without addresses and ages.
+fn first_section(server: &Process, group: &str) -> String {
+    let text = explain(server, group).replace(server.bootstrap(), "BOOTSTRAP").replace(server.http(), "HTTP");
+    let section = text.split("\n\n").nth(1).expect("a section");
+    Regex::new(r"\d+ m?s ago").expect("a valid regex").replace_all(section, "AGO").into_owned()
+}
+
+/// Runs the commands in an explanation as they are printed, and returns their number.
+fn run_commands(explanation: &str) -> usize {
+    let directory = Path::new(BINARY).parent().expect("a directory");
+    let commands: Vec<&str> =
+        explanation.lines().filter(|line| line.trim_start().starts_with("streamkeeper ")).collect();
+    for command in &commands {
+        let output = Command::new("/bin/sh").args(["-c", command]).env("PATH", directory).output();
+        let output = output.expect("the shell starts");
+        assert!(output.status.success(), "{command}: {output:?}");
+    }
+    commands.len()
+}
+
+/// A topology with one subtopology for each pair of a source topic and a changelog.
+fn join_request(group: &str, member: &str, subtopologies: &[(&str, &str)]) -> StreamsGroupHeartbeatRequest {
+    let subtopology = |(id, (source, changelog)): (usize, &(&str, &str))| {
+        message!(Subtopology {
+            subtopology_id: id.to_string().into(),
+            source_topics: vec![(*source).into()],
+            state_changelog_topics: vec![message!(TopicInfo { name: (*changelog).into() })],
+        })
+    };
+    let mut request = Member::join_request(group, member, "");
+    let subtopologies = subtopologies.iter().enumerate().map(subtopology).collect();
+    request.topology = Some(message!(Topology { subtopologies: subtopologies }));
+    request
+}
+
+async fn send(server: &Process, request: &StreamsGroupHeartbeatRequest) -> StreamsGroupHeartbeatResponse {
+    connect(server.bootstrap()).await.call(request, 1).await.expect("a response")
+}
+
+/// Joins and, if that succeeds, leaves again. Returns the join's error code.
+async fn run_instance(server: &Process, request: StreamsGroupHeartbeatRequest) -> i16 {
+    let mut member = Member::new(server.bootstrap(), 1, request).await;
+    let error_code = member.heartbeat().await.error_code;
+    if error_code == 0 {
+        member.leave().await;
+    }
+    error_code
+}
+
+async fn create_topics(server: &Process, topics: &[(&str, i32)]) {
+    let mut client = connect(server.bootstrap()).await;
+    for (name, partitions) in topics {
+        create_topic(&mut client, name, *partitions).await;
+    }
+}
+
+async fn topic_names(server: &Process) -> Vec<String> {
+    let mut admin = Admin::connect(&[server.bootstrap()], AdminOptions::default()).await.expect("the client connects");
+    let names = admin.list_topics().await.expect("the topics").into_keys();
+    names.filter(|name| name.starts_with("shop")).collect()
+}
+
+async fn committed_offset(server: &Process, group: &str) -> i64 {
+    let topic = message!(OffsetFetchRequestTopic { name: "orders".into(), partition_indexes: vec![0] });
+    let request = message!(OffsetFetchRequest { group_id: group.into(), topics: Some(vec![topic]) });
+    let response = connect(server.bootstrap()).await.call(&request, 7).await.expect("a response");
+    let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
+    partitions.next().expect("a partition").committed_offset
+}
+
+/// Deploys a topology that shifts one store, renames another and needs more partitions for a third. `server` is
+/// `cluster` itself or a gateway in front of it.
+async fn deploy_as_explained(server: &Process, cluster: &Process) {
+    let changelogs = ["shop.1-totals-changelog", "shop.1-seen-changelog", "shop.1-stock-changelog"];
+    let [totals, seen, stock] = changelogs;
+    create_topics(cluster, &[("orders", 2), ("clicks", 2), ("items", 2), ("more-items", 3)]).await;
+    // A regex with an unescaped dot would match the last of these.
+    create_topics(cluster, &[(totals, 2), (seen, 2), (stock, 2), ("shopX1-seen-changelog", 1)]).await;
+    let old = [("orders", totals), ("clicks", seen), ("items", stock)];
+    assert_eq!(run_instance(server, join_request("shop.1", "old", &old)).await, 0);
+    commit_offsets(&mut connect(cluster.bootstrap()).await, "shop.1", "orders", &[7]).await;
+
+    let new = [("more-items", stock), ("clicks", "shop.1-visits-changelog"), ("orders", totals)];
+    let request = join_request("shop.1", "new", &new);
+    assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
+    expect![[""]].assert_eq(&first_section(server, "shop.1"));
+    assert_eq!(run_commands(&explain(server, "shop.1")), 2);
+
+    assert_eq!(run_instance(server, request).await, 0);
+    assert_eq!(committed_offset(cluster, "shop.1").await, 7);
+    expect![[""]].assert_eq(&first_section(server, "shop.1"));
+    let explanation = explain(server, "shop.1");
+    for _ in 0..2 {
+        assert_eq!(run_commands(&explanation), 1);
+    }
+    let names = topic_names(cluster).await;
+    assert_eq!(names, [stock, totals, "shop.1-visits-changelog", "shopX1-seen-changelog"]);
+}
+
+#[tokio::test]
+async fn printed_commands_deploy_a_changed_topology() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    Box::pin(deploy_as_explained(&server, &server)).await;
+}
+
+#[tokio::test]
+async fn printed_commands_deploy_a_changed_topology_through_the_gateway() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let cluster = gateway::cluster(dir.path()).start();
+    let gateway = gateway::active(&mut gateway::command("g", cluster.bootstrap(), 0));
+    Box::pin(deploy_as_explained(&gateway, &cluster)).await;
+}
+
+#[tokio::test]
+async fn commands_work_for_any_printable_group_id_and_spare_foreign_topics() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    create_topics(&server, &[("orders", 1), ("shop-foreign", 1)]).await;
+    for group in ["-x", r#"it's "$(echo a)" `b` \ *; é"#] {
+        let old = Member::new(server.bootstrap(), 1, join_request(group, "old", &[("orders", "shop-foreign")]));
+        let mut old = old.await;
+        assert_eq!(old.heartbeat().await.error_code, 0);
+        let request = Member::join_request(group, "new", "orders");
+        assert_eq!(run_instance(&server, request.clone()).await, ErrorCode::InvalidRequest.code());
+        let explanation = explain(&server, group);
+        old.leave().await;
+        assert_eq!(run_commands(&explanation), 2, "{explanation}");
+        assert_eq!(run_instance(&server, request).await, 0);
+        assert_eq!(run_commands(&explain(&server, group)), 0, "the orphaned topic is not named after the group");
+    }
+}
+
+#[tokio::test]
+async fn printed_command_ends_a_shutdown_loop() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    create_topics(&server, &[("orders", 1)]).await;
+    // Starts a static member and stops it again. Returns whether it was told to shut down.
+    let restart = async |member: &str, is_failing: bool| {
+        let mut request = Member::join_request("shop", member, "orders");
+        request.instance_id = Some("pod-0".into());
+        let statuses = send(&server, &request).await.status.expect("a successful join");
+        request.topology = None;
+        request.member_epoch = -2;
+        request.shutdown_application = is_failing;
+        assert_eq!(send(&server, &request).await.error_code, 0);
+        statuses.iter().any(|status| status.status_code == SHUTDOWN_APPLICATION)
+    };
+    assert!(!restart("first", true).await);
+    assert!(first_section(&server, "shop").starts_with("Shutdown requested:"));
+    assert!(restart("second", false).await && restart("third", false).await);
+    expect![[""]].assert_eq(&first_section(&server, "shop"));
+
+    let explanation = explain(&server, "shop");
+    // Stands in for the session timeout.
+    let (status, body) = http::post(server.http(), "/test/v1/groups/shop/members/third/fence", &serde_json::json!({}));
+    assert_eq!(status, 200, "{body}");
+    assert_eq!(run_commands(&explanation), 1);
+    assert!(!restart("fourth", false).await);
+    assert!(!explain(&server, "shop").contains("Shutdown"));
+}
+
+#[tokio::test]
+async fn replicas_in_one_zone_and_missing_tags_get_warnings() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let launcher = Launcher::ephemeral(dir.path())
+        .argument("--dev")
+        .set("group.streams.initial.rebalance.delay.ms", "0")
+        .set("group.streams.num.standby.replicas", "1")
+        .set("group.streams.rack.aware.assignment.tags", "zone,host,row");
+    let server = launcher.start();
+    create_topics(&server, &[("orders", 2), ("shop-totals-changelog", 2)]).await;
+    for member in ["first", "second"] {
+        let mut request = join_request("shop", member, &[("orders", "shop-totals-changelog")]);
+        let tag = |key: &str, value: &str| message!(KeyValue { key: key.into(), value: value.into() });
+        request.client_tags = Some(vec![tag("zone", "east"), tag("host", member)]);
+        assert_eq!(send(&server, &request).await.error_code, 0);
+    }
+    expect![[""]].assert_eq(&first_section(&server, "shop"));
+}

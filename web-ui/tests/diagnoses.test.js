@@ -1,0 +1,48 @@
+// Tests what the view of a streams group says about a changed topology and about tags.
+
+import assert from 'node:assert/strict';
+import { after, afterEach, test } from 'node:test';
+import { checkAppearance, expectText, start } from './harness.js';
+
+const { page, url, wire, browserErrors, stop } = await start({
+  'create.topics': 'orders:2;refunds:3;shop-totals-changelog:2;shop-seen-changelog:2;zones-totals-changelog:2',
+  'group.streams.initial.rebalance.delay.ms': 0,
+  'group.streams.num.standby.replicas': 1,
+  'group.streams.rack.aware.assignment.tags': 'zone',
+  'group.streams.topology.updates': 'when-empty',
+});
+after(stop);
+afterEach(() => assert.deepEqual(browserErrors.splice(0), []));
+
+test('a topology change is shown with its differences, its effect on state and its commands', async () => {
+  const tags = { zone: 'east' };
+  const changelogs = ['shop-totals-changelog', 'shop-seen-changelog'];
+  await wire.heartbeat('shop', 'old', { topology: [{ sources: ['orders'], changelogs }], tags });
+  await wire.heartbeat('shop', 'wide', { topology: [{ sources: ['orders', 'refunds'], changelogs }], tags });
+  await page.goto(`${url}#/group?id=shop`);
+  await expectText(page, '.diagnosis', /^Topology change rejected\..*Source topic refunds is added to subtopology 0/);
+  await expectText(
+    page,
+    '.command code',
+    /^streamkeeper explain --wait empty .* shop\nstreamkeeper topics delete .* shop-seen-changelog shop-totals-changelog$/,
+  );
+  await checkAppearance(page, 'topology-rejected');
+
+  await wire.heartbeat('shop', 'old', { epoch: -1 });
+  const renamed = ['shop-totals-changelog', 'shop-visits-changelog'];
+  await wire.heartbeat('shop', 'new', { topology: [{ sources: ['orders'], changelogs: renamed }], tags });
+  await page.getByText('Topology change accepted').click();
+  await expectText(page, '.diagnosis[open]', /Store seen seems to be renamed to visits/);
+  await expectText(page, '.command code', /^streamkeeper topics delete .* shop-seen-changelog$/);
+  await checkAppearance(page, 'topology-accepted');
+});
+
+test('instances show their tags as text, and replicas in one zone get a warning', async () => {
+  const topology = [{ sources: ['orders'], changelogs: ['zones-totals-changelog'] }];
+  await wire.heartbeat('zones', 'first', { topology, tags: { zone: 'east', rack: '<b>1</b>' } });
+  await wire.heartbeat('zones', 'second', { topology, tags: { zone: 'east' } });
+  await page.goto(`${url}#/group?id=zones`);
+  await expectText(page, '.tags code', /^rack=<b>1<\/b>\nzone=east\nzone=east$/);
+  await expectText(page, '.notice', /Replicas share a value of the tag zone in tasks 0_0 \(east\), 0_1 \(east\)/);
+  await checkAppearance(page, 'tags');
+});
