@@ -203,7 +203,7 @@ test('a new record follows the subjects of its topic until a format is chosen', 
   await fill('Key', '"ann"');
   await fill('Value', '7');
   await expectText(page, FORMATS, /^Text\nText$/);
-  await fill('Topic', 'labels');
+  await page.getByRole('textbox', { name: 'Topic' }).fill('labels');
   await expectText(page, FORMATS, /^Subject’s latest schema\nSubject’s latest schema$/);
   await click('Send');
   await expectText(page, 'dialog .notice', /^Produced to partition 0 at offset 0.$/);

@@ -124,11 +124,12 @@ test('groups with a missing topic or an idle member need attention', async () =>
 });
 
 test('the lag of a group says how many partitions it excludes', async () => {
-  await wire.commit('partial', 'orders', [0]);
-  for (let beat = 0; beat < 2; beat++) await wire.join('consumer', 'partial', 'orders');
+  produce('clicks', ['first'], '--partition', '2');
+  await wire.commit('partial', 'clicks', [0]);
+  for (let beat = 0; beat < 2; beat++) await wire.join('consumer', 'partial', 'clicks');
   await page.goto(`${url}#/group?id=partial`);
   await expectText(page, '.tile', /^Lag 0 .*excludes 1 partition without a commit$/m);
-  await expectText(page, rows('Partitions'), /^orders-2 partial-1 – 1,500 no commit/m);
+  await expectText(page, rows('Partitions'), /^clicks-2 partial-1 – 1 no commit/m);
   await checkAppearance(page, 'uncommitted');
 });
 
@@ -167,7 +168,7 @@ test('the topic view shows configs, consumer groups and producers, and the recor
 test('the server view shows requests, errors and journal statistics', async () => {
   await wire.heartbeat('billing', 'nobody', { epoch: 5 });
   await clickLink('Server');
-  await expectText(page, rows('Requests'), /^OffsetCommit 3 /m);
+  await expectText(page, rows('Requests'), /^OffsetCommit 4 /m);
   await expectText(page, rows('Errors'), /^StreamsGroupHeartbeat UNKNOWN_MEMBER_ID 1$/m);
   await expectText(page, 'dl > div', /^Entries [1-9]/m);
   assert.doesNotMatch(await page.locator('main').innerText(), /NaN|undefined/);

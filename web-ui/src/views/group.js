@@ -90,8 +90,9 @@ function partitions({ summary, explanation, partitions }, app, sort) {
       explanation.deliveries?.find(({ topic, partition }) => topic === row.topic && partition === row.partition)
         ?.in_flight,
     );
-  /** @param {{ lag: number | null }} row */
-  const lag = (row) => (row.lag == null ? html`<span class="muted">no commit</span>` : html`<b>${number(row.lag)}</b>`);
+  /** @param {{ lag: number | null, end: number }} row */
+  const lag = (row) =>
+    row.lag == null && row.end > 0 ? html`<span class="muted">no commit</span>` : html`<b>${number(row.lag)}</b>`;
   /** @param {number[]} indexes */
   const assignees = (indexes) =>
     app
