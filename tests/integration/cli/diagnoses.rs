@@ -118,12 +118,57 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     let new = [("more-items", stock), ("clicks", "shop.1-visits-changelog"), ("orders", totals)];
     let request = join_request("shop.1", "new", &new);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
-    expect![[""]].assert_eq(&first_section(server, "shop.1"));
+    expect![[r#"
+        Topology change rejected:
+          A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject. The problem with the topics: Existing topic shop.1-stock-changelog has different number of partitions: expected 3, found 2
+          Differences:
+            The task count of subtopology 0 changes from 2 to 3.
+            Source topic items is removed from subtopology 2.
+            Source topic more-items is added to subtopology 0.
+            Source topic orders moves from subtopology 0 to 2.
+            Changelog shop.1-seen-changelog is removed from subtopology 1.
+            Changelog shop.1-stock-changelog moves from subtopology 2 to 0.
+            Changelog shop.1-totals-changelog moves from subtopology 0 to 2.
+            Changelog shop.1-visits-changelog is added to subtopology 1.
+          Effect on state, once accepted:
+            Topic shop.1-stock-changelog has a partition count of 2, but the changed topology needs 3.
+            Store seen seems to be renamed to visits. Its state does not carry over, and is orphaned in shop.1-seen-changelog.
+            Store totals moves from subtopology 0 to 2, so its local state is rebuilt from shop.1-totals-changelog.
+            Store visits starts empty. Input that was already processed is not read again.
+            Topic more-items is read from the group's offsets if it has any, otherwise as auto.offset.reset says.
+            The offsets of topic items are kept until they expire (offsets.retention.minutes).
+          What to do:
+            1. Let the group accept a changed topology while it has no live members.
+               streamkeeper configs set -b BOOTSTRAP group shop.1 streams.topology.updates=when-empty
+            2. To keep the state, change the topology so that it needs the existing partition counts. Otherwise, delete the instances' local state and these topics. Their records are lost, and their stores start empty.
+               streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-stock-changelog'
+            3. Start the application with the changed topology."#]].assert_eq(&first_section(server, "shop.1"));
     assert_eq!(run_commands(&explain(server, "shop.1")), 2);
 
     assert_eq!(run_instance(server, request).await, 0);
     assert_eq!(committed_offset(cluster, "shop.1").await, 7);
-    expect![[""]].assert_eq(&first_section(server, "shop.1"));
+    expect![[r#"
+        Topology change accepted:
+          A member offered a changed topology AGO. The group accepted it and kept its offsets.
+          Differences:
+            The task count of subtopology 0 changes from 2 to 3.
+            Source topic items is removed from subtopology 2.
+            Source topic more-items is added to subtopology 0.
+            Source topic orders moves from subtopology 0 to 2.
+            Changelog shop.1-seen-changelog is removed from subtopology 1.
+            Changelog shop.1-stock-changelog moves from subtopology 2 to 0.
+            Changelog shop.1-totals-changelog moves from subtopology 0 to 2.
+            Changelog shop.1-visits-changelog is added to subtopology 1.
+          Effect on state:
+            Store seen seems to be renamed to visits. Its state does not carry over, and is orphaned in shop.1-seen-changelog.
+            Store stock starts empty. Input that was already processed is not read again.
+            Store totals moves from subtopology 0 to 2, so its local state is rebuilt from shop.1-totals-changelog.
+            Store visits starts empty. Input that was already processed is not read again.
+            Topic more-items is read from the group's offsets if it has any, otherwise as auto.offset.reset says.
+            The offsets of topic items are kept until they expire (offsets.retention.minutes).
+          What to do:
+            1. Once you are sure not to roll back, delete the orphaned topics.
+               streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-seen-changelog'"#]].assert_eq(&first_section(server, "shop.1"));
     let explanation = explain(server, "shop.1");
     for _ in 0..2 {
         assert_eq!(run_commands(&explanation), 1);
@@ -185,7 +230,13 @@ async fn printed_command_ends_a_shutdown_loop() {
     assert!(!restart("first", true).await);
     assert!(first_section(&server, "shop").starts_with("Shutdown requested:"));
     assert!(restart("second", false).await && restart("third", false).await);
-    expect![[""]].assert_eq(&first_section(&server, "shop"));
+    expect![[r#"
+        Shutdown loop:
+          Member first requested a shutdown of the application after a fatal error. The request lasts until the group is empty. 2 joins since then got SHUTDOWN_APPLICATION. A static member stays in the group for 45 s after it stops, and each restart renews that time.
+          What to do:
+            1. Stop all instances, keep them from being restarted, and wait until the group is empty.
+               streamkeeper explain --wait empty --timeout 105s --http http://HTTP shop
+            2. Fix the error, which is in that member's log, and start the application."#]].assert_eq(&first_section(&server, "shop"));
 
     let explanation = explain(&server, "shop");
     // Stands in for the session timeout.
@@ -212,5 +263,8 @@ async fn replicas_in_one_zone_and_missing_tags_get_warnings() {
         request.client_tags = Some(vec![tag("zone", "east"), tag("host", member)]);
         assert_eq!(send(&server, &request).await.error_code, 0);
     }
-    expect![[""]].assert_eq(&first_section(&server, "shop"));
+    expect![[r#"
+        Warnings:
+          Replicas share a value of the tag zone in tasks 0_0 (east), 0_1 (east). The members have 1 distinct value of that tag.
+          Members first, second lack the tag row, by which standby tasks are spread. Set client.tag.row in the application."#]].assert_eq(&first_section(&server, "shop"));
 }

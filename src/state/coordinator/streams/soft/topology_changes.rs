@@ -7,6 +7,8 @@ use crate::types::TimestampMs;
 
 /// How long an attempt is reported. Its remedies can delete topics, so they must not outlive the deployment by much.
 const REPORTED_MS: i64 = 24 * 3_600_000;
+/// How long a member counts as waiting after its last attempt. Clients retry about once a second.
+const WAITING_MS: i64 = 60_000;
 
 /// A join with a changed topology. The topology itself is not kept, so the size is bounded.
 #[derive(Debug)]
@@ -16,6 +18,12 @@ pub(crate) struct TopologyChange {
     pub(crate) diff: TopologyDiff,
     /// Why the offered topology cannot run on the existing topics.
     pub(crate) problem: Option<String>,
+}
+
+impl TopologyChange {
+    fn reported_until(&self) -> TimestampMs {
+        self.at.plus_ms(if self.outcome == Outcome::Waiting { WAITING_MS } else { REPORTED_MS })
+    }
 }
 
 /// What became of a changed topology.
@@ -51,6 +59,6 @@ impl TopologyChanges {
     /// Returns the changes that are still reported, newest first.
     pub(in crate::state::coordinator::streams) fn recent(&self, now: TimestampMs) -> Vec<Arc<TopologyChange>> {
         let changes = self.attempted.iter().chain(&self.accepted);
-        changes.filter(|change| now < change.at.plus_ms(REPORTED_MS)).cloned().collect()
+        changes.filter(|change| now < change.reported_until()).cloned().collect()
     }
 }

@@ -119,6 +119,8 @@ fn last_accepted_topology_change_and_last_attempt_are_reported_for_a_day() {
 
     run(&mut script, "topology 0: source=in\nJ C pC");
     assert_eq!(outcomes(&script), [Outcome::Waiting, Outcome::Accepted]);
+    run(&mut script, "wait 60000");
+    assert_eq!(outcomes(&script), [Outcome::Accepted], "the member has stopped retrying");
     script.harness.env.now = script.harness.env.now.plus_ms(24 * 3_600_000);
     assert_eq!(outcomes(&script), []);
 }

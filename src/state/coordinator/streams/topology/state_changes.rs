@@ -29,7 +29,7 @@ pub(crate) enum StateChange {
         from: String,
         to: String,
     },
-    /// The store is new, and its changelog does not exist.
+    /// The store's changelog does not exist, because the store is new or the topic was deleted.
     StoreStartsEmpty(TopicName),
     /// The store is new, but its changelog exists, for example after a rollback.
     StoreRestored(TopicName),
@@ -65,11 +65,18 @@ pub(super) fn find<'a>(before: &Indexed<'a>, after: &Indexed<'a>, image: &Metada
     changes.extend(orphaned.cloned().map(StateChange::RepartitionOrphaned));
     for (topic, to) in &new_stores {
         let topic = TopicName::clone(topic);
+        let Some(changelog) = image.topic(&topic) else {
+            changes.push(StateChange::StoreStartsEmpty(topic));
+            continue;
+        };
+        let is_usable = after.configured.get(*to).is_none_or(|owner| owner.task_count == changelog.partition_count);
+        if !is_usable {
+            continue;
+        }
         match old_stores.get(&topic) {
             Some(from) if from == to => {}
             Some(from) => changes.push(StateChange::StoreMoved { from: excerpt(from), to: excerpt(to), topic }),
-            None if image.topic(&topic).is_some() => changes.push(StateChange::StoreRestored(topic)),
-            None => changes.push(StateChange::StoreStartsEmpty(topic)),
+            None => changes.push(StateChange::StoreRestored(topic)),
         }
     }
     changes.extend(without(&new_sources, &old_sources).into_keys().cloned().map(StateChange::SourceAdded));
