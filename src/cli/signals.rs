@@ -1,4 +1,4 @@
-//! The signals that stop a broker or a gateway.
+//! The signals that stop a broker, a gateway or an exploration.
 
 use futures_util::future::OptionFuture;
 use tokio::sync::oneshot;

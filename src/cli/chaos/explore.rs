@@ -16,7 +16,7 @@ use crate::server::chaos::exploration::{RunPlan, TestOutcome, WHOLE_COMMAND};
 use crate::types::printable::printable_lines;
 
 /// How much longer a test may take with faults than without. This is twice a consumer's default session timeout.
-const TIME_PER_TEST: Duration = Duration::from_secs(90);
+const TIME_FOR_FAULTS: Duration = Duration::from_secs(90);
 /// How often progress is printed if stderr is not a terminal.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
@@ -38,6 +38,7 @@ pub(super) enum Stop {
 /// The attempts of one run, by test.
 type Attempts = BTreeMap<String, Attempt>;
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts for the report")]
 pub(super) struct Explorer {
     pub(super) scope: Scope,
     pub(super) tests: BTreeMap<String, Search>,
@@ -49,6 +50,8 @@ pub(super) struct Explorer {
     pub(super) has_other_failure: bool,
     /// Whether the whole command counts as one test because its tests run concurrently on one broker.
     pub(super) has_overlap: bool,
+    /// Whether a run failed outside the several tests that had faults in it.
+    pub(super) has_unattributed_failure: bool,
     pub(super) stop: Option<Stop>,
     pub(super) started: Instant,
     /// The number of runs that have ended.
@@ -59,7 +62,7 @@ pub(super) struct Explorer {
     first_duration: Duration,
     /// The number of runs with new faults that have started.
     search_runs: u64,
-    /// Attempts that each need a run of their own, because the command failed without naming a test.
+    /// Attempts that each need a run of their own, because their shared run failed outside their tests.
     isolated: VecDeque<Attempts>,
     progress_due: Instant,
 }
@@ -77,24 +80,9 @@ impl Explorer {
             run = suite.run(&plan, Duration::MAX).await?;
         }
 
-        let mut explorer = Self {
-            scope,
-            tests: BTreeMap::new(),
-            idle_tests: 0,
-            has_other_requests: false,
-            has_other_failure: false,
-            has_overlap,
-            stop: None,
-            started,
-            runs: 1 + u64::from(has_overlap),
-            budget,
-            first_exit: run.exit,
-            first_duration: run.duration,
-            search_runs: 0,
-            isolated: VecDeque::new(),
-            progress_due: started,
-        };
-        explorer.add_tests(&run);
+        let mut explorer = Self::new(&run, scope, budget, started);
+        explorer.has_overlap = has_overlap;
+        explorer.runs += u64::from(has_overlap);
         if explorer.tests.is_empty() {
             notice(&printable_lines(&run.output));
             return Err(match run.exit {
@@ -104,6 +92,29 @@ impl Explorer {
             });
         }
         Ok(explorer)
+    }
+
+    fn new(run: &SuiteRun, scope: Scope, budget: Budget, started: Instant) -> Self {
+        let mut explorer = Self {
+            scope,
+            tests: BTreeMap::new(),
+            idle_tests: 0,
+            has_other_requests: false,
+            has_other_failure: run.exit != Exit::Success && !has_failed_test(run),
+            has_overlap: false,
+            has_unattributed_failure: false,
+            stop: None,
+            started,
+            runs: 1,
+            budget,
+            first_exit: run.exit,
+            first_duration: run.duration,
+            search_runs: 0,
+            isolated: VecDeque::new(),
+            progress_due: started,
+        };
+        explorer.add_tests(run);
+        explorer
     }
 
     fn add_tests(&mut self, run: &SuiteRun) {
@@ -125,7 +136,6 @@ impl Explorer {
             }
             self.tests.insert(name.clone(), search);
         }
-        self.has_other_failure = run.exit != Exit::Success && !has_failed_test(run);
     }
 
     pub(super) async fn explore(&mut self, suite: &Suite) -> Result<(), SuiteError> {
@@ -137,7 +147,7 @@ impl Explorer {
                     break;
                 }
                 let plan = self.plan(&attempts);
-                let limit = self.time_limit(attempts.len());
+                let limit = self.time_limit();
                 running.push(async move { (attempts, suite.run(&plan, limit).await) });
             }
             self.show_progress();
@@ -147,16 +157,13 @@ impl Explorer {
         if io::stderr().is_terminal() {
             notice("\n");
         }
-        if self.remaining_runs() == 0 {
+        if self.remaining_runs() == 0 && self.isolated.is_empty() {
             self.stop = None;
         }
         Ok(())
     }
 
     fn next_attempts(&mut self) -> Attempts {
-        if let Some(attempts) = self.isolated.pop_front() {
-            return attempts;
-        }
         if self.started.elapsed() >= self.budget.time {
             self.stop.get_or_insert(Stop::Time);
         }
@@ -164,14 +171,28 @@ impl Explorer {
             self.stop.get_or_insert(Stop::Runs);
         }
 
+        // A replay gets a run of its own, because one test's fault can break other tests.
+        for (name, search) in &mut self.tests {
+            if let Some(replay) = search.next_replay() {
+                return Attempts::from([(name.clone(), replay)]);
+            }
+        }
+        if self.stop.is_some() {
+            return Attempts::new();
+        }
+
+        let attempts = self.isolated.pop_front().unwrap_or_else(|| self.next_new_attempts());
+        self.search_runs += u64::from(!attempts.is_empty());
+        attempts
+    }
+
+    fn next_new_attempts(&mut self) -> Attempts {
         let mut attempts = Attempts::new();
         for (name, search) in &mut self.tests {
-            if let Some(attempt) = search.next(self.stop.is_none()) {
+            if let Some(attempt) = search.next_attempt() {
                 attempts.insert(name.clone(), attempt);
             }
         }
-        let has_new_faults = attempts.values().any(|attempt| !matches!(attempt, Attempt::Replay(_)));
-        self.search_runs += u64::from(has_new_faults);
         attempts
     }
 
@@ -180,33 +201,45 @@ impl Explorer {
         RunPlan { is_recording: false, is_one_test: attempts.contains_key(WHOLE_COMMAND), trials }
     }
 
-    /// The time after which a run with faults in this many tests counts as hung.
-    fn time_limit(&self, test_count: usize) -> Duration {
-        let per_test = TIME_PER_TEST + self.scope.outage.unwrap_or_default();
-        let test_count = u32::try_from(test_count).unwrap_or(u32::MAX);
-        per_test.saturating_mul(test_count).saturating_add(self.first_duration * 3)
+    /// The time without progress after which a run counts as hung.
+    fn time_limit(&self) -> Duration {
+        self.first_duration * 3 + TIME_FOR_FAULTS + self.scope.outage.unwrap_or_default()
     }
 
     fn record_run(&mut self, attempts: Attempts, run: &SuiteRun) {
         self.runs += 1;
-        // For example, a test's teardown failed, or the process hung after its last test.
-        let is_unexplained = run.exit != self.first_exit && run.exit != Exit::Success && !has_failed_test(run);
-        if is_unexplained && attempts.len() > 1 {
+        let side_effect = self.side_effect(&attempts, run);
+        if side_effect.is_some() && attempts.len() > 1 {
+            self.has_unattributed_failure = true;
             self.isolated.extend(attempts.into_iter().map(|attempt| Attempts::from([attempt])));
             return;
         }
 
-        for (name, search) in &mut self.tests {
-            let result = match run.tests.get(name) {
-                Some(log) if is_unexplained && attempts.contains_key(name) => {
-                    AttemptResult::Failed(failure(name, log, run))
-                }
-                _ => result_of(name, run),
+        for (name, attempt) in attempts {
+            let result = match (side_effect, run.tests.get(&name)) {
+                (Some(failed_test), Some(log)) => AttemptResult::Failed(failure(failed_test, log, run)),
+                _ => result_of(&name, run),
             };
-            if let Some(attempt) = attempts.get(name) {
-                search.record(attempt.clone(), result);
+            self.tests.get_mut(&name).expect("each attempt comes from a test").record(attempt, result);
+        }
+    }
+
+    /// Finds a failure outside the tests with faults, if these all passed. For example, a fault has stopped a consumer
+    /// that a later test needs, or a teardown has failed. Returns the failed test's name, or [`WHOLE_COMMAND`].
+    fn side_effect<'a>(&self, attempts: &Attempts, run: &'a SuiteRun) -> Option<&'a str> {
+        let has_failed = |name: &str| matches!(result_of(name, run), AttemptResult::Failed(_));
+        if attempts.keys().any(|name| has_failed(name)) {
+            return None;
+        }
+        for name in run.tests.keys().filter(|name| *name != WHOLE_COMMAND) {
+            let verdict = self.tests.get(name).and_then(|search| search.verdict.as_ref());
+            let is_flaky = matches!(verdict, Some(Verdict::Flaky(_)));
+            if !is_flaky && has_failed(name) {
+                return Some(name);
             }
         }
+        let is_new_failure = run.exit != self.first_exit && run.exit != Exit::Success;
+        (is_new_failure && !has_failed_test(run)).then_some(WHOLE_COMMAND)
     }
 
     fn remaining_runs(&self) -> usize {
@@ -272,4 +305,65 @@ fn has_failed_test(run: &SuiteRun) -> bool {
 /// Progress is not worth an error if stderr is closed.
 fn notice(text: &str) {
     let _ = io::stderr().write_all(text.as_bytes());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cli::chaos::suite::Injected;
+    use crate::server::chaos::ChaosKind;
+    use crate::server::chaos::plan::{PlannedFault, parse_plan};
+
+    /// Runs a suite with the tests `a`, `b` and `idle`. `fails` gets a test's name and the faults of test `a`.
+    fn run(attempts: &Attempts, fails: impl Fn(&str, &[PlannedFault]) -> bool) -> SuiteRun {
+        let faults_of = |name: &str| match attempts.get(name) {
+            Some(Attempt::Single(fault)) => vec![*fault],
+            Some(Attempt::Replay(faults)) => faults.clone(),
+            Some(Attempt::Seed(_)) | None => Vec::new(),
+        };
+        let mut run =
+            SuiteRun { exit: Exit::Success, duration: Duration::ZERO, output: String::new(), tests: [].into() };
+        for name in ["a", "b", "idle"] {
+            let mut log = TestLog { outcome: Some(TestOutcome::Passed), ..TestLog::default() };
+            if name != "idle" {
+                log.applicable = parse_plan("Produce#1:lost_response Produce#2:lost_response").unwrap();
+                log.request_count = 2;
+            }
+            log.injected =
+                faults_of(name).into_iter().map(|fault| Injected { fault, description: String::new() }).collect();
+            if fails(name, &faults_of("a")) {
+                log.outcome = Some(TestOutcome::Failed);
+                run.exit = Exit::Failure;
+            }
+            run.tests.insert(name.to_owned(), log);
+        }
+        run
+    }
+
+    /// Returns the names of the broken tests.
+    fn broken_tests(fails: impl Fn(&str, &[PlannedFault]) -> bool) -> Vec<String> {
+        let scope = Scope { kinds: ChaosKind::ALL.to_vec(), outage: None, seeds: 0 };
+        let budget = Budget { time: Duration::MAX, runs: None, jobs: 1 };
+        let mut explorer = Explorer::new(&run(&Attempts::new(), &fails), scope, budget, Instant::now());
+        loop {
+            let attempts = explorer.next_attempts();
+            if attempts.is_empty() {
+                break;
+            }
+            let run = run(&attempts, &fails);
+            explorer.record_run(attempts, &run);
+        }
+        explorer.tests.retain(|_, search| matches!(search.verdict, Some(Verdict::Broken(_))));
+        explorer.tests.into_keys().collect()
+    }
+
+    #[test]
+    fn a_test_is_not_blamed_for_the_fault_of_another() {
+        assert_eq!(broken_tests(|_, faults| !faults.is_empty()), ["a"]);
+    }
+
+    #[test]
+    fn a_fault_that_breaks_only_a_later_test_is_found() {
+        assert_eq!(broken_tests(|name, faults| name == "idle" && !faults.is_empty()), ["a"]);
+    }
 }

@@ -17,7 +17,7 @@ use clap::Args;
 
 use super::explain::parse_duration;
 use super::print;
-use crate::platform::signals::{SignalKind, signal};
+use super::signals::StopSignals;
 use crate::server::chaos::ChaosKind;
 use crate::server::chaos::plan::DURATION_MAX;
 use explore::{Budget, Explorer, Stop};
@@ -101,22 +101,14 @@ pub(super) fn run(arguments: ChaosArguments) -> Result<ExitCode, ChaosError> {
 
 /// A signal drops the runs in progress, which ends their processes.
 async fn explore_until_signal(suite: &Suite, scope: Scope, budget: Budget) -> Result<Explorer, ChaosError> {
-    let mut interrupt = signal(SignalKind::interrupt())?;
-    let mut terminate = signal(SignalKind::terminate())?;
-    let mut signalled = std::pin::pin!(async {
-        tokio::select! {
-            _ = interrupt.recv() => {}
-            _ = terminate.recv() => {}
-        }
-    });
-
+    let mut signals = StopSignals::new()?;
     let mut explorer = tokio::select! {
         recorded = Explorer::record(suite, scope, budget) => recorded?,
-        () = &mut signalled => return Err(ChaosError::Stopped),
+        () = signals.received() => return Err(ChaosError::Stopped),
     };
     tokio::select! {
         result = explorer.explore(suite) => result?,
-        () = &mut signalled => explorer.stop = Some(Stop::Signal),
+        () = signals.received() => explorer.stop = Some(Stop::Signal),
     }
     Ok(explorer)
 }

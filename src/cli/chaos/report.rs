@@ -48,7 +48,8 @@ impl Status {
 }
 
 pub(super) fn exit_code(explorer: &Explorer) -> ExitCode {
-    let is_in_doubt = explorer.stop == Some(Stop::Signal) || explorer.has_other_failure;
+    let is_in_doubt =
+        explorer.stop == Some(Stop::Signal) || explorer.has_other_failure || explorer.has_unattributed_failure;
     match explorer.tests.values().map(Status::of).max() {
         Some(Status::Broken) => ExitCode::FAILURE,
         Some(Status::Passed) if !is_in_doubt => ExitCode::SUCCESS,
@@ -240,6 +241,11 @@ fn omissions(explorer: &Explorer) -> Vec<String> {
     }
     if explorer.has_overlap {
         lines.push("Each test on its own, because tests share a broker concurrently. Run them in sequence.".to_owned());
+    }
+    if explorer.has_unattributed_failure && !explorer.tests.values().any(|search| Status::of(search) == Status::Broken)
+    {
+        lines
+            .push("One run failed outside the tests with faults, and no single test's fault was the cause.".to_owned());
     }
     if explorer.has_other_failure {
         lines.push("The command fails without faults, outside the tests above. Make it pass first.".to_owned());

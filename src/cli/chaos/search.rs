@@ -125,16 +125,19 @@ impl Search {
         self.queue.len().saturating_add(seed_count)
     }
 
-    /// Returns the next attempt, if one can start now. An investigation continues even if the search may not.
-    pub(super) fn next(&mut self, may_search: bool) -> Option<Attempt> {
+    /// Returns the next step of an investigation, if one can start now.
+    pub(super) fn next_replay(&mut self) -> Option<Attempt> {
         if self.verdict.is_some() || self.is_replaying {
             return None;
         }
-        if let Some(investigation) = &self.investigation {
-            self.is_replaying = true;
-            return Some(Attempt::Replay(investigation.next_faults()));
-        }
-        if !may_search {
+        let faults = self.investigation.as_ref()?.next_faults();
+        self.is_replaying = true;
+        Some(Attempt::Replay(faults))
+    }
+
+    /// Returns the next single fault or seed. The search waits while a failure is investigated.
+    pub(super) fn next_attempt(&mut self) -> Option<Attempt> {
+        if self.verdict.is_some() || self.investigation.is_some() {
             return None;
         }
         self.queue.pop_front().or_else(|| self.seeds.next().map(Attempt::Seed))
@@ -257,7 +260,7 @@ mod tests {
     }
 
     fn attempts(mut search: Search) -> Vec<Attempt> {
-        std::iter::from_fn(|| search.next(true)).collect()
+        std::iter::from_fn(|| search.next_attempt()).collect()
     }
 
     #[test]
@@ -280,13 +283,13 @@ mod tests {
     fn a_concurrent_failure_is_investigated_if_the_first_is_not_confirmed() {
         let mut search = search(ChaosKind::ALL, None);
         let faults = [fault("Produce#1:lost_response"), fault("Produce#2:lost_response")];
-        let started = [search.next(true).unwrap(), search.next(true).unwrap()];
+        let started = [search.next_attempt().unwrap(), search.next_attempt().unwrap()];
         for (attempt, fault) in started.into_iter().zip(faults) {
             search.record(attempt, AttemptResult::Failed(failure(&[fault])));
         }
 
-        while let Some(attempt) = search.next(false) {
-            assert_eq!(search.next(true), None, "a replay runs alone");
+        while let Some(attempt) = search.next_replay() {
+            assert_eq!(search.next_replay().or(search.next_attempt()), None, "a replay runs alone");
             let result = if attempt == Attempt::Replay(vec![faults[1]]) {
                 AttemptResult::Failed(failure(&faults[1..]))
             } else {
@@ -303,7 +306,7 @@ mod tests {
     fn an_attempt_is_repeated_until_the_test_has_been_absent_too_often() {
         let mut search = search(ChaosKind::ALL, None);
         for _ in 0..ABSENCES_MAX {
-            let attempt = search.next(true).unwrap();
+            let attempt = search.next_attempt().unwrap();
             assert_eq!(attempt, Attempt::Single(fault("Produce#1:lost_response")));
             search.record(attempt, AttemptResult::Absent);
         }

@@ -20,6 +20,7 @@ use crate::server::chaos::plan::PlannedFault;
 const OUTPUT_FILE: &str = "output";
 /// How much of the end of the command's output is kept.
 const OUTPUT_BYTES_MAX: u64 = 64 << 10;
+const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a command may take to exit after SIGTERM.
 const EXIT_WAIT: Duration = Duration::from_secs(5);
 
@@ -98,7 +99,7 @@ impl Suite {
         Self { command }
     }
 
-    /// Runs the command with the faults of a plan, and ends it after `limit`.
+    /// Runs the command with the faults of a plan. It is ended if no test ends for as long as `limit`.
     pub(super) async fn run(&self, plan: &RunPlan, limit: Duration) -> Result<SuiteRun, SuiteError> {
         let temporary = tempfile::Builder::new().prefix("streamkeeper-chaos-").tempdir()?;
         let directory = std::path::absolute(temporary.path())?;
@@ -125,14 +126,30 @@ impl Suite {
             .map_err(|error| SuiteError::Start { program: program.to_string_lossy().into_owned(), error })?;
         let processes = Processes(group);
 
-        if let Ok(status) = tokio::time::timeout(limit, child.wait()).await {
-            return Ok(if status?.success() { Exit::Success } else { Exit::Failure });
+        tokio::select! {
+            status = child.wait() => return Ok(if status?.success() { Exit::Success } else { Exit::Failure }),
+            stall = stalled(directory, limit) => stall?,
         }
         processes.0.terminate();
         let _ = tokio::time::timeout(EXIT_WAIT, child.wait()).await;
         processes.0.kill();
         Ok(Exit::TimedOut)
     }
+}
+
+/// Completes when no test has ended for as long as `limit`.
+async fn stalled(directory: &Path, limit: Duration) -> io::Result<()> {
+    let mut last_progress = Instant::now();
+    let mut last_count = 0;
+    while last_progress.elapsed() < limit {
+        tokio::time::sleep(STALL_CHECK_INTERVAL).await;
+        let ended_count = read_logs(directory)?.values().filter(|log| log.outcome.is_some()).count();
+        if ended_count > last_count {
+            last_count = ended_count;
+            last_progress = Instant::now();
+        }
+    }
+    Ok(())
 }
 
 fn read_output(directory: &Path) -> io::Result<String> {

@@ -77,6 +77,10 @@ impl Controller {
     }
 
     pub(super) fn replay(&mut self, faults: Vec<PlannedFault>) -> Result<(), String> {
+        if self.exploration.is_some() {
+            tracing::info!("the faults are not replayed, because `streamkeeper chaos` chooses the faults");
+            return Ok(());
+        }
         self.run.get_or_insert_with(Run::counting).replay(faults)
     }
 
