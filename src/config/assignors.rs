@@ -1,5 +1,12 @@
 //! Maps the class names of Kafka's built-in assignors to their short names. The rest of the broker uses only the short
-//! names.
+//! names. Also resolves `balanced`, the name that a proposed change to Kafka gives the `highly_available` assignor.
+
+use super::Config;
+
+/// The alias of `highly_available`.
+pub(crate) const BALANCED: &str = "balanced";
+const HIGHLY_AVAILABLE: &str = "highly_available";
+const STICKY: &str = "sticky";
 
 const PACKAGE: &str = "org.apache.kafka.coordinator.group.";
 
@@ -22,10 +29,33 @@ pub(super) fn with_short_names(key: &str, value: &str) -> String {
     value
 }
 
+impl Config {
+    /// Records whether a custom assignor is named `balanced`, in which case the name is no alias.
+    pub(crate) fn set_has_custom_balanced(&mut self, has_custom_balanced: bool) {
+        self.has_custom_balanced = has_custom_balanced;
+    }
+
+    /// Returns the name that the streams assignor `name` has for itself.
+    pub(super) fn resolve_assignor<'a>(&self, name: &'a str) -> &'a str {
+        if name == BALANCED && !self.has_custom_balanced { HIGHLY_AVAILABLE } else { name }
+    }
+
+    /// Whether streams groups may use the assignor, under any of its names.
+    pub(super) fn lists_assignor(&self, name: &str) -> bool {
+        self.streams_assignors().any(|listed| self.resolve_assignor(listed) == self.resolve_assignor(name))
+    }
+
+    /// Whether the KIP-1071 draft's group setting may select the assignor although it is not listed. The draft has no
+    /// list, so the built-in assignors are available unless the broker has been given one.
+    pub(super) fn draft_allows_assignor(&self, name: &str) -> bool {
+        let is_built_in = [STICKY, HIGHLY_AVAILABLE].contains(&self.resolve_assignor(name));
+        is_built_in && self.explicit_text("group.streams.assignors").is_none()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Config;
 
     #[test]
     fn only_kafkas_built_in_assignor_classes_are_accepted() {

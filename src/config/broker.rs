@@ -14,7 +14,7 @@ use crate::memory::{Budget, process_limit};
 
 config_table! {
     /// The broker's startup configuration.
-    pub struct Config, rows BROKER_KEYS, also explicit: BTreeMap<String, String>, also volume_defaults: Option<VolumeDefaults> {
+    pub struct Config, rows BROKER_KEYS, also explicit: BTreeMap<String, String>, also volume_defaults: Option<VolumeDefaults>, also has_custom_balanced: bool {
         // Streamkeeper only
         /// When a write is acknowledged: `synced` waits for the fsync, and `relaxed` only for the write to the
         /// operating system. With `relaxed`, a power failure can lose everything since the last checkpoint.
@@ -389,16 +389,16 @@ config_table! {
         /// Maximum assignment interval that a streams group may configure, in milliseconds.
         group_streams_max_assignment_interval_ms: i32 = "group.streams.max.assignment.interval.ms", "15000", Bounds::AtLeast(0), fixed;
         /// Assignors available to streams groups. The first is the default, unless `group.streams.assignor` is set.
-        /// `sticky` and `highly_available` are built in, and an application that embeds the broker can register its
-        /// own.
+        /// `sticky` and `highly_available` (or `balanced`) are built in, and an application that embeds the broker can
+        /// register its own.
         group_streams_assignors: Vec<String> = "group.streams.assignors", "sticky", Bounds::NotEmpty, fixed;
         /// The default assignor of all streams groups, in place of the first entry of `group.streams.assignors`. It
         /// does not have to be listed there. This setting's name comes from the KIP-1071 draft.
         group_streams_assignor: Option<String> = "group.streams.assignor", unset, Bounds::Any, fixed, internal;
         /// Timeout for an assignor that runs on a background thread, in milliseconds.
         group_streams_assignor_timeout_ms: i32 = "group.streams.assignor.timeout.ms", "10000", Bounds::AtLeast(1), fixed, internal;
-        /// Client tags that every streams group member should have. A member that lacks one gets the status
-        /// `MISSING_CLIENT_TAGS`. Custom assignors receive the tags, but the built-in assignors ignore them.
+        /// Client tags, such as `zone`, over whose values the replicas of a task are spread, most important first. A
+        /// member that lacks one gets the status `MISSING_CLIENT_TAGS`.
         group_streams_rack_aware_assignment_tags: Vec<String> = "group.streams.rack.aware.assignment.tags", "", Bounds::Any, fixed;
         /// Accepted, no effect: custom assignors and very large groups always use a background thread, and others never
         /// do.

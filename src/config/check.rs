@@ -44,11 +44,18 @@ macro_rules! named {
 }
 
 impl Config {
-    /// Checks that the settings are consistent with each other.
+    /// Checks that the settings are consistent with each other. A default that is outside a bound is no conflict,
+    /// because the broker moves it to the bound.
     ///
     /// # Errors
     /// [`ConfigError`] that names the conflicting keys, with Kafka's message.
     pub fn check(&self) -> Result<(), ConfigError> {
+        let mut fitted = self.clone();
+        fitted.fit_defaults_to_bounds();
+        fitted.check_fitted()
+    }
+
+    fn check_fitted(&self) -> Result<(), ConfigError> {
         self.check_streams_groups()?;
         self.check_consumer_groups()?;
         self.check_share_groups()?;
@@ -229,14 +236,15 @@ mod tests {
     const INVALID_SETTINGS: &str = "
         group.streams.session.timeout.ms=30000 => group.streams.session.timeout.ms must be greater than or equal to group.streams.min.session.timeout.ms
         group.streams.session.timeout.ms=70000 => group.streams.session.timeout.ms must be less than or equal to group.streams.max.session.timeout.ms
-        group.streams.min.session.timeout.ms=70000 => group.streams.max.session.timeout.ms must be greater than or equal to group.streams.min.session.timeout.ms
+        group.streams.min.session.timeout.ms=70000;group.streams.max.session.timeout.ms=60000 => group.streams.max.session.timeout.ms must be greater than or equal to group.streams.min.session.timeout.ms
         group.streams.heartbeat.interval.ms=4000 => group.streams.heartbeat.interval.ms must be greater than or equal to group.streams.min.heartbeat.interval.ms
         group.streams.heartbeat.interval.ms=20000 => group.streams.heartbeat.interval.ms must be less than or equal to group.streams.max.heartbeat.interval.ms
-        group.streams.min.heartbeat.interval.ms=16000 => group.streams.max.heartbeat.interval.ms must be greater than or equal to group.streams.min.heartbeat.interval.ms
+        group.streams.min.heartbeat.interval.ms=16000;group.streams.max.heartbeat.interval.ms=15000 => group.streams.max.heartbeat.interval.ms must be greater than or equal to group.streams.min.heartbeat.interval.ms
         group.streams.heartbeat.interval.ms=15000;group.streams.min.session.timeout.ms=1;group.streams.session.timeout.ms=15000 => group.streams.heartbeat.interval.ms must be less than group.streams.session.timeout.ms
+        group.streams.max.session.timeout.ms=5000 => group.streams.heartbeat.interval.ms must be less than group.streams.session.timeout.ms
         group.streams.num.standby.replicas=3 => group.streams.num.standby.replicas must be less than or equal to group.streams.max.standby.replicas
         group.streams.assignment.interval.ms=16000 => group.streams.assignment.interval.ms must be less than or equal to group.streams.max.assignment.interval.ms
-        group.streams.min.assignment.interval.ms=2000 => group.streams.assignment.interval.ms must be greater than or equal to group.streams.min.assignment.interval.ms
+        group.streams.min.assignment.interval.ms=2000;group.streams.assignment.interval.ms=1000 => group.streams.assignment.interval.ms must be greater than or equal to group.streams.min.assignment.interval.ms
         group.streams.num.warmup.replicas=30 => group.streams.num.warmup.replicas must be less than or equal to group.streams.max.warmup.replicas
         group.streams.task.offset.interval.ms=14000 => group.streams.task.offset.interval.ms must be greater than or equal to group.streams.min.task.offset.interval.ms
         group.streams.rack.aware.assignment.tags=a,a => group.streams.rack.aware.assignment.tags must not contain duplicate tag keys.
@@ -254,8 +262,8 @@ mod tests {
         group.share.delivery.count.limit=10;group.share.max.delivery.count.limit=9 => group.share.max.delivery.count.limit must be greater than or equal to group.share.delivery.count.limit
         group.share.min.partition.max.record.locks=300;group.share.partition.max.record.locks=200 => group.share.partition.max.record.locks must be greater than or equal to group.share.min.partition.max.record.locks
         group.share.partition.max.record.locks=5000 => group.share.max.partition.max.record.locks must be greater than or equal to group.share.partition.max.record.locks
-        group.share.max.share.sessions=100 => group.share.max.share.sessions must be greater than or equal to group.share.max.size
-        group.min.session.timeout.ms=2000000 => group.max.session.timeout.ms must be greater than or equal to group.min.session.timeout.ms
+        group.share.max.share.sessions=100;group.share.max.size=200 => group.share.max.share.sessions must be greater than or equal to group.share.max.size
+        group.min.session.timeout.ms=2000000;group.max.session.timeout.ms=1800000 => group.max.session.timeout.ms must be greater than or equal to group.min.session.timeout.ms
         group.coordinator.rebalance.protocols=consumer => Disabling the 'classic' protocol is not supported.
         log.retention.ms=0 => log.retention.ms must be unlimited (-1) or, greater than or equal to 1
         log.retention.hours=0 => log.retention.ms must be unlimited (-1) or, greater than or equal to 1

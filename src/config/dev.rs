@@ -25,6 +25,9 @@ pub(crate) const DEV_SETTINGS: &[(&str, &str)] = &[
     ("group.streams.topology.description.plugin.class", "embedded"),
 ];
 
+/// The source location of [`DEV_SETTINGS`].
+pub(crate) const DEV_PLACE: &str = "--dev";
+
 impl Config {
     /// The default settings with those of `streamkeeper serve --dev` applied.
     #[must_use]

@@ -7,6 +7,7 @@
 
 mod assignors;
 mod authorizer;
+mod bounds;
 mod broker;
 mod check;
 mod dev;
@@ -53,8 +54,9 @@ pub use {
     topic::TOPIC_KEYS,
 };
 
+pub(crate) use assignors::BALANCED;
 pub(crate) use authorizer::AuthorizerConfig;
-pub(crate) use dev::DEV_SETTINGS;
+pub(crate) use dev::{DEV_PLACE, DEV_SETTINGS};
 pub(crate) use environment::jaas_file;
 pub(crate) use group::TopologyUpdates;
 pub(crate) use images::{ImageSettings, Variables};

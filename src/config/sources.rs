@@ -4,9 +4,10 @@
 
 use std::fmt;
 
+use super::bounds::Adjustment;
 use super::properties::last_setting;
 use super::security::is_security;
-use super::{BROKER_KEYS, Config, ConfigError, SECURITY_KEYS, Setting, hints, known, similar};
+use super::{BROKER_KEYS, Config, ConfigError, DEV_PLACE, SECURITY_KEYS, Setting, hints, known, similar};
 
 /// A problem in the settings that does not prevent the broker from starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +66,7 @@ impl Config {
         }
 
         config.apply_aliases(&settings)?;
+        warnings.extend(config.fit_to_bounds_in(&settings));
         config.check().map_err(|error| config.with_values(error, &settings))?;
         config.client_listeners().map_err(|error| with_location(error, &settings))?;
 
@@ -108,6 +110,18 @@ impl Config {
             error.message = format!("{}: the values are {first} and {second}", error.message);
         }
         with_location(error, settings)
+    }
+
+    /// Moves defaults, including those of `--dev`, into the bounds that `settings` set. Returns a warning for each.
+    fn fit_to_bounds_in(&mut self, settings: &[Setting]) -> Vec<Warning> {
+        let chosen = |name: &str| last_setting(settings, name).filter(|setting| setting.place != DEV_PLACE);
+        let mut warnings = Vec::new();
+        for Adjustment { name, from, to, bound } in self.fit_to_bounds(|_, name| chosen(name).is_some()) {
+            let Some(setting) = chosen(bound) else { continue };
+            warnings
+                .push(Warning::new(setting, format!("{name} is {to} instead of its default {from}, to fit {bound}")));
+        }
+        warnings
     }
 
     fn store_explicit(&mut self, setting: &Setting) {

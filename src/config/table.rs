@@ -179,7 +179,7 @@ macro_rules! config_table {
             }
 
             /// Validates and parses `value` into the key's field. Returns `None` for an unknown key.
-            fn assign(&mut self, name: &str, value: &str) -> Option<Result<(), $crate::config::ConfigError>> {
+            pub(super) fn assign(&mut self, name: &str, value: &str) -> Option<Result<(), $crate::config::ConfigError>> {
                 let key = Self::key(name)?;
                 if let Err(error) = key.check(value) {
                     return Some(Err(error));

@@ -126,10 +126,12 @@ impl Coordinator {
     /// Fails in the same cases as [`Coordinator::open`], and if the configuration refers to an unknown assignor.
     pub async fn open_with(
         dir: impl AsRef<Path>,
-        config: Config,
+        mut config: Config,
         assignors: impl IntoIterator<Item = Arc<dyn TaskAssignor>>,
     ) -> Result<Self, StartError> {
         let assignors = assignors.into_iter().collect::<Assignors>();
+        config.fit_defaults_to_bounds();
+        assignors.claim_names(&mut config);
         assignors.check(&config).map_err(StartError::Assignor)?;
         let options = Options {
             data_dir: dir.as_ref().to_owned(),

@@ -284,6 +284,8 @@ impl ServerBuilder {
     pub async fn start(self) -> Result<Server, StartError> {
         let mut builder = self;
         let dir = DataLocation::new(builder.data_dir.as_deref())?;
+        builder.config.fit_defaults_to_bounds();
+        builder.assignors.claim_names(&mut builder.config);
         builder.assignors.check(&builder.config).map_err(StartError::Assignor)?;
         let (listeners, addresses) = builder.bind_listeners().await?;
         let mut http = HttpListener::bind(builder.http.as_deref(), &builder.config, "HTTP listener").await?;

@@ -26,6 +26,9 @@ An invalid value stops startup with an error that names the file and line, or th
 or an admin client can change the setting at run time, and the change persists across restarts. Topic and group settings are
 always dynamic.
 
+A default that is outside a `group.*.min.*` or `group.*.max.*` bound that you set moves to that bound, with a warning. The heartbeat
+interval must still be less than the session timeout.
+
 `broker.id` is an alias of `node.id`, and `log.dir` of `log.dirs`.
 ";
 
@@ -48,7 +51,8 @@ pub fn render() -> String {
     append_section(&mut page, "Topics", text, &topic_keys);
 
     let group_keys: Vec<&Key> = GROUP_KEYS.iter().filter(|key| is_shown(key)).collect();
-    let text = "Set per group (`--entity-type groups`). The group does not have to exist yet.";
+    let text = "Set per group (`--entity-type groups`). The group does not have to exist yet. Streams groups also accept the \
+     [names of the KIP-1071 draft](draft-dialect.md#settings).";
     append_section(&mut page, "Groups", text, &group_keys);
 
     page.push_str("\n## Accepted, no effect\n\nThese Kafka settings do not apply to this broker. They are stored and reported by `DescribeConfigs`.\n\n");

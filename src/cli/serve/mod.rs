@@ -22,7 +22,7 @@ use super::notify::{log_if_unoptimized, notify_started};
 use super::print;
 use super::signals::{StopSignals, stdin_closed};
 use crate::config::{
-    Config, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
+    Config, DEV_PLACE, DEV_SETTINGS, PROPERTIES_BYTES_MAX, Setting, parse_properties, properties_text, read_bounded,
 };
 use crate::embed::{Chaos, ChaosKind, ChaosState, Server, ServerBuilder};
 use crate::http::base_url;
@@ -206,7 +206,7 @@ fn load_config(arguments: &ServeArguments) -> Result<Config, ServeError> {
         settings.extend(DEV_SETTINGS.iter().map(|(key, value)| Setting {
             key: (*key).to_owned(),
             value: (*value).to_owned(),
-            place: "--dev".to_owned(),
+            place: DEV_PLACE.to_owned(),
         }));
     }
     if arguments.env {

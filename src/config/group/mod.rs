@@ -2,15 +2,17 @@
 //!
 //! Kafka's counterpart is `GroupConfig`.
 
+mod draft_names;
 mod topology_updates;
 
 use std::collections::BTreeMap;
 
+use self::draft_names::DRAFT_ASSIGNOR;
 use self::topology_updates::TOPOLOGY_UPDATES;
 pub(crate) use self::topology_updates::TopologyUpdates;
 use super::key::{Bounds, list_elements};
 use super::table::config_table;
-use super::{Config, ConfigError, pairs};
+use super::{BALANCED, Config, ConfigError, pairs};
 use crate::types::{Image, MetadataImage};
 
 config_table! {
@@ -57,8 +59,8 @@ config_table! {
         streams_initial_rebalance_delay_ms: i32 = "streams.initial.rebalance.delay.ms", "3000", Bounds::AtLeast(0), dynamic like "group.streams.initial.rebalance.delay.ms";
         /// Minimum time between two target assignments of a streams group, in milliseconds.
         streams_assignment_interval_ms: i32 = "streams.assignment.interval.ms", "1000", Bounds::AtLeast(0), dynamic like "group.streams.assignment.interval.ms";
-        /// Client tags that every streams group member should have. A member that lacks one gets the status
-        /// `MISSING_CLIENT_TAGS`. Custom assignors receive the tags, but the built-in assignors ignore them.
+        /// Client tags, such as `zone`, over whose values the replicas of a task are spread, most important first. A
+        /// member that lacks one gets the status `MISSING_CLIENT_TAGS`.
         streams_rack_aware_assignment_tags: Vec<String> = "streams.rack.aware.assignment.tags", "", Bounds::Any, dynamic like "group.streams.rack.aware.assignment.tags";
         /// Accepted, no effect: custom assignors and very large groups always use a background thread, and others never
         /// do.
@@ -176,15 +178,26 @@ impl GroupConfig {
     /// Applies a group's overrides to the broker's defaults and clamps the result to the broker's limits.
     #[must_use]
     pub fn effective<'a>(broker: &Config, overrides: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        let mut uses_draft_assignor = false;
+        let overrides = overrides.into_iter().inspect(|(name, _)| uses_draft_assignor |= *name == DRAFT_ASSIGNOR);
         let mut effective = Self::unclamped(broker, overrides);
         for (_, number, limits) in bounded_settings(&mut effective, broker) {
             *number = limits.clamp(*number);
         }
-        let is_available = |name: &String| broker.streams_assignors().any(|assignor| assignor == name);
-        if !effective.streams_assignor_name.as_ref().is_some_and(is_available) {
+        if !effective.has_available_assignor(broker, uses_draft_assignor) {
             effective.streams_assignor_name = broker.streams_assignors().next().cloned();
         }
+        if let Some(name) = &mut effective.streams_assignor_name
+            && name == BALANCED
+        {
+            broker.resolve_assignor(BALANCED).clone_into(name);
+        }
         effective
+    }
+
+    fn has_available_assignor(&self, broker: &Config, uses_draft_name: bool) -> bool {
+        let Some(name) = &self.streams_assignor_name else { return false };
+        broker.lists_assignor(name) || (uses_draft_name && broker.draft_allows_assignor(name))
     }
 
     /// Applies a group's overrides to the broker's defaults without clamping. `DescribeConfigs` reports these values.
@@ -193,7 +206,7 @@ impl GroupConfig {
         let mut unclamped = Self::from_broker(broker);
         for (name, value) in overrides {
             // Stored values were validated when they were set. Ignore any that no longer parses.
-            let _ = unclamped.assign(name, value);
+            let _ = unclamped.assign(Self::released_name(name), value);
         }
         unclamped
     }
@@ -233,6 +246,9 @@ impl GroupConfig {
     /// Kafka's error message for the first problem.
     pub fn validate(broker: &Config, overrides: &BTreeMap<String, String>) -> Result<(), String> {
         Self::check_names(overrides.keys().map(String::as_str)).map_err(|error| error.message)?;
+        let uses_draft_assignor = overrides.contains_key(DRAFT_ASSIGNOR);
+        let released = overrides.iter().map(|(name, value)| (Self::released_name(name).to_owned(), value.clone()));
+        let overrides = &released.collect::<BTreeMap<_, _>>();
         let mut group = Self::from_broker(broker);
         for key in GROUP_KEYS {
             if let Some(value) = overrides.get(key.name) {
@@ -251,7 +267,7 @@ impl GroupConfig {
             }
         }
         group.check_timeouts(overrides)?;
-        group.check_referenced_names(broker)
+        group.check_referenced_names(broker, uses_draft_assignor)
     }
 
     /// Checks that every name is a group setting.
@@ -259,7 +275,7 @@ impl GroupConfig {
     /// # Errors
     /// [`ConfigError`] for the first unknown name.
     pub fn check_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<(), ConfigError> {
-        match names.into_iter().find(|name| Self::key(name).is_none()) {
+        match names.into_iter().find(|name| Self::key(Self::released_name(name)).is_none()) {
             Some(name) => Err(ConfigError::new(name, format!("Unknown group config name: {name}"))),
             None => Ok(()),
         }
@@ -296,10 +312,10 @@ impl GroupConfig {
     }
 
     /// Checks that the assignor is available and that the dead-letter topic's name is allowed.
-    fn check_referenced_names(&self, broker: &Config) -> Result<(), String> {
+    fn check_referenced_names(&self, broker: &Config, uses_draft_assignor: bool) -> Result<(), String> {
         let assignors: Vec<&str> = broker.streams_assignors().map(String::as_str).collect();
         if let Some(name) = &self.streams_assignor_name
-            && !assignors.contains(&name.as_str())
+            && !self.has_available_assignor(broker, uses_draft_assignor)
         {
             return Err(format!(
                 "streams.assignor.name '{name}' is not a registered task assignor. Registered assignors are: [{}].",

@@ -165,3 +165,45 @@ fn each_broker_synonym_sets_its_group_key() {
         assert_eq!(group.text(key.name), Some(Some(value.to_owned())), "{}", key.name);
     }
 }
+
+#[test]
+fn assignor_is_available_under_both_of_its_names() {
+    for listed in ["balanced", "highly_available"] {
+        let mut broker = Config::default();
+        broker.set("group.streams.assignors", &format!("sticky,{listed}")).unwrap().unwrap();
+        for name in ["balanced", "highly_available"] {
+            let setting = [("streams.assignor.name", name)];
+            assert_eq!(GroupConfig::validate(&broker, &map(&setting)), Ok(()));
+            let effective = GroupConfig::effective(&broker, setting);
+            assert_eq!(effective.streams_assignor_name.as_deref(), Some("highly_available"));
+        }
+    }
+}
+
+#[test]
+fn each_name_of_the_draft_sets_its_group_key() {
+    for (draft, value, released) in [
+        ("group.streams.session.timeout.ms", "50000", "streams.session.timeout.ms"),
+        ("group.streams.heartbeat.interval.ms", "6000", "streams.heartbeat.interval.ms"),
+        ("group.streams.acceptable.recovery.lag", "5", "streams.acceptable.recovery.lag"),
+        ("group.streams.max.warmup.replicas", "7", "streams.num.warmup.replicas"),
+        ("group.streams.num.standby.replicas", "1", "streams.num.standby.replicas"),
+        ("group.streams.task.offset.interval.ms", "20000", "streams.task.offset.interval.ms"),
+        ("group.streams.assignor", "highly_available", "streams.assignor.name"),
+    ] {
+        assert_eq!(error_message(&[(draft, value)]), None);
+        assert_eq!(error_message(&[(draft, "-1")]), error_message(&[(released, "-1")]));
+        assert!(error_message(&[(draft, "-1")]).is_some());
+        let effective = GroupConfig::effective(&Config::default(), [(draft, value)]);
+        assert_eq!(effective.text(released).flatten().as_deref(), Some(value));
+    }
+}
+
+#[test]
+fn assignor_list_of_the_broker_also_limits_the_name_of_the_draft() {
+    let mut broker = Config::default();
+    broker.set("group.streams.assignors", "sticky").unwrap().unwrap();
+    let setting = [("group.streams.assignor", "balanced")];
+    assert!(GroupConfig::validate(&broker, &map(&setting)).is_err());
+    assert_eq!(GroupConfig::effective(&broker, setting).streams_assignor_name.as_deref(), Some("sticky"));
+}

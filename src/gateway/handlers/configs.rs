@@ -7,6 +7,7 @@
 //! `Cluster` resource.
 
 use super::{HandlerResult, RequestError, Session, UNEXPECTED_REPLY, check_code};
+use crate::config::GroupConfig;
 use crate::protocol::messages::describe_configs_request::DescribeConfigsResource;
 use crate::protocol::messages::describe_configs_response::DescribeConfigsResult;
 use crate::protocol::messages::incremental_alter_configs_request::AlterConfigsResource;
@@ -24,7 +25,7 @@ const GROUP_RESOURCE: i8 = 32;
 const DESCRIBED_GROUPS_MAX: usize = 10_000;
 
 fn is_streams_config(key: &str) -> bool {
-    key.starts_with("streams.")
+    GroupConfig::released_name(key).starts_with("streams.")
 }
 
 impl Session<'_> {

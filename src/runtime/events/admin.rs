@@ -6,7 +6,7 @@ use tracing::field::debug;
 use tracing::info;
 
 use super::truncated;
-use crate::config::{BROKER_KEYS, GROUP_KEYS, Key, TOPIC_KEYS};
+use crate::config::{BROKER_KEYS, GROUP_KEYS, GroupConfig, Key, TOPIC_KEYS};
 use crate::protocol::shortened;
 use crate::state::access::{self, AccessControl};
 use crate::state::metadata::{ConfigValue, Record, TopicValue};
@@ -73,7 +73,8 @@ fn config_changes(before: &Configs, after: &Configs, keys: &[Key]) -> Option<Str
             continue;
         }
 
-        let is_public = keys.iter().any(|key| key.name == name && !key.is_sensitive());
+        let is_key = |key: &Key| key.name == name || key.name == GroupConfig::released_name(name);
+        let is_public = keys.iter().any(|key| is_key(key) && !key.is_sensitive());
         let shown = |value| if is_public { truncated(value) } else { "[hidden]" };
         let was = match old {
             Some(old) => format!(" (was {})", shown(old)),

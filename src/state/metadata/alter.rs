@@ -148,7 +148,8 @@ impl ClusterMetadata {
         let empty = Configs::new();
         let current = self.image.group_configs.get(name).map_or(&empty, |configs| configs.as_ref());
         // Like Kafka, do not allow `APPEND` or `SUBTRACT` on any group config, even the one of type `LIST`.
-        let altered = apply_changes(current, &resource.configs, |_| None)?;
+        let mut altered = apply_changes(current, &resource.configs, |_| None)?;
+        drop_other_names(&resource.configs, &mut altered)?;
 
         let invalid = |message: String| MetadataError::new(ErrorCode::InvalidConfig, message);
         GroupConfig::check_names(keys_being_set(&resource.configs)).map_err(|error| invalid(error.message))?;
@@ -183,6 +184,30 @@ fn check_keys(configs: &[AlterableConfig]) -> Result<(), MetadataError> {
     if !null_keys.is_empty() {
         let message = format!("Null value not supported for : {}", null_keys.join(", "));
         return Err(MetadataError::invalid_request(message));
+    }
+    Ok(())
+}
+
+/// Leaves each changed group config under one name, if it has both a released name and one from the KIP-1071 draft.
+/// A request may use both names if they agree. The released name is then kept.
+fn drop_other_names(changes: &[AlterableConfig], altered: &mut Configs) -> Result<(), MetadataError> {
+    for change in changes {
+        let name = &*change.name;
+        let Some(other_name) = GroupConfig::other_name(name) else { continue };
+        let Some(other) = changes.iter().find(|other| &*other.name == other_name) else {
+            altered.remove(other_name);
+            continue;
+        };
+        let agrees = other.config_operation == change.config_operation
+            && (change.config_operation == DELETE || other.value == change.value);
+        if !agrees {
+            let message =
+                format!("{name} and {other_name} are the same config, but the request changes them differently.");
+            return Err(MetadataError::invalid_request(message));
+        }
+        if GroupConfig::released_name(name) == name {
+            altered.remove(other_name);
+        }
     }
     Ok(())
 }

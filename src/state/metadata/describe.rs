@@ -207,7 +207,7 @@ fn describe(
         }
         resource::CLIENT_METRICS => Ok(client_metrics()),
         resource::GROUP if name.is_empty() => Err(MetadataError::invalid_request("Group name must not be empty")),
-        resource::GROUP => Ok(group_configs(image, config, name)),
+        resource::GROUP => Ok(group_configs(image, config, resource)),
         other => Err(unknown_resource_type(other)),
     }
 }
@@ -340,7 +340,10 @@ pub(super) fn topic_configs(image: &MetadataImage, config: &Config, overrides: &
     entries
 }
 
-fn group_configs(image: &MetadataImage, config: &Config, name: &str) -> Vec<ConfigEntry> {
+/// A config also appears under its name in the KIP-1071 draft if it was set or is requested with that name.
+fn group_configs(image: &MetadataImage, config: &Config, resource: &DescribeConfigsResource) -> Vec<ConfigEntry> {
+    let name = &*resource.resource_name;
+    let is_requested = |name: &str| resource.configuration_keys.iter().flatten().any(|key| &**key == name);
     let empty = Configs::new();
     let overrides = image.group_configs.get(name).map_or(&empty, |configs| configs.as_ref());
     let pairs = overrides.iter().map(|(name, value)| (name.as_str(), value.as_str()));
@@ -348,17 +351,25 @@ fn group_configs(image: &MetadataImage, config: &Config, name: &str) -> Vec<Conf
 
     let mut entries = Vec::new();
     for key in GROUP_KEYS {
-        let is_overridden = overrides.contains_key(key.name);
-        if key.is_internal && !is_overridden {
-            continue;
-        }
-        let synonyms = match key.synonym {
-            Some(name) => broker_synonyms(image, config, name),
-            None => vec![Synonym::new(key.name, key.default.map(str::to_owned), source::DEFAULT)],
+        let draft_name = GroupConfig::other_name(key.name);
+        let has_draft_override = draft_name.is_some_and(|name| overrides.contains_key(name));
+        let is_overridden = has_draft_override || overrides.contains_key(key.name);
+        let entry = || {
+            let synonyms = match key.synonym {
+                Some(name) => broker_synonyms(image, config, name),
+                None => vec![Synonym::new(key.name, key.default.map(str::to_owned), source::DEFAULT)],
+            };
+            let value = values.text(key.name).unwrap_or_else(|| overrides.get(key.name).cloned());
+            resource_entry(key, value, is_overridden.then_some(source::GROUP), synonyms)
         };
-        let override_source = is_overridden.then_some(source::GROUP);
-        let value = values.text(key.name).unwrap_or_else(|| overrides.get(key.name).cloned());
-        entries.push(resource_entry(key, value, override_source, synonyms));
+        if is_overridden || !key.is_internal {
+            entries.push(entry());
+        }
+        if let Some(name) = draft_name
+            && (has_draft_override || is_requested(name))
+        {
+            entries.push(ConfigEntry { name: name.to_owned(), ..entry() });
+        }
     }
     entries
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::configs::{Configs, DELETE, SET, resource, unknown_resource_type};
 use super::{ClusterMetadata, MetadataError};
+use crate::config::GroupConfig;
 use crate::protocol::message;
 use crate::protocol::messages::alter_configs_response::AlterConfigsResourceResponse;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
@@ -55,7 +56,14 @@ impl ClusterMetadata {
         if delete_unlisted
             && let Some(current) = self.current_configs(legacy_resource.resource_type, &legacy_resource.resource_name)
         {
-            let requested_keys: BTreeSet<&str> = legacy_resource.configs.iter().map(|config| &*config.name).collect();
+            let mut requested_keys: BTreeSet<&str> =
+                legacy_resource.configs.iter().map(|config| &*config.name).collect();
+            if legacy_resource.resource_type == resource::GROUP {
+                // Setting a group config already replaces it under its other name.
+                for config in &legacy_resource.configs {
+                    requested_keys.extend(GroupConfig::other_name(&config.name));
+                }
+            }
             let removed = current.keys().filter(|name| !requested_keys.contains(name.as_str()));
             configs.extend(removed.map(|name| {
                 message!(AlterableConfig { name: name.as_str().into(), config_operation: DELETE, value: None })

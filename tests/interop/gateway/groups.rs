@@ -92,6 +92,8 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     );
     assert_eq!((cluster.leave(&consumer).await, anna.heartbeat().await.error_code), (0, 0));
     assert_eq!(list_group(&mut tool.0, GROUP, &[]).await, "streams NotReady");
+    assert_eq!(set_configs(&mut tool.0, GROUP, &[("group.streams.num.standby.replicas", "2")]).await, 0);
+    assert_eq!(describe_standbys(&mut tool.0, GROUP).await.as_deref(), Ok("2"), "the draft's name works too");
     assert_eq!(set_configs(&mut tool.0, GROUP, &[(STANDBY_REPLICAS, "1")]).await, 0);
     create_topic(&mut cluster.0, GROUP, 2).await;
     let epoch = eventually("the source topic is found and the changelog is created", async || {

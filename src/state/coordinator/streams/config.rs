@@ -26,12 +26,11 @@ pub(super) fn effective(env: &Env, group_id: &str, group: &StreamsGroup) -> Grou
 /// settings under their draft names. Group-level overrides take precedence.
 pub(super) fn effective_in_draft(env: &Env, group_id: &str) -> GroupConfig {
     let mut config = group_config(env, group_id);
-    let is_overridden = |key| env.image.group_config(group_id, key).is_some();
-    if env.config.explicit_text(DRAFT_WARMUP_REPLICAS).is_some() && !is_overridden("streams.num.warmup.replicas") {
+    let overrides = env.image.group_configs.get(group_id);
+    let mut names = overrides.into_iter().flat_map(|overrides| overrides.keys());
+    let is_overridden = names.any(|name| GroupConfig::released_name(name) == "streams.num.warmup.replicas");
+    if env.config.explicit_text(DRAFT_WARMUP_REPLICAS).is_some() && !is_overridden {
         config.streams_num_warmup_replicas = env.config.group_streams_max_warmup_replicas;
-    }
-    if env.config.group_streams_assignor.is_some() && !is_overridden("streams.assignor.name") {
-        config.streams_assignor_name.clone_from(&env.config.group_streams_assignor);
     }
     config
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::assignor::{Assignment, GroupSpec, MemberSpec, SubtopologySpec, TaskOffsets, built_in, validate};
+use super::assignor::{
+    Assignment, GroupSpec, MemberSpec, SubtopologySpec, TaskOffsets, built_in_by_own_name, validate,
+};
 use super::configure::ConfiguredTopology;
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::records::{
@@ -34,6 +36,7 @@ pub(super) enum Delay {
 pub(super) struct Candidate<'a> {
     pub(super) metadata: &'a StreamsGroupMemberMetadataValue,
     pub(super) current: Option<&'a StreamsGroupCurrentMemberAssignmentValue>,
+    pub(super) target: Option<&'a Tasks>,
     pub(super) task_offsets: Option<&'a TaskOffsets>,
     pub(super) task_end_offsets: Option<&'a TaskOffsets>,
     pub(super) omits_offsets: bool,
@@ -49,6 +52,7 @@ pub(super) fn candidates<'a>(
         let candidate = Candidate {
             metadata,
             current: group.current.get(member_id),
+            target: group.target_of(member_id),
             task_offsets: soft_member.map(|member| &member.task_offsets),
             task_end_offsets: soft_member.map(|member| &member.task_end_offsets),
             omits_offsets: soft_member.is_some_and(|member| member.omits_offsets),
@@ -78,7 +82,7 @@ pub(super) fn build(
 
 /// Whether the assignment must be computed on a background thread.
 fn must_offload(config: &GroupConfig, member_count: usize, task_count: usize) -> bool {
-    let is_custom = built_in(config::assignor_name(config)).is_none();
+    let is_custom = built_in_by_own_name(config::assignor_name(config)).is_none();
     is_custom || member_count.saturating_mul(task_count) > INLINE_SIZE_MAX
 }
 
@@ -99,7 +103,7 @@ fn compute(
     if !can_assign(candidates, configured) {
         return Ok(add_missing_members(Assignment::new(), candidates.keys()));
     }
-    let assignor = built_in(config::assignor_name(config)).ok_or_else(assignor_failed)?;
+    let assignor = built_in_by_own_name(config::assignor_name(config)).ok_or_else(assignor_failed)?;
     let spec = spec(candidates, configured, assignment_configs, config);
     let mut targets = assignor.assign(&spec).map_err(|_| assignor_failed())?;
     if IS_CHECKED_BUILD {
@@ -139,8 +143,9 @@ pub(super) fn spec(
     let subtopologies = subtopologies.map(|(id, subtopology)| {
         (SubtopologyId::clone(id), SubtopologySpec::new(subtopology.task_count, subtopology.is_stateful))
     });
+    let is_rack_aware = !config.streams_rack_aware_assignment_tags.is_empty();
     GroupSpec {
-        members: eligible.map(|(member_id, candidate)| (member_id.clone(), candidate.spec())).collect(),
+        members: eligible.map(|(member_id, candidate)| (member_id.clone(), candidate.spec(is_rack_aware))).collect(),
         subtopologies: subtopologies.collect(),
         settings: config::assignment_settings(assignment_configs, config),
     }
@@ -184,9 +189,9 @@ impl Candidate<'_> {
         self.metadata.topology_epoch != NO_TOPOLOGY_EPOCH
     }
 
-    fn spec(&self) -> MemberSpec {
+    fn spec(&self, is_rack_aware: bool) -> MemberSpec {
         let assigned = self.current.map(|current| &current.assigned);
-        MemberSpec {
+        let mut spec = MemberSpec {
             instance_id: self.metadata.instance_id.clone(),
             process_id: self.metadata.process_id.clone(),
             rack_id: self.metadata.rack_id.clone(),
@@ -197,6 +202,15 @@ impl Candidate<'_> {
             task_offsets: self.task_offsets.cloned().unwrap_or_default(),
             task_end_offsets: self.task_end_offsets.cloned().unwrap_or_default(),
             is_silent: self.omits_offsets,
+            pending: None,
+        };
+        if is_rack_aware && let Some(target) = self.target {
+            spec.pending = Some(Tasks {
+                active: target.active.difference(&spec.active),
+                standby: target.standby.difference(&spec.standby),
+                warmup: target.warmup.difference(&spec.warmup),
+            });
         }
+        spec
     }
 }

@@ -161,6 +161,27 @@ fn unknown_resource_type_is_rejected() {
 // Groups
 
 #[test]
+fn group_config_is_stored_under_the_name_that_it_was_last_set_with() {
+    let released = "streams.num.standby.replicas";
+    let draft = "group.streams.num.standby.replicas";
+    let mut fixture = Fixture::new();
+    for (changes, code, stored) in [
+        (vec![set(released, "1")], 0, Some((released, "1"))),
+        (vec![set(draft, "2")], 0, Some((draft, "2"))),
+        (vec![set(draft, "9")], 40, Some((draft, "2"))),
+        (vec![set(draft, "0"), set(released, "1")], 42, Some((draft, "2"))),
+        (vec![unset(draft), set(released, "1")], 42, Some((draft, "2"))),
+        (vec![unset(released)], 0, None),
+        (vec![set(draft, "1"), set(released, "1")], 0, Some((released, "1"))),
+        (vec![unset(draft)], 0, None),
+        (vec![unset(draft), unset(released)], 0, None),
+    ] {
+        assert_eq!(alter_one(&mut fixture, GROUP, "g", &changes).0, code, "{changes:?}");
+        assert_eq!(group_configs(&fixture, "g"), stored.map(|pair| configs(&[pair])), "{changes:?}");
+    }
+}
+
+#[test]
 fn group_configs_are_validated_stored_and_deleted() {
     let mut fixture = Fixture::new();
     for (changes, code) in [

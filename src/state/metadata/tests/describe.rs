@@ -245,6 +245,28 @@ fn group_configs_default_to_broker_values() {
 }
 
 #[test]
+fn name_of_the_draft_is_described_if_it_is_set_or_requested() {
+    let released = "streams.num.warmup.replicas";
+    let draft = "group.streams.max.warmup.replicas";
+    let warmups = |fixture: &Fixture, keys: &[&str]| -> Vec<String> {
+        let mut configs = describe(fixture, GROUP, "g", keys);
+        configs.retain(|config| config.name.contains("warmup"));
+        let show = |config: &DescribeConfigsResourceResult| {
+            format!("{}={}@{}", &*config.name, config.value.as_deref().unwrap(), config.config_source)
+        };
+        configs.iter().map(show).collect()
+    };
+    let mut fixture = Fixture::new();
+    assert!(warmups(&fixture, &[]).is_empty());
+    assert_eq!(warmups(&fixture, &[draft]), [format!("{draft}=2@5")]);
+    fixture.set(GROUP, "g", draft, "3");
+    assert_eq!(warmups(&fixture, &[]), [format!("{released}=3@8"), format!("{draft}=3@8")]);
+    fixture.set(GROUP, "g", released, "4");
+    assert_eq!(warmups(&fixture, &[]), [format!("{released}=4@8")]);
+    assert_eq!(warmups(&fixture, &[draft]), [format!("{draft}=4@8")]);
+}
+
+#[test]
 fn group_override_has_group_config_source() {
     let mut fixture = Fixture::new();
     fixture.set(GROUP, "g", "streams.num.standby.replicas", " 1 ");

@@ -68,3 +68,13 @@ fn errors_match_kafka_and_change_nothing() {
     assert_eq!(replace(&mut fixture, false, duplicates), [duplicate_error.clone(), duplicate_error]);
     assert_eq!(*fixture.image().topic("in").expect("topic exists").configs, configs(&[("retention.ms", "5")]));
 }
+
+#[test]
+fn name_of_the_draft_replaces_the_released_name() {
+    let mut fixture = Fixture::new();
+    fixture.set(GROUP, "g", "streams.num.standby.replicas", "1");
+    let draft = "group.streams.num.standby.replicas";
+    let resources = vec![legacy_resource(GROUP, "g", &[(draft, Some("2"))])];
+    assert_eq!(replace(&mut fixture, false, resources), [(0, String::new())]);
+    assert_eq!(**fixture.image().group_configs.get("g").unwrap(), configs(&[(draft, "2")]));
+}

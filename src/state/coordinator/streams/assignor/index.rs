@@ -1,7 +1,7 @@
 //! Dense integer indexes for members, processes and tasks, so that assignors compare integers instead of strings.
 //!
-//! Each kind of index has its own type and can only index an [`IndexVec`] of that kind. Indexes are allocated in id
-//! order, so a lower index means a lower id.
+//! Each kind of index has its own type and can only index an [`IndexVec`] of that kind. Members, processes and
+//! tasks are indexed in id order, so a lower index means a lower id.
 
 use std::collections::BTreeMap;
 use std::marker::PhantomData;
@@ -43,6 +43,12 @@ index_types! {
     ProcessIdx,
     /// The index of a task. Tasks are ordered by subtopology, then by partition.
     TaskIdx,
+    /// The index of a rack-aware assignment tag, in the order of the setting.
+    TagIdx,
+    /// The index of one value of one tag.
+    ValueIdx,
+    /// The index of a combination of tag values.
+    LocationIdx,
 }
 
 /// A vector that is indexed by the typed index `N`.
@@ -60,6 +66,16 @@ impl<N: Idx, T> IndexVec<N, T> {
     /// Iterates over the items with their indexes.
     pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (N, &T)> {
         self.items.iter().enumerate().map(|(position, item)| (N::new(position), item))
+    }
+
+    pub(super) fn items(&self) -> &[T] {
+        &self.items
+    }
+
+    /// Appends an item and returns its index.
+    pub(super) fn push(&mut self, item: T) -> N {
+        self.items.push(item);
+        N::new(self.items.len() - 1)
     }
 
     pub(super) fn items_mut(&mut self) -> impl Iterator<Item = &mut T> {
@@ -145,6 +161,10 @@ impl<'a> GroupIndex<'a> {
         IndexVec::new((0..self.task_count).map(|_| make()).collect())
     }
 
+    pub(super) fn process_of(&self, member: MemberIdx) -> ProcessIdx {
+        self.members[member].process
+    }
+
     pub(super) fn task_count(&self) -> usize {
         self.task_count
     }
@@ -157,6 +177,10 @@ impl<'a> GroupIndex<'a> {
         self.range_of_task(task).is_stateful
     }
 
+    pub(super) fn is_same_subtopology(&self, task: TaskIdx, other: TaskIdx) -> bool {
+        self.range_of_task(task).first == self.range_of_task(other).first
+    }
+
     /// Returns all tasks, ordered by partition and then by subtopology.
     pub(super) fn tasks_by_partition(&self) -> Vec<TaskIdx> {
         by_partition(self.subtopologies.iter().collect())
@@ -165,6 +189,11 @@ impl<'a> GroupIndex<'a> {
     /// Returns the stateful tasks, ordered by partition and then by subtopology.
     pub(super) fn stateful_tasks_by_partition(&self) -> Vec<TaskIdx> {
         by_partition(self.subtopologies.iter().filter(|range| range.is_stateful).collect())
+    }
+
+    /// Returns the stateless tasks, ordered by partition and then by subtopology.
+    pub(super) fn stateless_tasks_by_partition(&self) -> Vec<TaskIdx> {
+        by_partition(self.subtopologies.iter().filter(|range| !range.is_stateful).collect())
     }
 
     /// Returns the indexes of `tasks`, skipping tasks that do not exist.

@@ -9,7 +9,9 @@
 
 mod highly_available;
 mod index;
+mod rack_aware;
 mod registry;
+mod replicas;
 mod sticky;
 #[cfg(test)]
 mod testing;
@@ -20,6 +22,7 @@ use std::collections::BTreeMap;
 pub(super) use highly_available::NAME as HIGHLY_AVAILABLE;
 pub(crate) use registry::Assignors;
 pub use registry::built_in;
+pub(super) use registry::built_in_by_own_name;
 pub(super) use validate::validate;
 
 use super::tasks::{SubtopologyId, TaskSet, Tasks};
@@ -57,6 +60,9 @@ pub struct MemberSpec {
     /// True if the member cannot report task offsets. Clients before Kafka 4.4 cannot. An assignor should not wait for
     /// such a member to catch up.
     pub is_silent: bool,
+    /// The tasks of the member's target assignment that it has not received yet, or `None` if it has no target. They
+    /// tell a task that is changing owners from one whose owner has left. Set only for rack-aware assignment.
+    pub(crate) pending: Option<Tasks>,
 }
 
 /// A subtopology as seen by an assignor. It has one task for each partition in `0..task_count`.
@@ -75,7 +81,8 @@ pub struct SubtopologySpec {
 pub struct AssignmentSettings {
     /// The number of standby replicas per stateful task (`streams.num.standby.replicas`).
     pub num_standby_replicas: usize,
-    /// The client tags across which to spread a task's standby replicas (`streams.rack.aware.assignment.tags`).
+    /// The client tags across which to spread a task's replicas, most important first
+    /// (`streams.rack.aware.assignment.tags`). Each is a key of [`MemberSpec::client_tags`], which a member may lack.
     pub rack_aware_assignment_tags: Vec<String>,
     /// The maximum number of concurrent warm-up tasks (`streams.num.warmup.replicas`).
     pub num_warmup_replicas: usize,
@@ -115,11 +122,14 @@ pub trait TaskAssignor: Send + Sync {
     fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError>;
 }
 
-/// Returns how many records a replica is behind its changelogs, or `None` if either offset is unknown. Clients report
-/// an unknown offset as a negative number or as `i64::MAX`.
+/// Clients report an unknown offset as a negative number or as `i64::MAX`.
+fn is_known_offset(offset: i64) -> bool {
+    (0..i64::MAX).contains(&offset)
+}
+
+/// Returns how many records a replica is behind its changelogs, or `None` if either offset is unknown.
 pub(super) fn lag(offset: i64, end_offset: i64) -> Option<i64> {
-    let is_known = |offset: i64| (0..i64::MAX).contains(&offset);
-    if !is_known(offset) || !is_known(end_offset) {
+    if !is_known_offset(offset) || !is_known_offset(end_offset) {
         return None;
     }
     Some(end_offset.saturating_sub(offset).max(0))

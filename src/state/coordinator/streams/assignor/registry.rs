@@ -8,12 +8,18 @@ use super::highly_available::HighlyAvailableAssignor;
 use super::sticky::StickyAssignor;
 use super::validate::validate;
 use super::{Assignment, GroupSpec, TaskAssignor};
-use crate::config::Config;
+use crate::config::{BALANCED, Config};
 
 const BUILT_IN: [&dyn TaskAssignor; 2] = [&HighlyAvailableAssignor, &StickyAssignor];
 
-/// Returns the built-in assignor with the given name (`highly_available` or `sticky`).
+/// Returns the built-in assignor with the given name: `sticky`, or `highly_available` or its alias `balanced`.
 pub fn built_in(name: &str) -> Option<&'static dyn TaskAssignor> {
+    built_in_by_own_name(if name == BALANCED { HighlyAvailableAssignor.name() } else { name })
+}
+
+/// Like [`built_in`], but without the alias, which may be the name of a custom assignor. The effective config of a
+/// group has the alias resolved.
+pub(in crate::state::coordinator::streams) fn built_in_by_own_name(name: &str) -> Option<&'static dyn TaskAssignor> {
     BUILT_IN.into_iter().find(|assignor| assignor.name() == name)
 }
 
@@ -32,7 +38,7 @@ impl Assignors {
     /// # Errors
     /// Returns a message if the assignor is unknown, fails or returns an invalid assignment.
     pub(crate) fn assign(&self, name: &str, group: &GroupSpec) -> Result<Assignment, String> {
-        let assignment = match (built_in(name), self.0.get(name)) {
+        let assignment = match (built_in_by_own_name(name), self.0.get(name)) {
             (Some(assignor), _) => assignor.assign(group),
             (None, Some(assignor)) => assignor.assign(group),
             (None, None) => return Err("there is no such assignor".to_owned()),
@@ -50,7 +56,7 @@ impl Assignors {
         if let Some(name) = self.0.keys().find(|name| name.trim().is_empty() || name.contains(',')) {
             return Err(format!("invalid assignor name {name:?}: the name must not be blank or contain a comma"));
         }
-        if let Some(name) = self.0.keys().find(|name| built_in(name).is_some()) {
+        if let Some(name) = self.0.keys().find(|name| built_in_by_own_name(name).is_some()) {
             return Err(format!("{name} is the name of a built-in assignor; give the custom assignor another name"));
         }
         let is_unknown = |name: &&String| built_in(name).is_none() && !self.0.contains_key(*name);
@@ -61,6 +67,11 @@ impl Assignors {
             )),
             None => Ok(()),
         }
+    }
+
+    /// Tells `config` if a custom assignor is named `balanced`. That name then selects the custom assignor.
+    pub(crate) fn claim_names(&self, config: &mut Config) {
+        config.set_has_custom_balanced(self.0.contains_key(BALANCED));
     }
 
     fn names(&self) -> Vec<&str> {
@@ -97,7 +108,7 @@ mod tests {
         }
 
         fn assign(&self, _: &GroupSpec) -> Result<Assignment, AssignorError> {
-            Err(AssignorError::new("the stub assignor is never called"))
+            Err(AssignorError::new("the stub assignor always fails"))
         }
     }
 
@@ -118,6 +129,24 @@ mod tests {
         for key in ["group.streams.assignors", "group.streams.assignor"] {
             let message = check_error(&["mine"], &[(key, "yours")]).expect("the assignor is not registered");
             assert!(message.contains("yours") && message.contains("sticky, mine"), "{message}");
+        }
+    }
+
+    #[test]
+    fn balanced_is_highly_available_unless_a_custom_assignor_has_that_name() {
+        assert_eq!(built_in("balanced").map(TaskAssignor::name), Some("highly_available"));
+        for key in ["group.streams.assignors", "group.streams.assignor"] {
+            let mut config = crate::state::coordinator::harness::config(&[(key, "balanced")]);
+            let mut registry = Assignors::default();
+            for expected in ["highly_available", "balanced"] {
+                registry.claim_names(&mut config);
+                assert_eq!(registry.check(&config), Ok(()));
+                let effective = crate::config::GroupConfig::effective(&config, []);
+                assert_eq!(effective.streams_assignor_name.as_deref(), Some(expected));
+                registry.add(Arc::new(StubAssignor("balanced")));
+            }
+            let outcome = registry.assign("balanced", &GroupSpec::default());
+            assert_eq!(outcome, Err("the stub assignor always fails".to_owned()));
         }
     }
 

@@ -1,6 +1,7 @@
 //! Helpers that build groups for assignor tests.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
 
 use super::{Assignment, GroupSpec, MemberSpec, SubtopologySpec, TaskAssignor};
 use crate::state::coordinator::streams::tasks::{SubtopologyId, TaskSet, Tasks};
@@ -37,6 +38,7 @@ impl Group {
             spec.active = tasks.active.clone();
             spec.standby = tasks.standby.clone();
             spec.warmup = tasks.warmup.clone();
+            spec.pending = Some(Tasks::default());
         }
     }
 
@@ -66,6 +68,42 @@ impl Group {
     }
 }
 
+/// A simulated group. `disks` holds, for each process, the tasks whose local state has caught up.
+pub(super) struct World {
+    pub(super) group: Group,
+    pub(super) disks: BTreeMap<ProcessId, BTreeSet<(SubtopologyId, i32)>>,
+}
+
+impl World {
+    /// Makes each member that can do so report offsets for the tasks that its process has on disk but is not running.
+    pub(super) fn report_offsets(&mut self) {
+        let running_tasks: Vec<_> =
+            self.group.0.members.values().map(|spec| (spec.process_id.clone(), spec.active.clone())).collect();
+        for spec in self.group.0.members.values_mut().filter(|spec| !spec.is_silent) {
+            let runs_here = |task: &&(SubtopologyId, i32)| {
+                running_tasks
+                    .iter()
+                    .any(|(process, active)| *process == spec.process_id && active.contains(&task.0, task.1))
+            };
+            let disk = self.disks.entry(spec.process_id.clone()).or_default();
+            spec.task_offsets = disk.iter().filter(|task| !runs_here(task)).map(|task| (task.clone(), 100)).collect();
+            spec.task_end_offsets = spec.task_offsets.clone();
+        }
+    }
+
+    /// Applies the assignment and lets every member catch up on its tasks.
+    pub(super) fn apply(&mut self, assignment: &Assignment) {
+        self.group.apply(assignment);
+        for spec in self.group.0.members.values() {
+            let disk = self.disks.entry(spec.process_id.clone()).or_default();
+            for tasks in [&spec.active, &spec.standby, &spec.warmup] {
+                disk.extend(tasks.iter().map(|(id, partition)| (id.clone(), partition)));
+            }
+        }
+        self.report_offsets();
+    }
+}
+
 fn parse_task(text: &str) -> (SubtopologyId, i32) {
     let (id, partition) = text.split_once('_').expect("subtopology_partition");
     (id.into(), partition.parse().expect("a partition"))
@@ -76,14 +114,32 @@ pub(super) fn format_tasks(tasks: &TaskSet) -> String {
     tasks.iter().fold(String::new(), |text, (id, partition)| text + &format!(" {id}_{partition}"))
 }
 
+/// Formats an assignment with one line for each member.
+pub(super) fn format_assignment(assignment: &Assignment) -> String {
+    let mut out = String::new();
+    for (member, tasks) in assignment {
+        out.push_str(member);
+        for (role, set) in [("active", &tasks.active), ("standby", &tasks.standby), ("warmup", &tasks.warmup)] {
+            if !set.is_empty() {
+                write!(out, " {role}{}", format_tasks(set)).unwrap();
+            }
+        }
+        out.push('\n');
+    }
+    out
+}
+
 /// Parses one case in the notation of `testdata/sticky.txt`. An offset may be followed by the changelog end offset, as
-/// in `0_1=5/7`.
+/// in `0_1=5/7`. The line `tags zone` sets the rack-aware assignment tags, and `tag zone=a` a member's client tags.
 pub(super) fn group(case: &str) -> Group {
     let mut group = Group::default();
     for line in case.lines() {
         let words: Vec<&str> = line.split_whitespace().collect();
         match words[..] {
             ["standbys", count] => group.0.settings.num_standby_replicas = count.parse().unwrap(),
+            ["tags", ref tags @ ..] => {
+                group.0.settings.rack_aware_assignment_tags = tags.iter().map(ToString::to_string).collect();
+            }
             ["subtopology", id, "of", count, kind] => {
                 group.subtopology(id, count.parse().unwrap(), kind == "stateful");
             }
@@ -101,7 +157,12 @@ fn parse_member_tasks(spec: &mut MemberSpec, words: &[&str]) {
     let mut role = "";
     for word in words {
         match (role, *word) {
-            (_, "active" | "standby" | "warmup" | "offset") => role = word,
+            (_, "active" | "standby" | "warmup" | "offset" | "tag" | "pending") => role = word,
+            (_, "silent") => spec.is_silent = true,
+            ("tag", word) => {
+                let (key, value) = word.split_once('=').unwrap();
+                spec.client_tags.insert(key.to_owned(), value.to_owned());
+            }
             ("offset", word) => {
                 let (name, offset) = word.split_once('=').unwrap();
                 let (offset, end) = offset.split_once('/').map_or((offset, None), |(offset, end)| (offset, Some(end)));
@@ -113,6 +174,7 @@ fn parse_member_tasks(spec: &mut MemberSpec, words: &[&str]) {
                 let set = match role {
                     "active" => &mut spec.active,
                     "standby" => &mut spec.standby,
+                    "pending" => &mut spec.pending.get_or_insert_default().active,
                     _ => &mut spec.warmup,
                 };
                 set.insert(&id, partition);

@@ -250,6 +250,7 @@ fn candidates<'p>(view: &HeartbeatView<'p, 'p>, plan: &'p HeartbeatPlan<'p>) -> 
     let candidate = Candidate {
         metadata: plan.metadata(),
         current: Some(&plan.member.current),
+        target: plan.member.target,
         task_offsets: plan.offsets.offsets.as_ref().or(stored_offsets),
         task_end_offsets: plan.offsets.end_offsets.as_ref().or(stored_end_offsets),
         omits_offsets: plan.offsets.omits_offsets,

@@ -112,7 +112,7 @@ pub(super) fn lacks_offset_support(
 }
 
 /// Returns the warm-up tasks in the member's target assignment that have caught up. The next assignment can make them
-/// active. The default assignor, `sticky`, assigns no warm-up tasks.
+/// active. The default assignor, `sticky`, assigns warm-up tasks only in a rack-aware group.
 pub(super) fn warmed_up(
     member: &ResolvedMember<'_>,
     reported: &ReportedOffsets,

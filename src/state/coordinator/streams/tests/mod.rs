@@ -17,6 +17,7 @@ mod held_joins;
 mod membership;
 mod offsets;
 mod properties;
+mod rack_aware;
 mod records;
 mod responses;
 pub(crate) mod script;

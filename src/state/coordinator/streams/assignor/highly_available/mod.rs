@@ -9,8 +9,11 @@
 //! Kafka 4.4 clients run a warm-up task like a standby task and report as soon as the task has caught up. This was
 //! observed with 4.4.0 clients, although Kafka's own broker never assigns warm-up tasks. Tasks move immediately if the
 //! new owner is an older client, which reports no offsets, or if `streams.num.warmup.replicas` is 0.
+//!
+//! A group with rack-aware assignment tags and standby replicas is assigned by [`rack_aware`].
 
 use super::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
+use super::rack_aware::{self, Handover};
 use super::sticky::{AssignmentBuilder, PreviousAssignment};
 use super::{Assignment, AssignorError, GroupSpec, TaskAssignor, lag};
 
@@ -27,6 +30,9 @@ impl TaskAssignor for HighlyAvailableAssignor {
     }
 
     fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError> {
+        if rack_aware::applies_to(group) {
+            return Ok(rack_aware::assign(group, Handover::AfterWarmup));
+        }
         let settings = &group.settings;
         let index = GroupIndex::new(group);
         let previous = PreviousAssignment::new(&index);
@@ -99,7 +105,10 @@ impl StateLocations<'_> {
 }
 
 /// Returns, for each task, the processes that report a lag of at most `acceptable_recovery_lag`.
-fn caught_up_processes(index: &GroupIndex<'_>, acceptable_recovery_lag: i64) -> IndexVec<TaskIdx, Vec<ProcessIdx>> {
+pub(super) fn caught_up_processes(
+    index: &GroupIndex<'_>,
+    acceptable_recovery_lag: i64,
+) -> IndexVec<TaskIdx, Vec<ProcessIdx>> {
     let mut caught_up = index.per_task(Vec::new);
     for (_, member) in index.members.iter() {
         let mut end_offsets = index.indexed_offsets(&member.spec.task_end_offsets).peekable();

@@ -3,17 +3,15 @@
 #![allow(clippy::needless_raw_string_hashes, reason = "expect-test generates the hashes")]
 #![allow(clippy::needless_pass_by_value, reason = "call sites pass `expect!` by value")]
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
+use std::collections::BTreeMap;
 
 use expect_test::{Expect, expect};
 use proptest::prelude::*;
 
 use super::*;
 use crate::state::coordinator::streams::assignor::sticky::StickyAssignor;
-use crate::state::coordinator::streams::assignor::testing::{Group, format_tasks, group};
+use crate::state::coordinator::streams::assignor::testing::{Group, World, format_assignment, group};
 use crate::state::coordinator::streams::assignor::validate::validate;
-use crate::state::coordinator::streams::tasks::SubtopologyId;
 use crate::types::ProcessId;
 
 /// Assigns a group written in the notation of `testdata/sticky.txt` and checks the result. Allows two warm-up tasks and
@@ -22,17 +20,7 @@ fn check(case: &str, expected: Expect) {
     let mut group = group(case);
     group.0.settings.num_warmup_replicas = 2;
     group.0.settings.acceptable_recovery_lag = 10;
-    let mut out = String::new();
-    for (member, tasks) in group.assign(&HighlyAvailableAssignor) {
-        out.push_str(&member);
-        for (role, set) in [("active", &tasks.active), ("standby", &tasks.standby), ("warmup", &tasks.warmup)] {
-            if !set.is_empty() {
-                write!(out, " {role}{}", format_tasks(set)).unwrap();
-            }
-        }
-        out.push('\n');
-    }
-    expected.assert_eq(&out);
+    expected.assert_eq(&format_assignment(&group.assign(&HighlyAvailableAssignor)));
 }
 
 #[test]
@@ -149,41 +137,7 @@ fn behaves_like_sticky_without_warm_up_replicas() {
     assert_eq!(group.assign(&HighlyAvailableAssignor), group.assign(&StickyAssignor));
 }
 
-/// A simulated group. `disks` holds, for each process, the tasks whose local state has caught up.
-struct World {
-    group: Group,
-    disks: BTreeMap<ProcessId, BTreeSet<(SubtopologyId, i32)>>,
-}
-
 impl World {
-    /// Makes each member report offsets for the tasks that its process has on disk but is not running.
-    fn report_offsets(&mut self) {
-        let running_tasks: Vec<_> =
-            self.group.0.members.values().map(|spec| (spec.process_id.clone(), spec.active.clone())).collect();
-        for spec in self.group.0.members.values_mut() {
-            let runs_here = |task: &&(SubtopologyId, i32)| {
-                running_tasks
-                    .iter()
-                    .any(|(process, active)| *process == spec.process_id && active.contains(&task.0, task.1))
-            };
-            let disk = self.disks.entry(spec.process_id.clone()).or_default();
-            spec.task_offsets = disk.iter().filter(|task| !runs_here(task)).map(|task| (task.clone(), 100)).collect();
-            spec.task_end_offsets = spec.task_offsets.clone();
-        }
-    }
-
-    /// Applies the assignment and lets every member catch up on its tasks.
-    fn apply(&mut self, assignment: &Assignment) {
-        self.group.apply(assignment);
-        for spec in self.group.0.members.values() {
-            let disk = self.disks.entry(spec.process_id.clone()).or_default();
-            for tasks in [&spec.active, &spec.standby, &spec.warmup] {
-                disk.extend(tasks.iter().map(|(id, partition)| (id.clone(), partition)));
-            }
-        }
-        self.report_offsets();
-    }
-
     /// Reassigns until no warm-up tasks remain, validating each assignment.
     fn converge(&mut self) -> Result<(), TestCaseError> {
         for _ in 0..60 {

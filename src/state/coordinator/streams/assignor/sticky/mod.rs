@@ -3,15 +3,18 @@
 //! A task stays on its current owner, or goes to a member that has its state, as long as that member is below its
 //! quota. The remaining tasks go to the least loaded processes. Where Kafka's result depends on hash map iteration
 //! order, this assignor uses id order.
+//!
+//! A group with rack-aware assignment tags and standby replicas is assigned by [`rack_aware`].
 
 mod previous;
 mod queue;
 
-pub(super) use self::previous::PreviousAssignment;
+pub(super) use self::previous::{PreviousAssignment, StateHolder};
 use self::queue::{Load, MemberQueues, Queue};
 use super::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
+use super::rack_aware::{self, Handover};
+use super::replicas::Replicas;
 use super::{Assignment, AssignorError, GroupSpec, TaskAssignor};
-use crate::state::coordinator::streams::tasks::Tasks;
 
 /// Balances tasks across members while moving as few as possible.
 #[derive(Debug)]
@@ -23,6 +26,9 @@ impl TaskAssignor for StickyAssignor {
     }
 
     fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError> {
+        if rack_aware::applies_to(group) {
+            return Ok(rack_aware::assign(group, Handover::Immediate));
+        }
         let num_standby_replicas = group.settings.num_standby_replicas;
         let index = GroupIndex::new(group);
         let previous = PreviousAssignment::new(&index);
@@ -65,10 +71,7 @@ pub(super) struct AssignmentBuilder<'a> {
     member_tasks: IndexVec<MemberIdx, usize>,
     loads: IndexVec<ProcessIdx, Load>,
     member_queues: MemberQueues,
-    active: IndexVec<TaskIdx, Option<MemberIdx>>,
-    standbys: IndexVec<TaskIdx, Vec<MemberIdx>>,
-    /// Only `highly_available` assigns warm-up tasks. They are short-lived, so they do not count as load.
-    warmups: IndexVec<TaskIdx, Option<MemberIdx>>,
+    replicas: Replicas<'a>,
     active_quota: Quota,
     total_quota: Quota,
 }
@@ -83,9 +86,7 @@ impl<'a> AssignmentBuilder<'a> {
             member_tasks: index.members.map(|_| 0),
             loads: index.processes.map(|members| Load::empty(members.len())),
             member_queues: MemberQueues::new(index),
-            active: index.per_task(|| None),
-            standbys: index.per_task(Vec::new),
-            warmups: index.per_task(|| None),
+            replicas: Replicas::new(index),
             active_quota: Quota::new(task_count, member_count),
             total_quota: Quota::new(task_count.saturating_add(standby_count), member_count),
         }
@@ -173,7 +174,7 @@ impl<'a> AssignmentBuilder<'a> {
 
     /// A member that has the task's state, is below its quota, and whose process has no replica of the task yet.
     fn sticky_standby_member(&self, task: TaskIdx, previous: &PreviousAssignment) -> Option<MemberIdx> {
-        let has_no_replica = |member: MemberIdx| !self.is_hosting(self.index.members[member].process, task);
+        let has_no_replica = |member: MemberIdx| !self.replicas.is_hosting(self.index.members[member].process, task);
         // If the active task has moved, its previous owner still has the state.
         if let Some(owner) = previous.active(task)
             && has_no_replica(owner)
@@ -193,7 +194,7 @@ impl<'a> AssignmentBuilder<'a> {
         let mut is_placed = false;
         while let Some((_, process)) = processes.pop() {
             popped.push(process);
-            if self.is_hosting(process, task) {
+            if self.replicas.is_hosting(process, task) {
                 continue;
             }
             if let Some(member) = self.next_member(process) {
@@ -222,11 +223,6 @@ impl<'a> AssignmentBuilder<'a> {
         self.member_tasks[member] < quota.per_member
     }
 
-    fn is_hosting(&self, process: ProcessIdx, task: TaskIdx) -> bool {
-        let mut replicas = self.active[task].iter().chain(&self.standbys[task]).chain(&self.warmups[task]);
-        replicas.any(|member| self.index.members[*member].process == process)
-    }
-
     /// Returns the least loaded member of `ranking`, which is ordered best first. A later member wins only if both its
     /// process load and its own task count are lower.
     pub(super) fn least_loaded_of(&self, ranking: impl Iterator<Item = MemberIdx>) -> Option<MemberIdx> {
@@ -238,25 +234,25 @@ impl<'a> AssignmentBuilder<'a> {
     }
 
     pub(super) fn add_active(&mut self, task: TaskIdx, member: MemberIdx) {
-        self.active[task] = Some(member);
+        self.replicas.active[task] = Some(member);
         let member_tasks = self.count_task(member);
         self.active_quota.update(member_tasks);
         self.total_quota.update(member_tasks);
     }
 
     pub(super) fn add_warmup(&mut self, task: TaskIdx, member: MemberIdx) {
-        self.warmups[task] = Some(member);
+        self.replicas.warmups[task] = Some(member);
     }
 
     fn add_standby(&mut self, task: TaskIdx, member: MemberIdx) {
-        self.standbys[task].push(member);
+        self.replicas.standbys[task].push(member);
         let member_tasks = self.count_task(member);
         self.total_quota.update(member_tasks);
     }
 
     /// Returns the active tasks assigned so far, with their owners.
     pub(super) fn actives(&self) -> impl Iterator<Item = (TaskIdx, MemberIdx)> {
-        self.active.iter().filter_map(|(task, member)| Some((task, (*member)?)))
+        self.replicas.active.iter().filter_map(|(task, member)| Some((task, (*member)?)))
     }
 
     /// Counts one more task for the member and its process. Returns the member's new task count.
@@ -267,34 +263,7 @@ impl<'a> AssignmentBuilder<'a> {
     }
 
     pub(super) fn into_assignment(self) -> Assignment {
-        let per_member = || self.index.members.map(|_| Vec::new());
-        let mut active = per_member();
-        let mut standby = per_member();
-        let mut warmup = per_member();
-        for (task, member) in self.active.iter() {
-            if let Some(member) = member {
-                active[*member].push(task);
-            }
-        }
-        for (task, members) in self.standbys.iter() {
-            for member in members {
-                standby[*member].push(task);
-            }
-        }
-        for (task, member) in self.warmups.iter() {
-            if let Some(member) = member {
-                warmup[*member].push(task);
-            }
-        }
-        let member_assignment = |(idx, member): (MemberIdx, &super::index::Member<'_>)| {
-            let tasks = Tasks {
-                active: self.index.task_set(&active[idx]),
-                standby: self.index.task_set(&standby[idx]),
-                warmup: self.index.task_set(&warmup[idx]),
-            };
-            (member.id.clone(), tasks)
-        };
-        self.index.members.iter().map(member_assignment).collect()
+        self.replicas.into_assignment()
     }
 }
 

@@ -17,11 +17,11 @@ pub(in crate::state::coordinator::streams::assignor) struct PreviousAssignment {
 
 /// A member that has a task as a standby or reports an offset for it.
 #[derive(Clone, Copy)]
-struct StateHolder {
-    member: MemberIdx,
+pub(in crate::state::coordinator::streams::assignor) struct StateHolder {
+    pub(in crate::state::coordinator::streams::assignor) member: MemberIdx,
     /// Whether the member has the task as a standby, as opposed to only reporting an offset for it.
-    is_standby: bool,
-    offset: i64,
+    pub(in crate::state::coordinator::streams::assignor) is_standby: bool,
+    pub(in crate::state::coordinator::streams::assignor) offset: i64,
 }
 
 impl PreviousAssignment {
@@ -46,6 +46,11 @@ impl PreviousAssignment {
     /// Returns the previous owner of the active task.
     pub(in crate::state::coordinator::streams::assignor) fn active(&self, task: TaskIdx) -> Option<MemberIdx> {
         self.active[task]
+    }
+
+    /// Returns the previous owner of every active task.
+    pub(in crate::state::coordinator::streams::assignor) fn actives(&self) -> &IndexVec<TaskIdx, Option<MemberIdx>> {
+        &self.active
     }
 
     /// Treats every warm-up task as if it had already become active on its member.
@@ -79,7 +84,8 @@ impl PreviousAssignment {
         nonempty.map(|holder| holder.member)
     }
 
-    fn holders_of(&self, task: TaskIdx) -> &[StateHolder] {
+    /// Returns the task's state holders with their offsets, in the order of [`Self::state_holders`].
+    pub(in crate::state::coordinator::streams::assignor) fn holders_of(&self, task: TaskIdx) -> &[StateHolder] {
         self.holders.get(self.holder_ranges[task].clone()).expect("the ranges divide the holders among the tasks")
     }
 }
