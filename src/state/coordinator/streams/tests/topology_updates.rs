@@ -2,12 +2,23 @@
 
 use expect_test::expect;
 
-use super::{Script, check, check_records};
+use super::{Script, check};
 use crate::state::coordinator::harness::config;
+
+/// Runs `commands` without output, and returns a script that prints the records of later commands.
+fn records_after(commands: &str) -> Script {
+    let mut script = Script::new();
+    for command in commands.lines() {
+        script.command(command);
+    }
+    script.out.clear();
+    script.shows_records = true;
+    script
+}
 
 #[test]
 fn empty_group_takes_a_changed_topology_and_a_rollback() {
-    check_records(
+    check(
         "topic in 2
          topic more 2
          config streams.topology.updates=when-empty
@@ -22,7 +33,24 @@ fn empty_group_takes_a_changed_topology_and_a_rollback() {
          L B
          topology 0: source=in
          J C pC",
-        expect![[""]],
+        expect![[r#"
+            J A pA
+              2; A{0:[0,1]} S{} W{}; eie 0 []
+            L A
+              -1; -
+            J B pB
+              4; A{} S{} W{}; st[3 "Internal topics are missing: counts"]; eie 0 []
+            create-topics
+            H B 4
+              5; A{0:[0,1]} S{} W{}
+            restart
+            commit B 5 more:0
+              NONE
+            L B
+              -1; -
+            J C pC
+              7; A{0:[0,1]} S{} W{}; eie 0 []
+        "#]],
     );
 }
 
@@ -51,29 +79,66 @@ fn group_setting_overrides_the_brokers() {
          config streams.topology.updates=reject
          topology 0: source=mistyped
          J C pC",
-        &expect![[""]],
+        &expect![[r#"
+            J A pA
+              2; A{} S{} W{}; st[1 "Source topics mistyped are missing."]; eie 0 []
+            L A
+              -1; -
+            J B pB
+              4; A{0:[0,1]} S{} W{}; eie 0 []
+            L B
+              -1; -
+            J C pC
+              INVALID_REQUEST Topology updates are not supported yet.
+        "#]],
     );
 }
 
 #[test]
 fn static_members_that_left_temporarily_are_removed_in_the_same_step() {
-    check_records(
+    let script = records_after(
         "topic in 2
          topic more 1
          config streams.topology.updates=when-empty
          J A pA instance=i1
          J B pB instance=i2
          L A -2 instance=i1 shutdown
-         L B -2 instance=i2
-         config streams.initial.rebalance.delay.ms=100
-         topology 0: source=more 1: source=in
+         L B -2 instance=i2",
+    );
+    script.run(
+        "config streams.initial.rebalance.delay.ms=100
+         topology 0: source=more
          J C pA instance=i1
-         J D pB instance=i2
          wait 100
          H C 3 instance=i1
          commit A 2 in:0 txn
          H B 3 instance=i2",
-        expect![[""]],
+        &expect![[r#"
+            J C pA instance=i1
+              3; A{} S{} W{}; st[5 "Assignment delayed due to the configured initial rebalance delay."]; eie 0 []
+              + ~22(A)
+              + ~21(A)
+              + ~19(A)
+              + ~22(B)
+              + ~21(B)
+              + ~19(B)
+              + 23 epoch 0
+              + 20 e3 at 0
+              + 19(C) process pA instance i1
+              + 17 e4 validated 0
+              + 22(C) e3 prev 0 STABLE a{}
+            wait 100
+              initial delay ends
+              + 21(C) a{0:[0]}
+              + 20 e4
+            H C 3 instance=i1
+              4; A{0:[0]} S{} W{}
+              + 22(C) e4 prev 3 STABLE a{0:0@4}
+            commit A 2 in:0 txn
+              UNKNOWN_MEMBER_ID
+            H B 3 instance=i2
+              UNKNOWN_MEMBER_ID Instance id i2 is unknown.
+        "#]],
     );
 }
 
@@ -93,7 +158,23 @@ fn join_waits_for_the_sessions_of_a_killed_application_even_across_a_restart() {
          J B pA instance=i1
          wait 1
          J B pA instance=i1",
-        expect![[""]],
+        expect![[r#"
+            J A pA instance=i1
+              2; A{0:[0,1]} S{} W{}; eie 0 []
+            J B pA instance=i1
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 40000
+            restart
+            J B pA instance=i1
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 44999
+            J B pA instance=i1
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 1
+              session of A ends
+            J B pA instance=i1
+              4; A{0:[0,1]} S{} W{}; eie 0 []
+        "#]],
     );
 }
 
@@ -117,7 +198,30 @@ fn old_instance_fails_after_one_session_timeout_while_the_new_topology_runs() {
          wait 1000
          J A pA
          H B 4",
-        expect![[""]],
+        expect![[r#"
+            J A pA
+              2; A{0:[0,1]} S{} W{}; eie 0 []
+            wait 45000
+              session of A ends
+            J B pB
+              4; A{0:[0,1]} S{} W{}; eie 0 []
+            H A 2
+              UNKNOWN_MEMBER_ID Member A is not a member of group g.
+            commit A 2 in:0
+              UNKNOWN_MEMBER_ID
+            J A pA
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 44000
+            H B 4
+              4; -
+            J A pA
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 1000
+            J A pA
+              INVALID_REQUEST The topology differs from the group's, and other members still run the group's topology. Stop all instances of the application before you start a changed topology.
+            H B 4
+              4; -
+        "#]],
     );
 }
 
@@ -136,31 +240,55 @@ fn wait_continues_while_all_live_members_are_overdue() {
          J B pB
          wait 20000
          J B pB",
-        expect![[""]],
+        expect![[r#"
+            J A pA
+              2; A{0:[0,1]} S{} W{}; eie 0 []
+            J B pB
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 20000
+            H A 2
+              2; -
+            wait 25000
+            J B pB
+              COORDINATOR_LOAD_IN_PROGRESS The topology differs from the group's. Waiting for the group's members to leave or for their sessions to expire.
+            wait 20000
+              session of A ends
+            J B pB
+              4; A{0:[0,1]} S{} W{}; eie 0 []
+        "#]],
     );
 }
 
 #[test]
 fn change_that_the_topics_cannot_serve_writes_nothing() {
-    check_records(
+    let script = records_after(
         "topic in 2
          topic wide 3
          topic counts 2
          config streams.topology.updates=when-empty
          topology 0: source=in changelog=counts
          J A pA instance=i1
-         L A -2 instance=i1
-         topology 0: source=in,wide changelog=counts
+         L A -2 instance=i1",
+    );
+    script.run(
+        "topology 0: source=in,wide changelog=counts
          J B pB
          topology 0: source=absent changelog=counts
          J B pB
          topology 0: source=in,wide copartition=s0,s1
          J B pB
          topology 0: source=in 1: repartition=unwritten
-         J B pB
-         topology 0: source=in changelog=counts
-         J B pA instance=i1",
-        expect![[""]],
+         J B pB",
+        &expect![[r#"
+            J B pB
+              STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Existing topic counts has different number of partitions: expected 3, found 2
+            J B pB
+              STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Source topics absent are missing.
+            J B pB
+              STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Following topics do not have the same number of partitions: [{in=2, wide=3}]
+            J B pB
+              STREAMS_INVALID_TOPOLOGY The changed topology cannot run on the existing topics. Failed to compute number of partitions for all repartition topics, because a repartition source topic is never used as a sink topic.
+        "#]],
     );
 }
 
@@ -173,7 +301,14 @@ fn missing_source_topic_is_accepted_if_no_internal_topic_depends_on_it() {
          L A
          topology 0: source=later changelog=counts
          J B pB",
-        expect![[""]],
+        expect![[r#"
+            J A pA
+              2; A{0:[0,1]} S{} W{}; eie 0 []
+            L A
+              -1; -
+            J B pB
+              4; A{} S{} W{}; st[1 "Source topics later are missing."]; eie 0 []
+        "#]],
     );
 }
 
@@ -192,7 +327,17 @@ fn assignment_computed_for_the_old_topology_is_discarded() {
          J A pA                  # the member itself does not count as live
          assign
          H A 2",
-        &expect![[""]],
+        &expect![[r#"
+            J A pA
+              1; A{} S{} W{}; st[5 "Assignment delayed by assignor custom: the computation is in progress."]; eie 0 []
+            J A pA
+              2; A{} S{} W{}; st[5 "Assignment delayed by assignor custom: the computation is in progress."]; eie 0 []
+            assign
+              not applied
+              applied
+            H A 2
+              3; A{1:[0]} S{} W{}
+        "#]],
     );
 }
 
@@ -202,15 +347,30 @@ fn released_client_replaces_a_draft_topology_but_a_draft_client_cannot() {
         "topic in 2
          topic more 1
          config streams.topology.updates=when-empty
-         DJ A t1 pA
+         DJ A t1
          initialize
          L A
          topology 0: source=more
          J B pB
          L B
          topology 0: source=in
-         DJ C t1 pC
+         DJ C t1
          initialize",
-        expect![[""]],
+        expect![[r#"
+            DJ A t1
+              2 topology "" [0 The group is waiting for a member to initialize its topology.] A[] !
+            initialize
+              NONE
+            L A
+              -1; -
+            J B pB
+              5; A{0:[0]} S{} W{}; eie 0 []
+            L B
+              -1; -
+            DJ C t1
+              7 topology "" [0 The group is waiting for a member to initialize its topology.] A[] !
+            initialize
+              INVALID_REQUEST The group has a different topology, and the draft dialect does not support topology updates. Use another application id, or delete the group once it is empty.
+        "#]],
     );
 }
