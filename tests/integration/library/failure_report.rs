@@ -169,11 +169,9 @@ async fn equal_records_are_not_taken_for_retries() {
     assert!(!broker.send_values(&["ping"], 0).await);
     assert!(!broker.send_values(&["pong", "pong"], 0).await);
     assert!(broker.send_values(&["ping"], 0).await);
-    let expected = [
-        "Faults without visible consequences: fault 1 (Produce: lost response) 2 times",
-        "Some failed sends have records that equal other records, so the broker cannot tell how often they were stored.",
-    ];
-    broker.assert_report(&expected).await;
+    let expected = "Faults with sends whose retries cannot be told from other, equal records: \
+                    fault 1 (Produce: lost response) 2 times";
+    broker.assert_report(&[expected]).await;
 }
 
 #[tokio::test]

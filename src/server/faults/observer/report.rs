@@ -25,8 +25,6 @@ const SENDS_LIMIT: &str = "The broker could not keep all failed sends, so it can
 const READ_LIMIT: &str = "The topics are too large to be checked completely, so consequences may be missing.";
 const PARTIAL_SEARCH: &str = "The broker cannot tell whether all failed sends were retried, because they have too many \
     records, or because records have been deleted or compacted since.";
-const EQUAL_RECORDS: &str =
-    "Some failed sends have records that equal other records, so the broker cannot tell how often they were stored.";
 
 /// The groups and topics of one test on a shared broker.
 #[derive(Debug)]
@@ -84,10 +82,7 @@ impl Observer {
         } else if found.is_partial {
             limits.push(PARTIAL_SEARCH);
         }
-        if found.has_equal_records {
-            limits.push(EQUAL_RECORDS);
-        }
-        let mut lines = fault_lines(&faults, &consequences);
+        let mut lines = fault_lines(&faults, &consequences, &found.unclear);
         lines.extend(limits.into_iter().map(str::to_owned));
         lines.iter().map(|line| printable(line) + "\n").collect()
     }
@@ -108,15 +103,20 @@ impl Observer {
     }
 }
 
-fn fault_lines(faults: &FaultLog, consequences: &Consequences) -> Vec<String> {
+/// `unclear` has the faults whose failed sends could not be followed.
+fn fault_lines(faults: &FaultLog, consequences: &Consequences, unclear: &BTreeSet<FaultId>) -> Vec<String> {
     let mut lines = Vec::new();
     let mut harmful_count = 0;
     let mut harmless = Vec::new();
+    let mut undecided = Vec::new();
     for (id, fault) in faults.iter() {
-        let Some(texts) = consequences.get(&Some(*id)) else {
+        let texts = consequences.get(&Some(*id));
+        if unclear.contains(id) {
+            undecided.push(name_with_hits(fault));
+        } else if texts.is_none() {
             harmless.push(name_with_hits(fault));
-            continue;
-        };
+        }
+        let Some(texts) = texts else { continue };
         harmful_count += 1;
         if harmful_count <= FAULTS_MAX {
             lines.push(match &fault.origin {
@@ -137,14 +137,21 @@ fn fault_lines(faults: &FaultLog, consequences: &Consequences) -> Vec<String> {
         lines.push("Seen without a related fault:".to_owned());
         lines.extend(first_of(texts, CONSEQUENCES_MAX).map(|text| format!("  {text}")));
     }
-    if !harmless.is_empty() {
-        let names: Vec<String> = first_of(&harmless, FAULTS_MAX).collect();
-        lines.push(format!("Faults without visible consequences: {}", names.join(", ")));
-    }
+    lines.extend(summary("Faults with sends whose retries cannot be told from other, equal records", &undecided));
+    lines.extend(summary("Faults without visible consequences", &harmless));
     if faults.has_overflowed {
         lines.push(format!("Only the first {LOGGED_MAX} faults were recorded."));
     }
     lines
+}
+
+/// Lists faults in one line. Returns `None` if there are none.
+fn summary(title: &str, names: &[String]) -> Option<String> {
+    if names.is_empty() {
+        return None;
+    }
+    let names: Vec<String> = first_of(names, FAULTS_MAX).collect();
+    Some(format!("{title}: {}", names.join(", ")))
 }
 
 /// The first texts, followed by the number of the others if there are any.

@@ -56,8 +56,8 @@ pub(super) struct Affected {
 #[derive(Debug, Default)]
 pub(super) struct SendFindings {
     pub(super) findings: BTreeMap<SendFinding, Affected>,
-    /// Whether a record could not be followed among equal ones.
-    pub(super) has_equal_records: bool,
+    /// The faults of the sends whose records could not be followed among equal ones.
+    pub(super) unclear: BTreeSet<FaultId>,
     /// Whether a search did not cover all records.
     pub(super) is_partial: bool,
 }
@@ -66,7 +66,7 @@ pub(super) struct SendFindings {
 #[derive(Clone, Copy)]
 struct Attempt<'a> {
     send: &'a FailedSend,
-    timestamp: TimestampMs,
+    fingerprint: Fingerprint,
 }
 
 #[derive(Clone, Copy)]
@@ -137,7 +137,7 @@ impl SendFindings {
                 [copy] if is_complete => self.add_unacknowledged(trace, *copy),
                 [] | [_] => {}
                 _ if trace.is_one_record() => self.add_duplicates(trace, false),
-                _ => self.has_equal_records = true,
+                _ => self.add_unclear(trace, search),
             }
         }
     }
@@ -183,6 +183,16 @@ impl SendFindings {
         }
     }
 
+    fn add_unclear(&mut self, trace: &Trace<'_>, search: &Search<'_>) {
+        for Attempt { send, fingerprint } in &trace.attempts {
+            let has_identical_copy = search.identical.get(fingerprint).is_some_and(|same| !same.copies.is_empty());
+            let is_retried = send.fate == Fate::Rejected && has_identical_copy;
+            if !is_retried {
+                self.unclear.extend(send.cause);
+            }
+        }
+    }
+
     /// Counts a record for a finding.
     fn add(&mut self, send: &FailedSend, partition: i32, kind: SendFindingKind) -> &mut Affected {
         let partition = TopicPartition { partition, ..send.partition };
@@ -198,7 +208,7 @@ impl<'a> Search<'a> {
         let mut add = |_, fingerprint: Fingerprint| {
             self.record_count += 1;
             if self.record_count <= RECORDS_MAX {
-                let attempt = Attempt { send, timestamp: fingerprint.timestamp };
+                let attempt = Attempt { send, fingerprint };
                 self.identical.entry(fingerprint).or_default().attempts.push(attempt);
                 self.equal.entry(fingerprint.content).or_default().attempts.push(attempt);
             }
@@ -263,7 +273,7 @@ impl<'a> Search<'a> {
             } else if is_aborted {
                 trace.aborted_count += 1;
             } else if trace.copies.len() < trace.attempts.len() + 2 {
-                trace.has_predecessor |= copy.timestamp < first.timestamp;
+                trace.has_predecessor |= copy.timestamp < first.fingerprint.timestamp;
                 trace.copies.push(copy);
             }
         }
