@@ -219,8 +219,8 @@ impl Host {
         .await
     }
 
-    /// Crashes the runtime and starts a new one on the same data after `downtime`. Clients that connect in between wait,
-    /// as they would for a cluster to elect new leaders.
+    /// Crashes the runtime and starts a new one on the same data after `downtime`. Clients that connect in between
+    /// wait, as they would for a cluster to elect new leaders.
     pub(super) async fn fail_over(&self, downtime: Duration) -> Result<(), StartError> {
         tracing::info!("crashing and restarting the server");
         self.replace_runtime(Shutdown::Crash, async |instance, _, _| {

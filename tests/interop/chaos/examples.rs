@@ -1,8 +1,8 @@
 //! Runs the applications in `examples/chaos` under chaos mode. Each correct version must pass with every seed. Each
 //! version with a bug must pass without chaos and fail with it.
 //!
-//! One test runs two examples with a few seeds. The ignored tests run those in `STREAMKEEPER_CHAOS_SEEDS`, by default 50, and the first ten of them
-//! for the bugs.
+//! One test runs two examples with a few seeds. The ignored tests run those in `STREAMKEEPER_CHAOS_SEEDS`, by default
+//! 50, and the first ten of them for the bugs.
 
 use std::fs::{self, File};
 use std::io::Write;

@@ -11,14 +11,14 @@ import subprocess
 import sys
 import time
 from http.client import HTTPConnection
-from typing import Any
 
 # This is below the default session timeout of most clients, so a group that waits for a lost member fails the test.
 STEP_TIMEOUT_S = 28
+START_TIMEOUT_S = 120
 SERVE = "serve --ephemeral --dev --test-control --until-stdin-ends --listen 127.0.0.1:0 --topic input --topic output"
 
 
-class Failure(Exception):
+class CheckError(Exception):
     pass
 
 
@@ -27,32 +27,44 @@ class Test:
         self.http_address = http_address
         self.application = application
 
-    def call(self, path: str, body: object = None) -> tuple[int, Any]:
+    def call(self, path: str, body: object = None) -> tuple[int, bytes]:
         connection = HTTPConnection(self.http_address)
         if body is None:
             connection.request("GET", path)
         else:
             connection.request("POST", path, json.dumps(body))
         response = connection.getresponse()
-        return response.status, json.load(response)
+        return response.status, response.read()
 
     def wait(self, path: str, deadline: float) -> None:
         while True:
             status, body = self.call(f"{path}&timeout_ms=1000")
-            if self.application.poll() is not None:
-                raise Failure(f"the application exited with {self.application.returncode}")
+            self.check_application()
             if status == 200:
                 return
             if time.monotonic() > deadline:
-                raise Failure(f"the application stalled: {body}")
+                raise CheckError(f"the application stalled: {body.decode()}")
+
+    def wait_for_first_join(self) -> None:
+        """Waits until the group exists, so that a slow start on a busy machine does not count as a stall."""
+        deadline = time.monotonic() + START_TIMEOUT_S
+        while self.call("/groups/processor/explain")[0] == 404:
+            self.check_application()
+            if time.monotonic() > deadline:
+                raise CheckError("the application did not join its group")
+            time.sleep(0.2)
+
+    def check_application(self) -> None:
+        if self.application.poll() is not None:
+            raise CheckError(f"the application exited with {self.application.returncode}")
 
     def output(self) -> list[str]:
         _, body = self.call("/test/v1/topics/output/records")
-        return [record["value"] for record in body["records"]]
+        return [record["value"] for record in json.loads(body)["records"]]
 
     def faults(self) -> list[str]:
         _, report = self.call("/test/v1/chaos")
-        return [event["fault"] for event in report["events"]]
+        return [event["fault"] for event in json.loads(report)["events"]]
 
     def process(self, value: str) -> None:
         self.call("/test/v1/topics/input/records", {"records": [{"value": value}]})
@@ -61,6 +73,7 @@ class Test:
             self.wait(f"/topics/output/wait?records={len(output) + 1}", deadline)
 
     def run(self, record_count: int) -> None:
+        self.wait_for_first_join()
         # One record at a time, so that each has its own requests.
         for number in range(record_count):
             self.process(f"record {number}")
@@ -77,8 +90,8 @@ def main(streamkeeper: str, record_count: str, *command: str) -> None:
         test = Test(ready["http"], application)
         try:
             test.run(int(record_count))
-        except Failure as failure:
-            sys.exit(str(failure))
+        except CheckError as error:
+            sys.exit(str(error))
         finally:
             application.kill()
             application.wait()

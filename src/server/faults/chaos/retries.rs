@@ -1,7 +1,7 @@
 //! Keeps a seed's faults within the retries that clients make by default, at every intensity.
 //!
-//! A client of a real cluster retries at a new leader or coordinator, which seldom fails as well. Some clients therefore
-//! give up early: sarama after four attempts to produce, and kafka-go after three attempts to start consuming.
+//! A client of a real cluster retries at a new leader or coordinator, which seldom fails as well. Some clients
+//! therefore give up early: sarama after four attempts to produce, and kafka-go after three attempts to start consuming.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

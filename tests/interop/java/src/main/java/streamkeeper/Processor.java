@@ -27,8 +27,9 @@ public final class Processor {
                 "group.id", "processor",
                 "auto.offset.reset", "earliest",
                 "enable.auto.commit", false);
+        var deserializer = new StringDeserializer();
         try (var producer = new KafkaProducer<>(producerSettings, new StringSerializer(), new StringSerializer());
-                var consumer = new KafkaConsumer<>(consumerSettings, new StringDeserializer(), new StringDeserializer())) {
+                var consumer = new KafkaConsumer<>(consumerSettings, deserializer, deserializer)) {
             consumer.subscribe(List.of("input"));
             while (true) {
                 var records = consumer.poll(Duration.ofSeconds(1));
