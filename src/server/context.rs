@@ -99,6 +99,9 @@ impl Context {
         if idle_ms >= 0 {
             wait_ms = wait_ms.min(idle_ms);
         }
+        if let Some(wait_ms_max) = self.shared.faults.chaos.fetch_wait_ms_max() {
+            wait_ms = wait_ms.min(wait_ms_max);
+        }
         self.handle().now().plus_ms(wait_ms)
     }
 

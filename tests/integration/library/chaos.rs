@@ -220,15 +220,27 @@ async fn setup_requests_never_lose_their_connection() {
     assert!(server.chaos().report().events.is_empty());
 }
 
-#[tokio::test]
-async fn after_a_fault_discovery_does_not_wait_for_a_long_poll() {
-    let server = start(only(ChaosKind::Error)).await;
-    first_faults(&server).await;
-    let mut client = connect(server.bootstrap()).await;
+/// A fetch that would wait ten minutes for more records.
+fn long_poll() -> FetchRequest {
     let partition = message!(FetchPartition { partition_max_bytes: 1_000_000 });
     let topic = message!(FetchTopic { topic: "orders".into(), partitions: vec![partition] });
-    let fetch = message!(FetchRequest { min_bytes: 500_000, max_wait_ms: 600_000, topics: vec![topic] });
-    client.submit(fetch, 12).await.expect("the request is sent");
+    message!(FetchRequest { min_bytes: 500_000, max_wait_ms: 600_000, topics: vec![topic] })
+}
+
+#[tokio::test]
+async fn chaos_shortens_a_long_poll() {
+    let server = start(only(ChaosKind::Fence)).await;
+    let mut client = connect(server.bootstrap()).await;
+    assert_eq!(call!(client, Fetch 12, long_poll()).responses[0].partitions[0].error_code, 0);
+}
+
+#[tokio::test]
+async fn after_a_fault_discovery_does_not_wait_for_a_long_poll() {
+    let builder = Server::builder().manual_clock().topic(NewTopic::new("orders"));
+    let server = builder.chaos(only(ChaosKind::Error)).start().await.expect("the server starts");
+    first_faults(&server).await;
+    let mut client = connect(server.bootstrap()).await;
+    client.submit(long_poll(), 12).await.expect("the request is sent");
     client.submit(MetadataRequest::default(), 9).await.expect("the request is sent");
 
     let Ok(Response::Fetch(fetched)) = client.receive().await else { panic!("the long poll did not end") };

@@ -12,9 +12,10 @@ import sys
 import time
 from http.client import HTTPConnection
 
-# This is below the default session timeout of most clients, so a group that waits for a lost member fails the test.
-STEP_TIMEOUT_S = 28
-START_TIMEOUT_S = 120
+# How long the recovery from one fault may take. This is below the default session timeout of most clients, so a group
+# that waits for a lost member fails the test.
+RECOVERY_TIMEOUT_S = 25
+TIMEOUT_S = 120
 SERVE = "serve --ephemeral --dev --test-control --until-stdin-ends --listen 127.0.0.1:0 --topic input --topic output"
 
 
@@ -36,18 +37,24 @@ class Test:
         response = connection.getresponse()
         return response.status, response.read()
 
-    def wait(self, path: str, deadline: float) -> None:
+    def wait(self, path: str) -> None:
+        started = last_fault = time.monotonic()
+        fault_count = 0
         while True:
             status, body = self.call(f"{path}&timeout_ms=1000")
             self.check_application()
             if status == 200:
                 return
-            if time.monotonic() > deadline:
+            now = time.monotonic()
+            if (count := len(self.faults())) > fault_count:
+                fault_count = count
+                last_fault = now
+            if now - last_fault > RECOVERY_TIMEOUT_S or now - started > TIMEOUT_S:
                 raise CheckError(f"the application stalled: {body.decode()}")
 
     def wait_for_first_join(self) -> None:
         """Waits until the group exists, so that a slow start on a busy machine does not count as a stall."""
-        deadline = time.monotonic() + START_TIMEOUT_S
+        deadline = time.monotonic() + TIMEOUT_S
         while self.call("/groups/processor/explain")[0] == 404:
             self.check_application()
             if time.monotonic() > deadline:
@@ -68,16 +75,15 @@ class Test:
 
     def process(self, value: str) -> None:
         self.call("/test/v1/topics/input/records", {"records": [{"value": value}]})
-        deadline = time.monotonic() + STEP_TIMEOUT_S
         while value.upper() not in (output := self.output()):
-            self.wait(f"/topics/output/wait?records={len(output) + 1}", deadline)
+            self.wait(f"/topics/output/wait?records={len(output) + 1}")
 
     def run(self, record_count: int) -> None:
         self.wait_for_first_join()
         # One record at a time, so that each has its own requests.
         for number in range(record_count):
             self.process(f"record {number}")
-        self.wait("/groups/processor/wait?for=caught-up", time.monotonic() + STEP_TIMEOUT_S)
+        self.wait("/groups/processor/wait?for=caught-up")
 
 
 def main(streamkeeper: str, record_count: str, *command: str) -> None:

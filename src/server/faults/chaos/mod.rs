@@ -38,6 +38,9 @@ use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 /// How long the request that triggers a crash keeps its connection open, so that the client does not reconnect before
 /// the crash. If the crash waits for a rebalance, the client must be able to take part in it.
 const CRASH_WAIT: Duration = Duration::from_secs(2);
+/// The longest wait of a fetch while faults are injected. kafka-go completes its long poll before it rejoins a group. On
+/// the idle topics of a test, that would add 10 s to each recovery.
+const FETCH_WAIT_MS_MAX: i64 = 1_000;
 /// The time after a client's setup request in which its next one is expected.
 const SETUP_GAP: Duration = Duration::from_millis(100);
 
@@ -174,6 +177,15 @@ impl ChaosControl {
             return false;
         }
         self.controller.lock().run.as_ref().is_some_and(|run| !run.report.injected.is_empty())
+    }
+
+    /// The longest time for which a fetch may wait, if chaos mode limits it.
+    pub(in crate::server) fn fetch_wait_ms_max(&self) -> Option<i64> {
+        if !self.is_active() {
+            return None;
+        }
+        let is_running = self.controller.lock().run.as_ref().is_some_and(|run| run.report.state == ChaosState::Running);
+        is_running.then_some(FETCH_WAIT_MS_MAX)
     }
 
     fn extend_setup(&self, action: Option<&Action>) {
