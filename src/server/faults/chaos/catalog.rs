@@ -26,6 +26,9 @@ const ACKS_ALL: i16 = -1;
 /// The first `EndTxn` version in which Kafka 4.4 rejects a commit after a timeout with `INVALID_TXN_STATE` instead of
 /// `PRODUCER_FENCED`. This is a bug in Kafka (KAFKA-20785) that shuts down a correct Streams application.
 const FATAL_LATE_COMMIT_SINCE: i16 = 5;
+/// The versions that `KafkaJS` sends.
+const KAFKAJS_HEARTBEAT_VERSION: i16 = 3;
+const KAFKAJS_COMMIT_VERSION: i16 = 5;
 
 /// A fault and its description.
 pub(super) struct Action {
@@ -76,7 +79,7 @@ pub(super) const fn is_setup(api: ApiKey) -> bool {
 pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<ChaosFault> {
     let Some(exposure) = Exposure::of_request(request, version) else { return Vec::new() };
     let is_write = request.api().traffic().is_some_and(Traffic::is_write);
-    match kind {
+    let mut faults = match kind {
         ChaosKind::Error => exposure.errors,
         ChaosKind::Delay => DELAYS_MS.map(Duration::from_millis).map(ChaosFault::Delay).to_vec(),
         ChaosKind::LostResponse | ChaosKind::Disconnect | ChaosKind::Crash if is_setup(request.api()) => Vec::new(),
@@ -86,6 +89,22 @@ pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<Ch
         ChaosKind::Fence if exposure.member.is_some() => vec![ChaosFault::Fence],
         ChaosKind::Abort if exposure.ending_transaction.is_some() => vec![ChaosFault::Abort],
         ChaosKind::LostResponse | ChaosKind::Fence | ChaosKind::Abort => Vec::new(),
+    };
+    faults.retain(|&fault| !drops_automatic_commit(fault, request.api(), version));
+    faults
+}
+
+/// Whether `KafkaJS` would neither commit nor rejoin after this fault. It then commits only with its next record, so a
+/// test that waits for the group to catch up would time out.
+fn drops_automatic_commit(fault: ChaosFault, api: ApiKey, version: i16) -> bool {
+    // It sends a heartbeat between processing a record and committing it.
+    let is_heartbeat = api == ApiKey::Heartbeat && version == KAFKAJS_HEARTBEAT_VERSION;
+    let is_commit = api == ApiKey::OffsetCommit && version == KAFKAJS_COMMIT_VERSION;
+    match fault {
+        ChaosFault::Error(error) => error != NotCoordinator && (is_heartbeat || is_commit),
+        ChaosFault::Disconnect => is_heartbeat || is_commit,
+        ChaosFault::Crash(_) => is_heartbeat,
+        _ => false,
     }
 }
 
@@ -326,4 +345,62 @@ fn has_first_batch_of_producer(request: &ProduceRequest) -> bool {
 
 fn quoted(name: &str) -> String {
     format!("{:?}", abbreviated(name, EXCERPT_BYTES_MAX))
+}
+
+#[cfg(test)]
+mod tests {
+    use expect_test::expect;
+
+    use super::*;
+    use crate::protocol::message;
+    use crate::protocol::messages::{HeartbeatRequest, JoinGroupRequest, OffsetCommitRequest, SyncGroupRequest};
+    use crate::server::chaos::plan::PlannedFault;
+
+    fn explored(request: impl Into<Request>, version: i16) -> String {
+        let request = request.into();
+        let planned = |fault| PlannedFault { api: request.api(), request: 1, fault }.to_string() + "\n";
+        explored_faults(&request, version).into_iter().map(planned).collect()
+    }
+
+    #[test]
+    fn a_join_gets_only_faults_after_which_clients_keep_their_member_id() {
+        let new_member = explored(JoinGroupRequest::default(), 5);
+        let known_member = explored(message!(JoinGroupRequest { member_id: "m".into() }), 5);
+        let sync = explored(SyncGroupRequest::default(), 3);
+        expect![[r"
+            JoinGroup#1:error=NOT_COORDINATOR
+            JoinGroup#1:error=COORDINATOR_LOAD_IN_PROGRESS
+            JoinGroup#1:error=COORDINATOR_NOT_AVAILABLE
+            JoinGroup#1:delay=1000ms
+
+            JoinGroup#1:delay=1000ms
+
+            SyncGroup#1:error=NOT_COORDINATOR
+            SyncGroup#1:error=REBALANCE_IN_PROGRESS
+            SyncGroup#1:delay=1000ms
+        "]]
+        .assert_eq(&[new_member, known_member, sync].join("\n"));
+    }
+
+    #[test]
+    fn a_commit_of_kafkajs_is_stored_or_makes_it_rejoin() {
+        let heartbeat = message!(HeartbeatRequest { member_id: "m".into() });
+        let commit = message!(OffsetCommitRequest { member_id: "m".into() });
+        assert!(explored(heartbeat.clone(), 4).contains("disconnect"));
+        assert!(explored(commit.clone(), 9).contains("disconnect"));
+        expect![[r"
+            Heartbeat#1:error=NOT_COORDINATOR
+            Heartbeat#1:delay=1000ms
+            Heartbeat#1:fence
+
+            OffsetCommit#1:error=NOT_COORDINATOR
+            OffsetCommit#1:error_after_write=COORDINATOR_NOT_AVAILABLE
+            OffsetCommit#1:error_after_write=NOT_COORDINATOR
+            OffsetCommit#1:delay=1000ms
+            OffsetCommit#1:lost_response
+            OffsetCommit#1:crash=200ms
+            OffsetCommit#1:fence
+        "]]
+        .assert_eq(&[explored(heartbeat, 3), explored(commit, 5)].join("\n"));
+    }
 }
