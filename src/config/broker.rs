@@ -50,7 +50,7 @@ config_table! {
         /// names in `http.listen` and `advertised.listeners` are always allowed.
         http_allowed_hosts: Vec<String> = "http.allowed.hosts", "", Bounds::Any, fixed;
         /// Whether the web UI shows records. By default it does so on a loopback address and for authenticated users.
-        /// If Kafka clients must authenticate or ACLs are enforced, records are never shown without HTTP
+        /// If Kafka clients must authenticate or ACLs are enforced, it never shows them without HTTP
         /// authentication.
         http_records_enable: Option<bool> = "http.records.enable", unset, Bounds::Any, fixed;
         /// Address of the schema registry, as `host:port`. The registry is off unless this is set.
