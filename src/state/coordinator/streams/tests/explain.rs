@@ -1,1 +1,190 @@
+//! Tests `explain` for streams groups: the causes of recent decisions and what each member is waiting for.
 
+use std::fmt::Write as _;
+
+use expect_test::expect;
+
+use super::Script;
+use crate::state::coordinator::GroupExplanation;
+use crate::state::coordinator::streams::explain::{ExplainedGroup, MemberWait, Outcome};
+use crate::state::coordinator::streams::history::Cause;
+use crate::types::GroupId;
+
+fn run(script: &mut Script, commands: &str) {
+    for command in commands.lines() {
+        script.command(command);
+    }
+}
+
+fn explain(script: &Script) -> ExplainedGroup {
+    let harness = &script.harness;
+    let (explained, _) = harness.coordinator.explain(&harness.soft, &harness.env, &GroupId::from("g"));
+    let GroupExplanation::Streams(group) = explained else { panic!("{explained:?}") };
+    *group
+}
+
+/// Returns the causes of the recent decisions, oldest first.
+fn causes(script: &Script) -> Vec<Vec<Cause>> {
+    explain(script).history.decisions.into_iter().map(|entry| entry.causes).collect()
+}
+
+#[test]
+fn each_decision_records_its_causes() {
+    let mut script = Script::new();
+    run(
+        &mut script,
+        "J A pA
+         topic in 2
+         H A 2
+         topic in +3
+         config streams.num.standby.replicas=1
+         H A 3 own=0:0,1
+         J B pB
+         H A 4 own=0:0,1,2
+         wait 10000
+         L B",
+    );
+    let expected = [
+        vec![Cause::Joined("A".into())],
+        vec![Cause::TopicsReady],
+        vec![Cause::TopicsChanged, Cause::ConfigChanged("num.standby.replicas".to_owned())],
+        vec![Cause::Joined("B".into())],
+        vec![Cause::RevocationTimedOut("A".into())],
+        vec![Cause::Left("B".into())],
+    ];
+    assert_eq!(causes(&script), expected);
+    run(&mut script, "restart");
+    assert!(causes(&script).is_empty(), "the history is not stored");
+}
+
+#[test]
+fn temporarily_absent_static_member_keeps_its_tasks_until_its_session_expires() {
+    let mut script = Script::new();
+    run(&mut script, "topic in 2\nJ A pA instance=i1\nwait 1000\nL A -2 instance=i1");
+    let explained = explain(&script);
+    let fenced_at = script.harness.env.now.plus_ms(44_000);
+    assert_eq!(explained.members[0].waits, [MemberWait::LeftTemporarily { fenced_at }]);
+    assert_eq!(explained.members[0].tasks.active.len(), 2);
+    run(&mut script, "J B pB instance=i1");
+    assert!(explain(&script).members[0].waits.is_empty());
+    assert_eq!(causes(&script)[1], [Cause::LeftTemporarily("A".into())]);
+    assert_eq!(causes(&script)[2], [Cause::StaticRejoined("B".into())]);
+}
+
+#[test]
+fn history_keeps_the_last_64_decisions_and_is_deleted_with_the_group() {
+    let mut script = Script::new();
+    run(&mut script, "topic in 2\nJ first pA");
+    for _ in 0..64 {
+        run(&mut script, "J second pB\nL second");
+    }
+    let causes = causes(&script);
+    assert_eq!((causes.len(), &causes[63]), (64, &vec![Cause::Left("second".into())]));
+    run(&mut script, "L first\ndelete\nJ third pC");
+    assert_eq!(explain(&script).history.decisions.len(), 1);
+}
+
+fn outcomes(script: &Script) -> Vec<Outcome> {
+    explain(script).topology_changes.iter().map(|change| change.outcome).collect()
+}
+
+/// Offers `new` to a group that has the topology `old`, and returns the differences and the effects on state.
+fn diff(topics: &str, old: &str, new: &str) -> String {
+    let mut script = Script::new();
+    run(&mut script, &format!("{topics}\ntopology {old}\nJ A pA\ncreate-topics\ntopology {new}\nJ B pB"));
+    let group = explain(&script);
+    let diff = &group.topology_changes[0].diff;
+    let mut out = String::new();
+    for difference in &diff.differences.first {
+        writeln!(out, "{difference:?}").unwrap();
+    }
+    for change in &diff.state_changes.first {
+        writeln!(out, "-> {change:?}").unwrap();
+    }
+    out
+}
+
+#[test]
+fn last_accepted_topology_change_and_last_attempt_are_reported_for_a_day() {
+    let mut script = Script::new();
+    run(&mut script, "topic in 2\ntopic more 2\nJ A pA\nL A\nrestart\ntopology 0: source=more\nJ B pB");
+    assert_eq!(outcomes(&script), [Outcome::Disabled]);
+    assert!(explain(&script).history.rejected_join.is_some(), "even if the group had no soft state");
+
+    run(&mut script, "config streams.topology.updates=when-empty\nJ B pB");
+    assert_eq!(outcomes(&script), [Outcome::Accepted]);
+    assert_eq!(causes(&script)[0][..2], [Cause::TopologyChanged, Cause::Joined("B".into())]);
+    assert_eq!(explain(&script).history.rejected_join, None);
+    assert_eq!(script.harness.soft.meters().streams_rebalances, 1);
+
+    run(&mut script, "topology 0: source=in\nJ C pC");
+    assert_eq!(outcomes(&script), [Outcome::Waiting, Outcome::Accepted]);
+    run(&mut script, "wait 60000");
+    assert_eq!(outcomes(&script), [Outcome::Accepted], "the member has stopped retrying");
+    script.harness.env.now = script.harness.env.now.plus_ms(24 * 3_600_000);
+    assert_eq!(outcomes(&script), []);
+}
+
+#[test]
+fn inserted_operator_shifts_a_subtopology_and_renumbers_its_store() {
+    let old = "0: source=in changelog=g-STORE-01-changelog,g-named-changelog";
+    let new = "0: source=in sink=g-r 1: repartition=g-r changelog=g-STORE-03-changelog,g-named-changelog";
+    expect![[r#"
+        SubtopologyAdded("1")
+        TopicAdded { role: RepartitionSink, topic: "g-r", subtopology: "0" }
+        TopicAdded { role: RepartitionSource, topic: "g-r", subtopology: "1" }
+        TopicRemoved { role: Changelog, topic: "g-STORE-01-changelog", subtopology: "0" }
+        TopicAdded { role: Changelog, topic: "g-STORE-03-changelog", subtopology: "1" }
+        TopicMoved { role: Changelog, topic: "g-named-changelog", from: "0", to: "1" }
+        -> StoreOrphaned { topic: "g-STORE-01-changelog", renamed_to: Some("g-STORE-03-changelog") }
+        -> StoreStartsEmpty("g-STORE-03-changelog")
+        -> StoreMoved { topic: "g-named-changelog", from: "0", to: "1" }
+    "#]]
+    .assert_eq(&diff("topic in 2", old, new));
+}
+
+#[test]
+fn wrong_partition_counts_are_found_after_a_repartition_topic_too() {
+    let old = "0: source=in sink=g-r 1: repartition=g-r changelog=g-c";
+    let new = "0: source=in sink=g-r 1: repartition=g-r/3 changelog=g-c";
+    expect![[r#"
+        TaskCount { subtopology: "1", from: 2, to: 3 }
+        TopicSetting { topic: "g-r", name: "partition count", from: None, to: Some("3") }
+        -> WrongPartitionCount { topic: "g-r", existing: 2, needed: 3, is_input: false }
+        -> WrongPartitionCount { topic: "g-c", existing: 2, needed: 3, is_input: false }
+    "#]]
+    .assert_eq(&diff("topic in 2", old, new));
+}
+
+#[test]
+fn source_topic_that_served_as_a_changelog_is_not_orphaned() {
+    let old = "0: source=g-table,in changelog=g-table copartition=s0,s1";
+    expect![[r#"
+        Copartitioning { subtopology: "0" }
+        TopicRemoved { role: Source, topic: "g-table", subtopology: "0" }
+        TopicRemoved { role: Changelog, topic: "g-table", subtopology: "0" }
+        -> SourceRemoved("g-table")
+    "#]]
+    .assert_eq(&diff("topic in 2\ntopic g-table 2", old, "0: source=in"));
+}
+
+#[test]
+fn reordered_topology_still_has_a_difference() {
+    assert_eq!(diff("topic a 1\ntopic b 1", "0: source=a,b", "0: source=b,a"), "Other\n");
+}
+
+#[test]
+fn difference_to_a_large_topology_is_bounded() {
+    let stores: Vec<String> = (0..500).map(|index| format!("s{index}")).collect();
+    let long_id = "x".repeat(100_000);
+    let mut script = Script::new();
+    run(
+        &mut script,
+        &format!("topic in 1\nJ A pA\ntopology {long_id}: source=in changelog={}\nJ B pB", stores.join(",")),
+    );
+    let group = explain(&script);
+    let diff = &group.topology_changes[0].diff;
+    assert_eq!((diff.differences.first.len(), diff.differences.omitted_count), (50, 453));
+    assert_eq!((diff.state_changes.first.len(), diff.state_changes.omitted_count), (50, 450));
+    assert!(format!("{diff:?}").len() < 20_000);
+}
