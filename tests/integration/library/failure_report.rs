@@ -306,7 +306,9 @@ async fn chaos_faults_survive_a_crash_and_are_forgotten_with_the_test() {
     for is_acknowledged in [false, true] {
         assert_eq!(broker.send_values(&["b"], 0).await, is_acknowledged);
     }
-    assert!(Consumer::join(&broker, "billing").await.fetch(0).await);
+    // The crash counts as the cause only if the consumer is still connected.
+    let mut billing = Consumer::join(&broker, "billing").await;
+    assert!(billing.fetch(0).await);
     broker.post("restart", &json!({"crash": true}));
     assert!(Consumer::join(&broker, "billing").await.fetch(0).await);
     let expected = [
