@@ -30,8 +30,8 @@ fn missing_tag(members: &[StreamsMemberDetails], tag: &str) -> Option<String> {
     ))
 }
 
-/// Looks at the target assignment, because replicas may briefly share a value while tasks move. Warm-up tasks are
-/// temporary too, and do not count.
+/// Looks at the target assignment, because replicas may briefly share a value while tasks move. For the same reason it
+/// skips a task that has a warm-up, which may occupy the only other zone.
 fn shared_values(members: &[StreamsMemberDetails], tag: &str) -> Option<String> {
     let mut values = BTreeSet::new();
     let mut replica_counts = BTreeMap::<_, usize>::new();
@@ -43,9 +43,10 @@ fn shared_values(members: &[StreamsMemberDetails], tag: &str) -> Option<String> 
         }
     }
 
+    let warming_up: BTreeSet<_> = members.iter().flat_map(|member| member.target.warmup.iter()).collect();
     let mut shared = BTreeMap::new();
     for ((subtopology, partition, value), count) in replica_counts {
-        if count > 1 {
+        if count > 1 && !warming_up.contains(&(subtopology, partition)) {
             shared.entry((subtopology, partition)).or_insert(value);
         }
     }

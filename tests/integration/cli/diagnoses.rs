@@ -120,7 +120,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
     expect![[r#"
         Topology change rejected:
-          A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject. The problem with the topics: Existing topic shop.1-stock-changelog has different number of partitions: expected 3, found 2
+          A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject.
           Differences:
             The task count of subtopology 0 changes from 2 to 3.
             Source topic items is removed from subtopology 2.
@@ -138,11 +138,12 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
             Topic more-items is read from the group's offsets if it has any, otherwise as auto.offset.reset says.
             The offsets of topic items are kept until they expire (offsets.retention.minutes).
           What to do:
-            1. Let the group accept a changed topology while it has no live members.
+            1. To keep the state of a renamed store, give it its old name with Materialized.as, and name its repartition topic with Grouped.as.
+            2. Let the group accept a changed topology while it has no live members.
                streamkeeper configs set -b BOOTSTRAP group shop.1 streams.topology.updates=when-empty
-            2. To keep the state, change the topology so that it needs the existing partition counts. Otherwise, delete the instances' local state and these topics. Their records are lost, and their stores start empty.
+            3. To keep the state, change the topology so that it needs the existing partition counts. Otherwise, delete the instances' local state and these topics. Their records are lost, and their stores start empty.
                streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-stock-changelog'
-            3. Start the application with the changed topology."#]].assert_eq(&first_section(server, "shop.1"));
+            4. Start the application with the changed topology."#]].assert_eq(&first_section(server, "shop.1"));
     assert_eq!(run_commands(&explain(server, "shop.1")), 2);
 
     assert_eq!(run_instance(server, request).await, 0);

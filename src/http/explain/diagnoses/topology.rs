@@ -4,6 +4,7 @@ use super::{Diagnosis, Step, stop_all_instances};
 use crate::config::TopologyUpdates;
 use crate::http::explain::commands::Commands;
 use crate::http::explain::format_span;
+use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
 use crate::state::coordinator::streams::explain::{
     Bounded, Difference, ExplainedGroup, Outcome, StateChange, TopicRole, TopologyChange,
 };
@@ -48,22 +49,30 @@ fn summary(change: &TopologyChange, now: TimestampMs) -> String {
         Outcome::Unusable => "Nothing was changed, because it cannot run on the existing topics.",
         Outcome::StillRunning => "Nothing was changed, because other members kept running the group's topology.",
     };
-    let mut summary = format!("A member offered a changed topology {} ago. {outcome}", format_span(change.at, now));
-    if let Some(problem) = &change.problem {
-        summary.push_str(" The problem with the topics: ");
-        summary.push_str(problem);
+    let summary = format!("A member offered a changed topology {} ago. {outcome}", format_span(change.at, now));
+    // Wrong partition counts are listed among the effects on state.
+    let is_wrong_count = |change: &StateChange| matches!(change, StateChange::WrongPartitionCount { .. });
+    let is_listed = change.diff.state_changes.first.iter().any(is_wrong_count);
+    match &change.problem {
+        Some(problem) if !is_listed => format!("{summary} {}.", problem.trim_end_matches('.')),
+        _ => summary,
     }
-    summary
 }
 
 /// Returns the steps after which the group accepts a topology that it rejected.
 fn deployment_steps(change: &TopologyChange, group: &ExplainedGroup, commands: &Commands<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
+    let is_rename = |change: &StateChange| matches!(change, StateChange::StoreOrphaned { renamed_to: Some(_), .. });
+    if change.diff.state_changes.first.iter().any(is_rename) {
+        let text = "To keep the state of a renamed store, give it its old name with Materialized.as, and name its \
+                    repartition topic with Grouped.as.";
+        steps.push(Step::new(text, None));
+    }
     if group.topology_updates == TopologyUpdates::Reject {
         let text = "Let the group accept a changed topology while it has no live members.";
         steps.push(Step::new(text, commands.allow_topology_updates()));
     }
-    if !group.members.is_empty() {
+    if group.members.iter().any(|member| member.epoch != LEAVE_STATIC_EPOCH) {
         steps.push(stop_all_instances(group, commands));
     }
 
@@ -191,9 +200,14 @@ fn state_change(change: &StateChange, group: &str) -> String {
                 store_name(topic, group)
             )
         }
-        StateChange::StoreRestored(topic) => {
-            format!("Store {} is restored from the existing topic {topic}.", store_name(topic, group))
+        StateChange::StoreRestored { topic, is_input: true } => {
+            format!("A new store is loaded from input topic {topic}.")
         }
+        StateChange::StoreRestored { topic, is_input: false } => format!(
+            "Store {} is restored from the existing topic {topic}, which lacks all input that was processed without \
+             the store.",
+            store_name(topic, group)
+        ),
         StateChange::SourceAdded(topic) => {
             format!(
                 "Topic {topic} is read from the group's offsets if it has any, otherwise as auto.offset.reset says."

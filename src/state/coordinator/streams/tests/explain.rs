@@ -188,3 +188,11 @@ fn difference_to_a_large_topology_is_bounded() {
     assert_eq!((diff.state_changes.first.len(), diff.state_changes.omitted_count), (50, 450));
     assert!(format!("{diff:?}").len() < 20_000);
 }
+
+#[test]
+fn store_with_an_existing_changelog_is_restored() {
+    let text = diff("topic in 2\ntopic g-old 2", "0: source=in", "0: source=in changelog=g-old,in");
+    let effects: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("-> ")).collect();
+    let stale = r#"StoreRestored { topic: "g-old", is_input: false }"#;
+    assert_eq!(effects, [stale, r#"StoreRestored { topic: "in", is_input: true }"#]);
+}

@@ -31,8 +31,11 @@ pub(crate) enum StateChange {
     },
     /// The store's changelog does not exist, because the store is new or the topic was deleted.
     StoreStartsEmpty(TopicName),
-    /// The store is new, but its changelog exists, for example after a rollback.
-    StoreRestored(TopicName),
+    /// The store is new, but its changelog exists, for example after a rollback. Unless it `is_input`, it is stale.
+    StoreRestored {
+        topic: TopicName,
+        is_input: bool,
+    },
     SourceAdded(TopicName),
     SourceRemoved(TopicName),
 }
@@ -76,7 +79,7 @@ pub(super) fn find<'a>(before: &Indexed<'a>, after: &Indexed<'a>, image: &Metada
         match old_stores.get(&topic) {
             Some(from) if from == to => {}
             Some(from) => changes.push(StateChange::StoreMoved { from: excerpt(from), to: excerpt(to), topic }),
-            None => changes.push(StateChange::StoreRestored(topic)),
+            None => changes.push(StateChange::StoreRestored { is_input: inputs.contains(&topic), topic }),
         }
     }
     changes.extend(without(&new_sources, &old_sources).into_keys().cloned().map(StateChange::SourceAdded));
