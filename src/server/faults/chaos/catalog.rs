@@ -29,6 +29,7 @@ const FATAL_LATE_COMMIT_SINCE: i16 = 5;
 /// The versions that `KafkaJS` sends.
 const KAFKAJS_HEARTBEAT_VERSION: i16 = 3;
 const KAFKAJS_COMMIT_VERSION: i16 = 5;
+const KAFKAJS_FETCH_VERSION: i16 = 11;
 
 /// A fault and its description.
 pub(super) struct Action {
@@ -90,19 +91,22 @@ pub(super) fn faults(kind: ChaosKind, request: &Request, version: i16) -> Vec<Ch
         ChaosKind::Abort if exposure.ending_transaction.is_some() => vec![ChaosFault::Abort],
         ChaosKind::LostResponse | ChaosKind::Fence | ChaosKind::Abort => Vec::new(),
     };
-    faults.retain(|&fault| !drops_automatic_commit(fault, request.api(), version));
+    faults.retain(|&fault| !stalls_kafkajs(fault, request.api(), version));
     faults
 }
 
-/// Whether `KafkaJS` would neither commit nor rejoin after this fault. It then commits only with its next record, so a
-/// test that waits for the group to catch up would time out.
-fn drops_automatic_commit(fault: ChaosFault, api: ApiKey, version: i16) -> bool {
+/// Whether a `KafkaJS` consumer can stall after this fault. There are two such cases:
+///
+/// - It neither commits nor rejoins. It then commits only with its next record, so its group does not catch up.
+/// - It loses only its connection for fetches. It then forgets its only broker, and restarts without leaving its group.
+fn stalls_kafkajs(fault: ChaosFault, api: ApiKey, version: i16) -> bool {
     // It sends a heartbeat between processing a record and committing it.
     let is_heartbeat = api == ApiKey::Heartbeat && version == KAFKAJS_HEARTBEAT_VERSION;
     let is_commit = api == ApiKey::OffsetCommit && version == KAFKAJS_COMMIT_VERSION;
+    let is_fetch = api == ApiKey::Fetch && version == KAFKAJS_FETCH_VERSION;
     match fault {
         ChaosFault::Error(error) => error != NotCoordinator && (is_heartbeat || is_commit),
-        ChaosFault::Disconnect => is_heartbeat || is_commit,
+        ChaosFault::Disconnect => is_heartbeat || is_commit || is_fetch,
         ChaosFault::Crash(_) => is_heartbeat,
         _ => false,
     }
@@ -380,6 +384,12 @@ mod tests {
             SyncGroup#1:delay=1000ms
         "]]
         .assert_eq(&[new_member, known_member, sync].join("\n"));
+    }
+
+    #[test]
+    fn a_fetch_of_kafkajs_loses_its_connection_only_in_a_crash() {
+        assert_eq!(explored(FetchRequest::default(), 11), "Fetch#1:delay=1000ms\nFetch#1:crash=200ms\n");
+        assert!(explored(FetchRequest::default(), 12).contains("disconnect"));
     }
 
     #[test]
