@@ -38,6 +38,8 @@ fn standby_follows_the_setting_and_the_tags_of_the_members() {
     script.command("config streams.rack.aware.assignment.tags=zone");
     script.command("H C 4");
     assert_eq!(standbys(&script), "C");
+    // B is told to revoke its standby.
+    script.command("H B 3");
     script.command("J D pD tags=zone:a");
     script.command("H C 5 tags=zone:a");
     assert_eq!(standbys(&script), "C");
