@@ -126,11 +126,11 @@ impl Actor for Deployer {
 
     fn act(&mut self, ctx: &mut SimContext) -> Option<SimRequest> {
         // Without downtime, new processes start while old ones are still members.
-        let downtime_ms = if ctx.is_one_in(3) { 0 } else { ctx.random_between(0, ctx.session_timeout_ms) };
+        let downtime_ms = if ctx.is_one_in(3) { 0 } else { ctx.random_between(0, ctx.session_timeout_ms / 2) };
         let application = ctx.applications.get_mut(&self.group).expect("a streams group");
         application.release = Release::random(application.release.number + 1, &mut ctx.rng);
         application.stopped_until = ctx.now + downtime_ms;
-        self.next_at = ctx.now + downtime_ms + ctx.random_between(2_000, 4 * ctx.session_timeout_ms);
+        self.next_at = ctx.now + downtime_ms + ctx.random_between(2_000, 3 * ctx.session_timeout_ms);
         None
     }
 

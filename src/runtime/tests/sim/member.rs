@@ -180,6 +180,14 @@ impl Member {
         self.next_at = ctx.now + if self.leave_request.is_some() { 0 } else { Self::downtime_ms(ctx) };
     }
 
+    /// Stops gracefully, as a real client does: a static member leaves temporarily. Now and then it is killed instead.
+    fn stop_for_deployment(&mut self, ctx: &mut SimContext) {
+        let is_static = self.protocol.leave(Leave::Temporary).is_some();
+        let graceful_leave = if is_static { Leave::Temporary } else { Leave::Permanent };
+        let leave = if ctx.is_one_in(10) { None } else { Some(graceful_leave) };
+        self.exit(leave, ctx);
+    }
+
     /// Picks a downtime, sometimes longer than the session timeout.
     fn downtime_ms(ctx: &mut SimContext) -> i64 {
         let is_long = !ctx.faults_stopped && ctx.is_one_in(4);
@@ -214,7 +222,7 @@ impl Actor for Member {
             return Some(leave_request);
         }
         if self.is_up && self.protocol.is_outdated(ctx) {
-            self.restart(ctx);
+            self.stop_for_deployment(ctx);
             return None;
         }
         if !self.is_up {
