@@ -118,7 +118,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
     let new = [("more-items", stock), ("clicks", "shop.1-visits-changelog"), ("orders", totals)];
     let request = join_request("shop.1", "new", &new);
     assert_eq!(run_instance(server, request.clone()).await, ErrorCode::InvalidRequest.code());
-    expect![[r#"
+    expect![[r"
         Topology change rejected:
           A member offered a changed topology AGO. Nothing was changed, because streams.topology.updates was reject.
           Differences:
@@ -143,12 +143,12 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
                streamkeeper configs set -b BOOTSTRAP group shop.1 streams.topology.updates=when-empty
             3. To keep the state, change the topology so that it needs the existing partition counts. Otherwise, delete the instances' local state and these topics. Their records are lost, and their stores start empty.
                streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-stock-changelog'
-            4. Start the application with the changed topology."#]].assert_eq(&first_section(server, "shop.1"));
+            4. Start the application with the changed topology."]].assert_eq(&first_section(server, "shop.1"));
     assert_eq!(run_commands(&explain(server, "shop.1")), 2);
 
     assert_eq!(run_instance(server, request).await, 0);
     assert_eq!(committed_offset(cluster, "shop.1").await, 7);
-    expect![[r#"
+    expect![[r"
         Topology change accepted:
           A member offered a changed topology AGO. The group accepted it and kept its offsets.
           Differences:
@@ -169,7 +169,7 @@ async fn deploy_as_explained(server: &Process, cluster: &Process) {
             The offsets of topic items are kept until they expire (offsets.retention.minutes).
           What to do:
             1. Once you are sure not to roll back, delete the orphaned topics.
-               streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-seen-changelog'"#]].assert_eq(&first_section(server, "shop.1"));
+               streamkeeper topics delete --if-exists -b BOOTSTRAP 'shop[.]1-seen-changelog'"]].assert_eq(&first_section(server, "shop.1"));
     let explanation = explain(server, "shop.1");
     for _ in 0..2 {
         assert_eq!(run_commands(&explanation), 1);
@@ -231,13 +231,13 @@ async fn printed_command_ends_a_shutdown_loop() {
     assert!(!restart("first", true).await);
     assert!(first_section(&server, "shop").starts_with("Shutdown requested:"));
     assert!(restart("second", false).await && restart("third", false).await);
-    expect![[r#"
+    expect![[r"
         Shutdown loop:
           Member first requested a shutdown of the application after a fatal error. The request lasts until the group is empty. 2 joins since then got SHUTDOWN_APPLICATION. A static member stays in the group for 45 s after it stops, and each restart renews that time.
           What to do:
             1. Stop all instances, keep them from being restarted, and wait until the group is empty.
                streamkeeper explain --wait empty --timeout 105s --http http://HTTP shop
-            2. Fix the error, which is in that member's log, and start the application."#]].assert_eq(&first_section(&server, "shop"));
+            2. Fix the error, which is in that member's log, and start the application."]].assert_eq(&first_section(&server, "shop"));
 
     let explanation = explain(&server, "shop");
     // Stands in for the session timeout.
@@ -264,8 +264,8 @@ async fn replicas_in_one_zone_and_missing_tags_get_warnings() {
         request.client_tags = Some(vec![tag("zone", "east"), tag("host", member)]);
         assert_eq!(send(&server, &request).await.error_code, 0);
     }
-    expect![[r#"
+    expect![[r"
         Warnings:
           Replicas share a value of the tag zone in tasks 0_0 (east), 0_1 (east). The members have 1 distinct value of that tag.
-          Members first, second lack the tag row, by which standby tasks are spread. Set client.tag.row in the application."#]].assert_eq(&first_section(&server, "shop"));
+          Members first, second lack the tag row, by which standby tasks are spread. Set client.tag.row in the application."]].assert_eq(&first_section(&server, "shop"));
 }
