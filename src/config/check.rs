@@ -55,7 +55,8 @@ impl Config {
         fitted.check_fitted()
     }
 
-    fn check_fitted(&self) -> Result<(), ConfigError> {
+    /// Like [`Config::check`], for a running broker. Its defaults do not move any more.
+    pub(crate) fn check_fitted(&self) -> Result<(), ConfigError> {
         self.check_streams_groups()?;
         self.check_consumer_groups()?;
         self.check_share_groups()?;

@@ -113,7 +113,7 @@ impl ClusterMetadata {
         let mut merged_configs = if is_default { altered.clone() } else { Configs::clone(&self.image.cluster_configs) };
         let node_configs = if is_default { &self.image.node_configs } else { altered };
         merged_configs.extend(node_configs.iter().map(|(name, value)| (name.clone(), value.clone())));
-        config.unclamped(&merged_configs).check().map_err(|error| MetadataError::invalid_request(error.message))
+        config.unclamped(&merged_configs).check_fitted().map_err(|error| MetadataError::invalid_request(error.message))
     }
 
     /// Rejects all log level changes, because Kafka's Java loggers do not exist here.

@@ -22,6 +22,8 @@ pub(super) fn diagnosis(
         Outcome::Disabled | Outcome::Unusable | Outcome::StillRunning => "rejected",
     };
     let steps = match change.outcome {
+        // A later attempt may be a rollback, which needs the orphaned topics.
+        Outcome::Accepted if group.topology_changes.len() > 1 => Vec::new(),
         Outcome::Accepted => cleanup_step(change, commands).into_iter().collect(),
         Outcome::Waiting => {
             vec![Step::new(

@@ -20,6 +20,8 @@ use crate::types::{ErrorCode, GroupId, IS_CHECKED_BUILD, MemberId, TimestampMs};
 
 /// The maximum product of member count and task count for which a built-in assignor runs inline on the sequencer.
 const INLINE_SIZE_MAX: usize = 1_000_000;
+/// With rack-aware tags, an assignment of more tasks than this is computed on a background thread.
+const INLINE_RACK_AWARE_TASKS_MAX: usize = 10_000;
 
 /// The reason a due target assignment has not been computed yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,7 +85,11 @@ pub(super) fn build(
 /// Whether the assignment must be computed on a background thread.
 fn must_offload(config: &GroupConfig, member_count: usize, task_count: usize) -> bool {
     let is_custom = built_in_by_own_name(config::assignor_name(config)).is_none();
-    is_custom || member_count.saturating_mul(task_count) > INLINE_SIZE_MAX
+    let tag_count = config.streams_rack_aware_assignment_tags.len();
+    let size = member_count.saturating_mul(task_count).saturating_mul(tag_count.max(1));
+    // Balancing replicas over zones can take quadratic time in the number of tasks.
+    let is_long_search = tag_count > 0 && task_count > INLINE_RACK_AWARE_TASKS_MAX;
+    is_custom || is_long_search || size > INLINE_SIZE_MAX
 }
 
 /// Attaches the assignment epoch and timestamp to a computed assignment.

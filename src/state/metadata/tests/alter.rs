@@ -406,6 +406,14 @@ fn disallowed_dynamic_update_errors_match_kafka() {
 }
 
 #[test]
+fn dynamic_value_outside_a_bound_is_rejected_even_if_it_equals_the_default() {
+    let interval = "group.streams.assignment.interval.ms";
+    let mut fixture = Fixture::with_config(&[("group.streams.min.assignment.interval.ms", "2000")]);
+    assert_eq!(alter_one(&mut fixture, BROKER, "", &[set(interval, "1000")]).0, 42);
+    assert_eq!(alter_one(&mut fixture, BROKER, "", &[set(interval, "2000")]).0, 0);
+}
+
+#[test]
 fn broker_list_append_starts_from_effective_value() {
     let mut fixture = Fixture::new();
     assert_eq!(alter_one(&mut fixture, BROKER, "", &[change("log.cleanup.policy", 2, Some("compact"))]).0, 0);
