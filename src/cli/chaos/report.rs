@@ -85,7 +85,8 @@ pub(super) fn text(explorer: &Explorer) -> String {
     }
     let seconds = explorer.started.elapsed().as_secs();
     lines.push(String::new());
-    lines.push(format!("{} ({}, {seconds} s)", counts.join(", "), counted(explorer.runs, "run")));
+    let extent = if explorer.stop.is_some() { ", with faults left to try" } else { "" };
+    lines.push(format!("{} ({}, {seconds} s){extent}", counts.join(", "), counted(explorer.runs, "run")));
 
     let mut text = String::new();
     for line in lines {
@@ -142,6 +143,9 @@ fn finding_lines(finding: &Finding, language: Option<Language>) -> Vec<String> {
         counted(*controls, "run"),
     ));
     lines.extend(reproduction(&failure.faults(), language));
+    if failed_replays < replays {
+        lines.push("The failure also depends on timing, so check a fix with several runs.".to_owned());
+    }
     lines
 }
 
@@ -184,6 +188,9 @@ fn coverage_lines(coverage: &Coverage, seeds: u64) -> Vec<String> {
         coverage.seeds,
         counted(seeds, "seed"),
     )];
+    if coverage.single_count == 0 {
+        lines.push("None of the faults in --kinds applies to the test's requests.".to_owned());
+    }
     if injected > 0 {
         let by_api: Vec<String> =
             coverage.injected.iter().map(|(api, count)| format!("{} {count}", api.name())).collect();
@@ -194,7 +201,7 @@ fn coverage_lines(coverage: &Coverage, seeds: u64) -> Vec<String> {
         let named: Vec<String> = coverage.unreached.iter().take(UNREACHED_NAMED_MAX).map(ToString::to_string).collect();
         let more = if count > named.len() { " and others" } else { "" };
         lines.push(format!(
-            "For {}, the request did not occur again: {}{more}.",
+            "For {}, the request did not recur or had nothing to affect: {}{more}.",
             counted(count, "fault"),
             named.join(" ")
         ));
@@ -218,8 +225,8 @@ fn omissions(explorer: &Explorer) -> Vec<String> {
     let coverages: Vec<&Coverage> = open_searches.map(|search| &search.coverage).collect();
     let truncated: BTreeSet<_> = coverages.iter().flat_map(|coverage| &coverage.truncated).collect();
     if !truncated.is_empty() {
-        let limits: Vec<String> = truncated.iter().map(|(api, limit)| format!("{api}#{limit}")).collect();
-        lines.push(format!("Single faults at the requests after {}.", limits.join(", ")));
+        let limits: Vec<String> = truncated.iter().map(|(api, limit)| format!("{limit} {api}")).collect();
+        lines.push(format!("Single faults beyond a test's first requests of these APIs: {}.", limits.join(", ")));
     }
     let omitted_kinds = ChaosKind::ALL.iter().filter(|kind| !explorer.scope.kinds.contains(kind));
     let omitted_kinds: Vec<&str> = omitted_kinds.map(|kind| kind.name()).collect();

@@ -27,7 +27,7 @@ const EXIT_WAIT: Duration = Duration::from_secs(5);
 /// The reason why a suite cannot be explored.
 #[derive(Debug, thiserror::Error)]
 pub(in crate::cli) enum SuiteError {
-    #[error("cannot run {program}: {error}")]
+    #[error("cannot run {program:?}: {error}; give the program and its arguments as separate words")]
     Start { program: String, error: io::Error },
     #[error("cannot use a temporary directory: {0}")]
     Files(#[from] io::Error),

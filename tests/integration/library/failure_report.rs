@@ -156,7 +156,7 @@ async fn retry_in_other_batches_is_stored_twice_but_a_deduplicated_one_is_not() 
         "  fault 3 (Produce: lost response)",
         "    Possibly stored twice: offset 8 of orders-0 from client C, again at offset 0 of orders-1 (a retry, or a \
          new record with the same key and value)",
-        "Faults without visible consequences: fault 2 (Produce: processed, REQUEST_TIMED_OUT)",
+        "Faults with no loss or duplicate seen: fault 2 (Produce: processed, REQUEST_TIMED_OUT)",
     ];
     broker.assert_report(&expected).await;
 }
@@ -209,7 +209,7 @@ async fn redelivery_is_reported_only_within_a_group_and_beside_the_fence() {
         "Faults with consequences:",
         "  fence in group \"billing\"",
         "    Delivered twice: offsets 1 to 2 of orders-0, to group \"billing\" (client C)",
-        "Faults without visible consequences: fault 1 (OffsetCommit: NOT_COORDINATOR)",
+        "Faults with no loss or duplicate seen: fault 1 (OffsetCommit: NOT_COORDINATOR)",
     ];
     broker.assert_report(&expected).await;
 }
@@ -226,12 +226,12 @@ async fn dropped_fetch_response_was_not_delivered() {
         "Faults with consequences:",
         "  fault 1 (Fetch: lost response)",
         "    Committed without being fetched: offsets 0 to 1 of orders-0, by group \"billing\"",
-        "Faults without visible consequences: fault 2 (OffsetCommit: lost response)",
+        "Faults with no loss or duplicate seen: fault 2 (OffsetCommit: lost response)",
     ];
     broker.assert_report(&expected).await;
 
     assert!(fetch(&mut broker.connect().await, 0).await);
-    let harmless = "Faults without visible consequences: fault 1 (Fetch: lost response), \
+    let harmless = "Faults with no loss or duplicate seen: fault 1 (Fetch: lost response), \
                     fault 2 (OffsetCommit: lost response)";
     broker.assert_report(&[harmless]).await;
 }
@@ -317,7 +317,7 @@ async fn chaos_faults_survive_a_crash_and_are_forgotten_with_the_test() {
         "    Stored twice: offset 0 of orders-0 from client C, again at offset 1 of orders-0",
         "  crash of the broker",
         "    Delivered twice: offsets 0 to 2 of orders-0, to group \"billing\" (client C)",
-        "Faults without visible consequences: Produce#3:disconnect",
+        "Faults with no loss or duplicate seen: Produce#3:disconnect",
     ];
     broker.assert_report(&expected).await;
     let of_other_test = broker.post("shared/report", &json!({"groups": [], "topics": ["prices"]}));
@@ -326,7 +326,7 @@ async fn chaos_faults_survive_a_crash_and_are_forgotten_with_the_test() {
     broker.post("tests", &json!({"name": "next"}));
     broker.assert_report(&[]).await;
     broker.post("restart", &json!({}));
-    broker.assert_report(&["Faults without visible consequences: restart of the broker"]).await;
+    broker.assert_report(&["Faults with no loss or duplicate seen: restart of the broker"]).await;
     broker.post("reset", &json!({}));
     broker.assert_report(&[]).await;
 }
@@ -337,7 +337,7 @@ async fn report_says_when_a_limit_was_reached() {
     broker.inject(Fault::of(ApiKey::Produce).error(NotEnoughReplicas));
     assert!(!broker.send_values(&[&"x".repeat(33 << 20)], 0).await);
     let expected = [
-        "Faults without visible consequences: fault 1 (Produce: NOT_ENOUGH_REPLICAS)",
+        "Faults with no loss or duplicate seen: fault 1 (Produce: NOT_ENOUGH_REPLICAS)",
         "The broker could not keep all failed sends, so it cannot tell which were never retried.",
     ];
     broker.assert_report(&expected).await;

@@ -138,7 +138,7 @@ fn fault_lines(faults: &FaultLog, consequences: &Consequences, unclear: &BTreeSe
         lines.extend(first_of(texts, CONSEQUENCES_MAX).map(|text| format!("  {text}")));
     }
     lines.extend(summary("Faults with sends whose retries cannot be told from other, equal records", &undecided));
-    lines.extend(summary("Faults without visible consequences", &harmless));
+    lines.extend(summary("Faults with no loss or duplicate seen", &harmless));
     if faults.has_overflowed {
         lines.push(format!("Only the first {LOGGED_MAX} faults were recorded."));
     }
