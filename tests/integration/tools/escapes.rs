@@ -34,7 +34,8 @@ async fn every_command_escapes_a_group_id() {
     }
     for arguments in [
         &["explain", GROUP][..],
-        &["explain", "g[2JFORGED"],
+        // The error suggests the group's id.
+        &["explain", GROUP.trim_end_matches('D')],
         &["explain", GROUP, "--wait", "empty"],
         &["top", GROUP],
         &["top", GROUP, "--json"],
