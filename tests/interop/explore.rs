@@ -37,7 +37,10 @@ impl Examples {
         command.args(wrapper).arg(python("").get_program()).args(["-m", "pytest", "-p", "streamkeeper.pytest_plugin"]);
         command.args(["-q", &format!("{TESTS_FILE}::{}", self.test)]).current_dir(&self.dir);
         command.env("PYTHONPATH", concat!(env!("CARGO_MANIFEST_DIR"), "/clients/python/src"));
-        command.env("PYTHONPYCACHEPREFIX", self.dir.path()).env("STREAMKEEPER_BINARY", BINARY).env("BUG", bug);
+        command.env("STREAMKEEPER_BINARY", BINARY).env("BUG", bug);
+        // Without cached bytecode, pytest takes seconds to start.
+        command.env("PYTHONPYCACHEPREFIX", concat!(env!("CARGO_TARGET_TMPDIR"), "/interop/bytecode"));
+        command.env_remove("PYTHONDONTWRITEBYTECODE");
         if self.test == "test_running_total" {
             let java = java("4.4.0", "");
             let class_path = java.get_args().skip_while(|argument| *argument != "-cp").nth(1);
@@ -76,7 +79,7 @@ fn assert_bug_is_found(test: &'static str, consequence: &str) {
 
 #[test]
 fn a_producer_without_idempotence_is_found() {
-    assert_bug_is_found("test_idempotence", "stored twice");
+    assert_bug_is_found("test_idempotence", "Stored twice");
 }
 
 macro_rules! bugs {
@@ -91,9 +94,9 @@ macro_rules! bugs {
 
 bugs! {
     test_commit_order: "abort",
-    test_deduplication: "delivered twice",
-    test_rebalance_state: "delivered twice",
+    test_deduplication: "Delivered twice",
+    test_rebalance_state: "Delivered twice",
     test_send_result: "outage",
-    test_transaction_scope: "delivered twice",
-    test_running_total: "delivered twice",
+    test_transaction_scope: "Delivered twice",
+    test_running_total: "Delivered twice",
 }
