@@ -51,7 +51,11 @@ const DIFFERENCES: &[(&str, Detection)] = &[
     ("A simple consumer group", NotGenerated),
     // Streams groups
     ("There is a second built-in assignor", NotGenerated),
+    ("Both assignors spread standbys", NotGenerated),
+    ("A `GROUP` resource also accepts", NotGenerated),
+    ("A bound such as", NotGenerated),
     ("The `sticky` assignor uses id order", Diverges(ties::sticky_targets_differ)),
+    ("With `streams.topology.updates=when-empty`", NotGenerated),
     ("Topology descriptions", NotGenerated),
     ("With an initial rebalance delay", NotGenerated),
     ("A member whose heartbeat response was lost", Masked(members::mask_resent_tasks)),
