@@ -43,8 +43,6 @@ type ChaosEvent struct {
 	Request  int    `json:"request"`
 	ClientID string `json:"client_id"`
 	Detail   string `json:"detail"`
-	// Fault is the fault in the form that ReplayChaos takes.
-	Fault string `json:"fault"`
 }
 
 // PauseChaos stops injecting chaos faults, so that the test can set up or verify.
