@@ -18,7 +18,7 @@ const READ_LIMIT: ReadLimit = ReadLimit { max_bytes: 64 * 1024, at_least_one: tr
 /// The number of offsets at the end of a range that are searched for its last record.
 const TAIL_OFFSETS: i64 = 1_000;
 
-/// Identifies a record independently of its batch, which a client may build and compress anew for a retry.
+/// Identifies a record independently of its batch, which a client may build and compress again for a retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Fingerprint {
     /// A digest of the key and the value.

@@ -138,7 +138,7 @@ impl ObservedPartition {
         } else if offset < reader.next {
             reader.discarded_to = reader.discarded_to.max(reader.next);
         } else if offset > reader.position {
-            // The group reads on, so it will not start anew. A stale entry could match another consumer.
+            // The group keeps reading, so it will not restart. A stale entry could match another consumer.
             self.expected.retain(|start| start.offset.is_some() || reader.group.as_ref() != Some(&start.group));
         }
         reader.position = offset;

@@ -38,7 +38,7 @@ fn standby_follows_the_setting_and_the_tags_of_the_members() {
     script.command("config streams.rack.aware.assignment.tags=zone");
     script.command("H C 4");
     assert_eq!(standbys(&script), "C");
-    // B is told to revoke its standby.
+    // B must revoke its standby.
     script.command("H B 3");
     script.command("J D pD tags=zone:a");
     script.command("H C 5 tags=zone:a");
@@ -59,7 +59,7 @@ fn join_during_a_handover_is_no_failover() {
         "topic log 6",
         "J A pA tags=zone:a offsets= ends=",
         "J B pB tags=zone:b offsets= ends=",
-        // A is told to revoke the tasks of B. They have no current owner when C joins.
+        // A must revoke the tasks of B. They have no current owner when C joins.
         "H A 2",
         "J C pC tags=zone:c offsets= ends=",
     ] {
