@@ -20,6 +20,11 @@ pub(crate) fn abbreviated(text: &str, bytes_max: usize) -> Cow<'_, str> {
     format!("{head}[{} bytes omitted]{tail}", omitted.len()).into()
 }
 
+/// Abbreviates a name from a client, and puts it in quotes with its special characters escaped.
+pub(crate) fn quoted(name: &str) -> String {
+    format!("{:?}", abbreviated(name, EXCERPT_BYTES_MAX))
+}
+
 /// Control characters, Unicode line separators and bidirectional overrides.
 fn needs_escape(char: char) -> bool {
     char.is_control() || matches!(char, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

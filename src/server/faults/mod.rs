@@ -30,7 +30,7 @@ use super::blocking::in_place;
 use super::context::Context;
 use crate::protocol::{ApiKey, Request};
 use crate::runtime::Handle;
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use crate::types::printable::quoted;
 
 /// The maximum number of pending faults, and the number of finished faults that can still be waited for.
 const FAULTS_MAX: usize = 1_000;
@@ -268,7 +268,7 @@ impl Entry {
     /// Applies the fault to a request. If the request does not match, the error describes why.
     fn hit(&mut self, context: &Context, request: &Request) -> Result<Applied, String> {
         if self.fault.client_id.as_deref().is_some_and(|id| id != &*context.client_id) {
-            return Err(format!("was from client {:?}", abbreviated(&context.client_id, EXCERPT_BYTES_MAX)));
+            return Err(format!("was from client {}", quoted(&context.client_id)));
         }
         let split = self.fault.selector.split(context, request)?;
         let Some(applied) = InjectedFault::apply(&self.fault, context, request, split) else {

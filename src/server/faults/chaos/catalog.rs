@@ -17,7 +17,7 @@ use crate::types::ErrorCode::{
     NotCoordinator, NotEnoughReplicas, NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RebalanceInProgress,
     RequestTimedOut,
 };
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
+use crate::types::printable::quoted;
 use crate::types::{GroupId, MemberId, TransactionalId};
 
 const DELAYS_MS: [u64; 5] = [50, 100, 250, 500, 1_000];
@@ -345,10 +345,6 @@ fn has_first_batch_of_producer(request: &ProduceRequest) -> bool {
     let partitions = request.topic_data.iter().flat_map(|topic| &topic.partition_data);
     let mut headers = partitions.filter_map(|partition| BatchHeader::parse(partition.records.as_ref()?).ok());
     headers.any(|header| header.has_producer() && header.base_sequence == 0)
-}
-
-fn quoted(name: &str) -> String {
-    format!("{:?}", abbreviated(name, EXCERPT_BYTES_MAX))
 }
 
 #[cfg(test)]

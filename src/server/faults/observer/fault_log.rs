@@ -6,7 +6,6 @@ use super::Tick;
 use crate::protocol::{ApiKey, Request};
 use crate::server::faults::chaos::{ChaosEvent, ChaosKind};
 use crate::server::faults::fault::{Fault, FaultEffect, FaultTarget};
-use crate::types::printable::{EXCERPT_BYTES_MAX, abbreviated};
 
 /// The maximum number of faults in the log. An injected fault counts once, however often it hits.
 pub(super) const LOGGED_MAX: usize = 1_000;
@@ -172,11 +171,6 @@ impl FaultLog {
         let related = self.faults.iter().filter(|(_, fault)| rank(fault).is_some());
         related.max_by_key(|(_, fault)| rank(fault)).map(|(id, _)| *id)
     }
-}
-
-/// A name from a client, as the report shows it.
-pub(super) fn quoted(name: &str) -> String {
-    format!("{:?}", abbreviated(name, EXCERPT_BYTES_MAX))
 }
 
 /// The first group that a request names.

@@ -35,6 +35,7 @@ use super::chaos::ChaosEvent;
 use super::fault::Fault;
 use crate::protocol::Request;
 use crate::server::context::Context;
+use crate::types::printable::quoted;
 
 /// The maximum size of the Produce requests in flight whose batches the observer keeps until they are acknowledged.
 const HELD_BYTES_MAX: usize = 64 * 1024 * 1024;
@@ -94,7 +95,7 @@ impl Observer {
 
     /// Records that the test fences a member of a group.
     pub(crate) fn record_fence(&self, group: &str) {
-        let name = format!("fence in group {}", fault_log::quoted(group));
+        let name = format!("fence in group {}", quoted(group));
         self.record(LoggedFault::of_test(name, FaultKind::Fence, Some(group)));
     }
 

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Observer;
 use super::consumers::{ConsumerFinding, ConsumerFindingKind};
-use super::fault_log::{FaultId, FaultLog, LOGGED_MAX, LoggedFault, Origin, quoted};
+use super::fault_log::{FaultId, FaultLog, LOGGED_MAX, LoggedFault, Origin};
 use super::ranges::OffsetSet;
 use super::retries::{Affected, SendFinding, SendFindingKind, SendFindings};
 use super::scan::Scanner;
 use super::sends::Sends;
 use crate::runtime::Handle;
-use crate::types::printable::printable;
+use crate::types::printable::{printable, quoted};
 use crate::types::{MetadataImage, TopicId, TopicPartition};
 
 /// The maximum number of faults that are listed with their consequences, and of those listed without any.
