@@ -101,7 +101,7 @@ try_go() {
   cd "$work/tests" || exit
   example go go >orders_test.go
   go mod init orders
-  go mod edit -require=streamkeeper@v0.2.0 -replace=streamkeeper=../streamkeeper
+  go mod edit -require=streamkeeper@v0.3.0 -replace=streamkeeper=../streamkeeper
   go mod tidy
   PATH=$1:$PATH env -u STREAMKEEPER_BINARY go test .
 }

@@ -55,7 +55,8 @@ fn fuzz(target: &str, valid: &[Vec<u8>], count: u64, mut read: impl FnMut(&[u8])
         if let Ok(corpus) = std::env::var("STREAMKEEPER_CORPUS") {
             let dir = Path::new(&corpus).join(target);
             std::fs::create_dir_all(&dir).expect("a directory");
-            std::fs::write(dir.join(index.to_string()), valid).expect("a file");
+            // Named by its contents, because two tests can share a target.
+            std::fs::write(dir.join(crc32c::crc32c(valid).to_string()), valid).expect("a file");
         }
         let seed = seed << 32 | index;
         sources.push(mutations::of(valid, seed).zip(with_extreme_values(valid, seed)).flat_map(<[_; 2]>::from));
