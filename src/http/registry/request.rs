@@ -16,14 +16,12 @@ use super::errors::{BAD_REQUEST, INVALID_BODY, INVALID_SUBJECT, INVALID_VERSION,
 use super::limits::{BodyMemory, check_parsed_size};
 use crate::memory::Pool;
 use crate::schema::{SCHEMA_BYTES_MAX, memory};
-use crate::state::registry::{Deleted, RegistryError, Subject, VersionSelector};
+use crate::state::registry::{Deleted, RegistryError, Subject, VersionSelector, without_default_context};
 
 /// Maximum size of a request body. Escaping a schema as a JSON string can double its size.
 const BODY_BYTES_MAX: usize = 2 * SCHEMA_BYTES_MAX + (1 << 20);
 /// Maximum length of a subject or of a reference's name.
 pub(super) const NAME_BYTES_MAX: usize = 1024;
-/// The prefixes that qualify a subject with the default context and with any context.
-const DEFAULT_CONTEXT_PREFIXES: [&str; 2] = [":.:", ":*:"];
 pub(super) const NO_CONTEXTS: &str = "schema contexts are not supported, except for the default context";
 
 /// A request that has been received completely.
@@ -166,7 +164,7 @@ fn invalid_subject(subject: &str, reason: &str) -> RegistryError {
 }
 
 fn without_context(subject: &str) -> Result<&str, RegistryError> {
-    let name = DEFAULT_CONTEXT_PREFIXES.iter().find_map(|prefix| subject.strip_prefix(prefix)).unwrap_or(subject);
+    let name = without_default_context(subject);
     if name.starts_with(":.") { Err(invalid_subject(subject, NO_CONTEXTS)) } else { Ok(name) }
 }
 

@@ -9,7 +9,7 @@ use super::request::{Call, NO_CONTEXTS, parse_scope, parse_subject, parse_versio
 use super::{Handled, Registry, config, import, ok, writes};
 use crate::schema::SchemaType;
 use crate::schema::wire::SchemaKey;
-use crate::state::registry::{Mode, RegistryError, Subject};
+use crate::state::registry::{RegistryError, Subject};
 
 pub(super) async fn dispatch(registry: &Registry<'_>, mut call: Call) -> Handled {
     if call.method == Method::GET {
@@ -112,15 +112,10 @@ fn rejection(registry: &Registry<'_>, method: &str, path: &[&str]) -> RegistryEr
     }
 }
 
-/// Returns the subject that `name` is an alias of, or else `name` itself. Import mode ignores aliases, because the
-/// source registry may have versions under a name that became an alias later.
+/// Checks `name`, and returns the subject that it stands for.
 pub(super) fn resolve_alias(registry: &Registry<'_>, name: &str) -> Result<Subject, RegistryError> {
-    let image = registry.image();
-    let subject = parse_subject(name)?;
-    match &image.own_config(&subject).settings.alias {
-        Some(alias) if image.mode(&subject) != Mode::Import => parse_subject(alias),
-        _ => Ok(subject),
-    }
+    parse_subject(name)?;
+    Ok(registry.image().resolve_alias(name).into())
 }
 
 fn parse_id(text: &str) -> Result<SchemaKey, RegistryError> {

@@ -81,12 +81,8 @@ impl Schemas {
 
     /// The schema id of the latest version of a subject, or of the subject that it is an alias of.
     fn latest_id(&self, subject: &str) -> Option<i32> {
-        let (_, version) = self.image.versions(self.resolve_alias(subject), Deleted::Excluded).next_back()?;
+        let (_, version) = self.image.versions(self.image.resolve_alias(subject), Deleted::Excluded).next_back()?;
         Some(version.id)
-    }
-
-    fn resolve_alias<'a>(&'a self, subject: &'a str) -> &'a str {
-        self.image.own_config(subject).settings.alias.as_deref().unwrap_or(subject)
     }
 
     /// Whether a subject has a version that is not deleted.
@@ -96,7 +92,7 @@ impl Schemas {
 
     /// Whether records may have been written with a subject, which includes one that has been soft-deleted since.
     pub(super) fn had_subject(&self, subject: &str) -> bool {
-        self.image.versions(self.resolve_alias(subject), Deleted::Included).next().is_some()
+        self.image.versions(self.image.resolve_alias(subject), Deleted::Included).next().is_some()
     }
 
     /// The id and the language of a schema.

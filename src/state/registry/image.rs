@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::records::entry_bytes;
 use super::{
     CompatibilityLevel, Mode, Record, Reference, RegistryError, SchemaValue, Settings, Subject, SubjectConfigValue,
-    SubjectVersionValue,
+    SubjectVersionValue, without_default_context,
 };
 use crate::schema::wire::SchemaKey;
 use crate::schema::{DEPENDENCIES_MAX, DEPENDENCY_BYTES_MAX, Dependency, SchemaError, VersionSelector};
@@ -317,6 +317,16 @@ impl RegistryImage {
     pub(crate) fn own_config(&self, subject: &str) -> &SubjectConfigValue {
         static EMPTY: LazyLock<SubjectConfigValue> = LazyLock::new(SubjectConfigValue::default);
         self.configs.get(subject).unwrap_or(&EMPTY)
+    }
+
+    /// Returns the subject that `name` is an alias of, or else the subject `name`. Import mode ignores aliases, because
+    /// the source registry may have versions under a name that became an alias later.
+    pub(crate) fn resolve_alias<'a>(&'a self, name: &'a str) -> &'a str {
+        let subject = without_default_context(name);
+        match &self.own_config(subject).settings.alias {
+            Some(alias) if self.mode(subject) != Mode::Import => without_default_context(alias),
+            _ => subject,
+        }
     }
 
     /// The settings that apply to a subject, including those that it inherits.

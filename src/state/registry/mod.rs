@@ -32,6 +32,14 @@ const RESTORED_ID_STEP_MS: i64 = 10;
 /// The name of a subject. In configs and modes, the empty name stands for the global setting.
 pub(crate) type Subject = Arc<str>;
 
+/// The prefixes that qualify a subject with the default context and with any context.
+const DEFAULT_CONTEXT_PREFIXES: [&str; 2] = [":.:", ":*:"];
+
+/// Returns the name under which a subject is stored.
+pub(crate) fn without_default_context(subject: &str) -> &str {
+    DEFAULT_CONTEXT_PREFIXES.iter().find_map(|prefix| subject.strip_prefix(prefix)).unwrap_or(subject)
+}
+
 /// The hard state.
 #[derive(Debug, Default)]
 pub(crate) struct SchemaRegistry {

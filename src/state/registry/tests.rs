@@ -229,3 +229,17 @@ fn reset_leaves_space_in_a_full_registry() {
         Ok(Outcome::Registered { id: 5, version: 1 })
     );
 }
+
+#[test]
+fn an_alias_may_name_the_default_context_and_is_ignored_in_import_mode() {
+    let mut registry = Registry::default();
+    let settings = Box::new(Settings { alias: Some(":.:orders".to_owned()), ..Settings::default() });
+    registry.apply(Change::SetConfig { subject: "sales".into(), settings }, usize::MAX).unwrap();
+    assert_eq!(registry.image.resolve_alias("sales"), "orders");
+    assert_eq!(registry.image.resolve_alias(":.:sales"), "orders");
+    assert_eq!(registry.image.resolve_alias(":.:refunds"), "refunds");
+
+    let import = Change::SetMode { subject: "sales".into(), mode: Mode::Import, force: false };
+    registry.apply(import, usize::MAX).unwrap();
+    assert_eq!(registry.image.resolve_alias("sales"), "sales");
+}
