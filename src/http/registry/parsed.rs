@@ -54,7 +54,10 @@ impl ParsedSchemas {
 
         let mut cache = self.0.lock();
         cache.bytes += bytes;
-        cache.by_id.insert(id, Entry { source: Arc::clone(value), parsed: parsed.clone() });
+        let entry = Entry { source: Arc::clone(value), parsed: parsed.clone() };
+        if let Some(replaced) = cache.by_id.insert(id, entry) {
+            cache.bytes -= replaced.parsed.bytes;
+        }
         Ok(parsed)
     }
 
@@ -62,6 +65,23 @@ impl ParsedSchemas {
         let mut cache = self.0.lock();
         if cache.bytes + bytes > cache_bytes_max() {
             *cache = Cache::default();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::schema::SchemaType;
+
+    #[test]
+    fn a_replaced_entry_is_no_longer_counted() {
+        let cache = ParsedSchemas::default();
+        for text in [r#""string""#, r#""int""#] {
+            let value = SchemaValue { schema_type: SchemaType::Avro, text: text.to_owned(), ..SchemaValue::default() };
+            let image = RegistryImage::with_schema(1, value);
+            let parsed = cache.get(&image, SchemaKey::Id(1), &Work::default()).unwrap();
+            assert_eq!(cache.0.lock().bytes, parsed.bytes);
         }
     }
 }

@@ -313,6 +313,14 @@ impl RegistryImage {
         })
     }
 
+    /// An image that has only this schema.
+    #[cfg(all(test, feature = "registry"))]
+    pub(crate) fn with_schema(id: i32, value: SchemaValue) -> Self {
+        let mut image = Self::default();
+        image.replay(Lsn(1), &Record::Schema { id, value: Some(Arc::new(value)) });
+        image
+    }
+
     /// The settings that a subject has itself.
     pub(crate) fn own_config(&self, subject: &str) -> &SubjectConfigValue {
         static EMPTY: LazyLock<SubjectConfigValue> = LazyLock::new(SubjectConfigValue::default);
