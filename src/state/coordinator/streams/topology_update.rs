@@ -25,13 +25,44 @@ use super::status::Status;
 use super::topology::diff::TopologyDiff;
 use super::{StreamsGroup, config, topology};
 use crate::config::{GroupConfig, TopologyUpdates};
-use crate::protocol::member_epoch::LEAVE_STATIC_EPOCH;
+use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_STATIC_EPOCH};
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::protocol::shortened;
 use crate::state::Env;
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::{GroupError, Record, Soft};
 use crate::types::{ErrorCode, GroupId, MemberId, MetadataImage, TimestampMs};
+
+/// The topology of a request, compared with that of the group.
+pub(super) enum OfferedTopology {
+    /// The request is no join, or has the group's topology or one with an older epoch. A member with an older epoch is
+    /// assigned tasks of the group's topology and gets the `STALE_TOPOLOGY` status.
+    NothingNew,
+    /// The group has no topology yet.
+    First(StreamsGroupTopologyValue),
+    /// It would replace the group's topology.
+    Changed(StreamsGroupTopologyValue),
+    /// The error is reported only if the join passes the checks of the group's size and of the member.
+    Malformed(GroupError),
+}
+
+impl OfferedTopology {
+    pub(super) fn of(request: &StreamsGroupHeartbeatRequest, group: &StreamsGroup) -> Self {
+        if request.member_epoch != JOIN_EPOCH {
+            return Self::NothingNew;
+        }
+        let Some(requested) = &request.topology else { return Self::NothingNew };
+        let converted = match topology::from_wire(requested) {
+            Ok(converted) => converted,
+            Err(error) => return Self::Malformed(error),
+        };
+        match &group.topology {
+            None => Self::First(converted),
+            Some(stored) if topology::is_update(&converted, stored) => Self::Changed(converted),
+            Some(_) => Self::NothingNew,
+        }
+    }
+}
 
 /// A topology update that may proceed.
 pub(super) struct TopologyUpdate {
@@ -50,21 +81,22 @@ pub(super) fn prepare(
     env: &Env,
     group_id: &GroupId,
     request: &StreamsGroupHeartbeatRequest,
+    offered: &OfferedTopology,
 ) -> Result<Option<TopologyUpdate>, GroupError> {
     let Some(stored) = &group.topology else { return Ok(None) };
-    let Some(offered) = changed_topology(stored, request) else { return Ok(None) };
+    let OfferedTopology::Changed(offered) = offered else { return Ok(None) };
 
     // Check the topics first, so that the user learns of a problem before stopping the running application.
-    let problem = find_problem(&offered, &env.image);
+    let problem = find_problem(offered, &env.image);
     let outcome = match TopologyUpdates::of(&env.config, &env.image, group_id) {
         TopologyUpdates::Reject => Outcome::Disabled,
         TopologyUpdates::WhenEmpty if problem.is_some() => Outcome::Unusable,
         TopologyUpdates::WhenEmpty => check_members(group, soft, env, group_id, &MemberId::from(&*request.member_id)),
     };
-    let diff = TopologyDiff::new(stored, &offered, &env.image);
+    let diff = TopologyDiff::new(stored, offered, &env.image);
     let change = Arc::new(TopologyChange { at: env.now, outcome, diff, problem });
     if outcome == Outcome::Accepted {
-        return Ok(Some(TopologyUpdate { next_group: next_group(group, offered), change }));
+        return Ok(Some(TopologyUpdate { next_group: next_group(group, offered.clone()), change }));
     }
 
     soft.streams.entry(group_id.clone()).or_default().topology_changes.record(Arc::clone(&change));
@@ -85,15 +117,6 @@ pub(super) fn prepare(
              instances of the application before you start a changed topology.",
         )),
     }
-}
-
-/// Returns the topology of a join if it is well-formed and would replace the `stored` one.
-fn changed_topology(
-    stored: &StreamsGroupTopologyValue,
-    request: &StreamsGroupHeartbeatRequest,
-) -> Option<StreamsGroupTopologyValue> {
-    let offered = topology::from_wire(request.topology.as_ref()?).ok()?;
-    topology::is_update(&offered, stored).then_some(offered)
 }
 
 /// Returns why a topology cannot run on the existing topics, if it cannot.

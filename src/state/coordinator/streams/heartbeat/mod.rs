@@ -19,7 +19,8 @@ pub(super) mod unchanged;
 
 use self::plan::HeartbeatPlan;
 use super::soft::{SoftGroup, held_joins};
-use super::{StreamsGroup, config, history, leave, offload, timers, topology_description, topology_update};
+use super::topology_update::{self, OfferedTopology};
+use super::{StreamsGroup, config, history, leave, offload, timers, topology_description};
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
@@ -137,7 +138,10 @@ fn update_member(
     let empty_group = StreamsGroup::default();
     let group_id = GroupId::from(&*request.group_id);
     let stored = existing.unwrap_or(&empty_group);
-    let update = topology_update::prepare(stored, soft, env, &group_id, request)?;
+    let offered = OfferedTopology::of(request, stored);
+    let update = topology_update::prepare(stored, soft, env, &group_id, request, &offered)?;
+    // After an update, the group already has the offered topology.
+    let offered = if update.is_some() { OfferedTopology::NothingNew } else { offered };
     let group = update.as_ref().map_or(stored, |update| &update.next_group);
     let view = HeartbeatView {
         env,
@@ -152,7 +156,7 @@ fn update_member(
         is_retried_join: origin == Origin::RetriedJoin,
         group_id,
     };
-    let mut plan = plan::build(&view, context)?;
+    let mut plan = plan::build(&view, context, offered)?;
     let HeartbeatView { config, group_id, .. } = view;
 
     let mut records = match &update {

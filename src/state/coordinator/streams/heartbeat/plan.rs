@@ -25,7 +25,8 @@ use crate::state::coordinator::streams::records::{
 use crate::state::coordinator::streams::soft::{SoftMember, configured};
 use crate::state::coordinator::streams::target::{self, Candidate, Delay, Target};
 use crate::state::coordinator::streams::tasks::{TaskSet, Tasks};
-use crate::state::coordinator::streams::{StreamsGroup, config, member, source_regex, topology, wire};
+use crate::state::coordinator::streams::topology_update::OfferedTopology;
+use crate::state::coordinator::streams::{StreamsGroup, config, member, source_regex, wire};
 use crate::types::MemberId;
 
 /// The changes that a heartbeat makes. A `next_` field is `None` if that record is unchanged.
@@ -88,6 +89,7 @@ impl HeartbeatPlan<'_> {
 pub(super) fn build<'a>(
     view: &HeartbeatView<'a, '_>,
     context: &RequestContext<StreamsGroupHeartbeatRequest>,
+    offered: OfferedTopology,
 ) -> Result<HeartbeatPlan<'a>, GroupError> {
     let request = &context.request;
     lookup::check_size(view, request)?;
@@ -95,7 +97,7 @@ pub(super) fn build<'a>(
     let member = lookup::resolve_member(view, request, owned.as_ref())?;
     let next_metadata = member::updated(&member.metadata, context, view.group, view.topology_id);
 
-    let next_topology = next_topology(view, request)?;
+    let next_topology = next_topology(view, offered)?;
     let topology = next_topology.as_ref().or(view.group.topology.as_ref());
     let topology_epoch = topology.map_or(NO_TOPOLOGY_EPOCH, |topology| topology.epoch);
     let configured = match topology {
@@ -145,10 +147,15 @@ pub(super) fn build<'a>(
 /// regexes have changed.
 fn next_topology(
     view: &HeartbeatView<'_, '_>,
-    request: &StreamsGroupHeartbeatRequest,
+    offered: OfferedTopology,
 ) -> Result<Option<StreamsGroupTopologyValue>, GroupError> {
-    if let Some(topology) = first_topology(view.group, request)? {
-        return Ok(Some(topology));
+    match offered {
+        OfferedTopology::NothingNew => {}
+        OfferedTopology::First(topology) => return Ok(Some(topology)),
+        OfferedTopology::Changed(_) => {
+            return Err(GroupError::invalid_request("Topology updates are not supported yet."));
+        }
+        OfferedTopology::Malformed(error) => return Err(error),
     }
     let Some(stored) = &view.group.topology else { return Ok(None) };
     let cached = view.soft.and_then(|soft| soft.configured.as_ref());
@@ -156,26 +163,6 @@ fn next_topology(
         return Ok(None);
     }
     Ok(source_regex::resolve(stored, &view.env.image, view.authorizer))
-}
-
-/// Returns the topology of a join if the group has none yet.
-///
-/// If the group already has a topology, the join must carry the same topology or one with an older epoch. A member with
-/// an older epoch is assigned tasks of the group's topology and gets the `STALE_TOPOLOGY` status.
-fn first_topology(
-    group: &StreamsGroup,
-    request: &StreamsGroupHeartbeatRequest,
-) -> Result<Option<StreamsGroupTopologyValue>, GroupError> {
-    if request.member_epoch != JOIN_EPOCH {
-        return Ok(None);
-    }
-    let Some(requested) = &request.topology else { return Ok(None) };
-    let converted = topology::from_wire(requested)?;
-    let Some(stored) = &group.topology else { return Ok(Some(converted)) };
-    if topology::is_update(&converted, stored) {
-        return Err(GroupError::invalid_request("Topology updates are not supported yet."));
-    }
-    Ok(None)
 }
 
 /// Whether a change of the member's metadata triggers a new assignment. As in Kafka 4.4.0, any change triggers one for
