@@ -55,7 +55,7 @@ impl Config {
         fitted.check_fitted()
     }
 
-    /// Like [`Config::check`], for a running broker. Its defaults do not move any more.
+    /// Like [`Config::check`], for settings whose defaults have been fitted, such as those of a running broker.
     pub(crate) fn check_fitted(&self) -> Result<(), ConfigError> {
         self.check_streams_groups()?;
         self.check_consumer_groups()?;

@@ -67,7 +67,7 @@ impl Config {
 
         config.apply_aliases(&settings)?;
         warnings.extend(config.fit_to_bounds_in(&settings));
-        config.check().map_err(|error| config.with_values(error, &settings))?;
+        config.check_fitted().map_err(|error| config.with_values(error, &settings))?;
         config.client_listeners().map_err(|error| with_location(error, &settings))?;
 
         warnings.extend(config.adapt_to_single_node(&settings));
