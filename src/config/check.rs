@@ -76,7 +76,8 @@ impl Config {
             return Ok(());
         }
         let text = format!(
-            "Invalid value {id} for configuration cluster.id: must be 1 to {CLUSTER_ID_CHARS_MAX} letters, digits, - or _"
+            "Invalid value {id} for configuration cluster.id: must be 1 to {CLUSTER_ID_CHARS_MAX} letters, \
+             digits or characters of '-_=.'"
         );
         Err(ConfigError::new("cluster.id", text))
     }
@@ -277,6 +278,12 @@ mod tests {
             let (settings, message) = line.trim().split_once(" => ").expect("settings => message");
             assert_eq!(error_message(settings).as_deref(), Some(message), "{settings}");
         }
+    }
+
+    #[test]
+    fn the_cluster_id_error_lists_all_allowed_characters() {
+        let message = error_message("cluster.id=a/b").unwrap();
+        assert!(message.ends_with(" letters, digits or characters of '-_=.'"), "{message}");
     }
 
     #[test]
