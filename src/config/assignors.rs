@@ -5,8 +5,8 @@ use super::Config;
 
 /// The alias of `highly_available`.
 pub(crate) const BALANCED: &str = "balanced";
-const HIGHLY_AVAILABLE: &str = "highly_available";
-const STICKY: &str = "sticky";
+pub(crate) const HIGHLY_AVAILABLE: &str = "highly_available";
+pub(crate) const STICKY: &str = "sticky";
 
 const PACKAGE: &str = "org.apache.kafka.coordinator.group.";
 
@@ -15,7 +15,7 @@ const CLASSES: [(&str, &str, &str); 4] = [
     ("group.consumer.assignors", "assignor.UniformAssignor", "uniform"),
     ("group.consumer.assignors", "assignor.RangeAssignor", "range"),
     ("group.share.assignors", "assignor.SimpleAssignor", "simple"),
-    ("group.streams.assignors", "streams.assignor.StickyTaskAssignor", "sticky"),
+    ("group.streams.assignors", "streams.assignor.StickyTaskAssignor", STICKY),
 ];
 
 /// Replaces the class names of Kafka's assignors in a setting's value with their short names.

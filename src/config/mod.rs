@@ -54,7 +54,7 @@ pub use {
     topic::TOPIC_KEYS,
 };
 
-pub(crate) use assignors::BALANCED;
+pub(crate) use assignors::{BALANCED, HIGHLY_AVAILABLE, STICKY};
 pub(crate) use authorizer::AuthorizerConfig;
 pub(crate) use dev::{DEV_PLACE, DEV_SETTINGS};
 pub(crate) use environment::jaas_file;

@@ -7,6 +7,7 @@ use std::process::ExitCode;
 use super::explore::{Explorer, Stop};
 use super::investigation::{Failure, Finding};
 use super::search::{Coverage, Search, Verdict};
+use crate::http::explain::pluralize;
 use crate::server::chaos::ChaosKind;
 use crate::server::chaos::exploration::{Language, WHOLE_COMMAND};
 use crate::server::chaos::plan::PlannedFault;
@@ -86,7 +87,7 @@ pub(super) fn text(explorer: &Explorer) -> String {
     let seconds = explorer.started.elapsed().as_secs();
     lines.push(String::new());
     let extent = if explorer.stop.is_some() { ", with faults left to try" } else { "" };
-    lines.push(format!("{} ({}, {seconds} s){extent}", counts.join(", "), counted(explorer.runs, "run")));
+    lines.push(format!("{} ({}, {seconds} s){extent}", counts.join(", "), pluralize(explorer.runs, "run")));
 
     let mut text = String::new();
     for line in lines {
@@ -130,7 +131,7 @@ fn finding_lines(finding: &Finding, language: Option<Language>) -> Vec<String> {
 
     let verb = if failure.has_timed_out { "hangs" } else { "fails" };
     let origin = if *first_fault_count > count { format!(", shrunk from {first_fault_count}") } else { String::new() };
-    lines.push(format!("The test {verb} with {}{origin}:", counted(count, "fault")));
+    lines.push(format!("The test {verb} with {}{origin}:", pluralize(count, "fault")));
     let faults = failure.injected.iter().map(|injected| format!("{}: {}", injected.fault, injected.description));
     lines.extend(indented(faults));
     if !failure.observed.trim().is_empty() {
@@ -139,8 +140,8 @@ fn finding_lines(finding: &Finding, language: Option<Language>) -> Vec<String> {
     }
     lines.push(format!(
         "It failed again in {failed_replays} of {}, and passed {} without faults.",
-        counted(*replays, "replay"),
-        counted(*controls, "run"),
+        pluralize(*replays, "replay"),
+        pluralize(*controls, "run"),
     ));
     lines.extend(reproduction(&failure.faults(), language));
     if failed_replays < replays {
@@ -182,11 +183,11 @@ fn coverage_lines(coverage: &Coverage, seeds: u64) -> Vec<String> {
     let injected: usize = coverage.injected.values().sum();
     let mut lines = vec![format!(
         "Injected {injected} of {} at {}, then {} with {} of {}.",
-        counted(coverage.single_count, "single fault"),
-        counted(coverage.request_count, "request"),
-        counted(coverage.seed_faults, "fault"),
+        pluralize(coverage.single_count, "single fault"),
+        pluralize(coverage.request_count, "request"),
+        pluralize(coverage.seed_faults, "fault"),
         coverage.seeds,
-        counted(seeds, "seed"),
+        pluralize(seeds, "seed"),
     )];
     if coverage.single_count == 0 {
         lines.push("None of the faults in --kinds applies to the test's requests.".to_owned());
@@ -202,7 +203,7 @@ fn coverage_lines(coverage: &Coverage, seeds: u64) -> Vec<String> {
         let more = if count > named.len() { " and others" } else { "" };
         lines.push(format!(
             "For {}, the request did not recur or had nothing to affect: {}{more}.",
-            counted(count, "fault"),
+            pluralize(count, "fault"),
             named.join(" ")
         ));
     }
@@ -241,7 +242,7 @@ fn omissions(explorer: &Explorer) -> Vec<String> {
     }
 
     if explorer.idle_tests > 0 {
-        lines.push(format!("{} in which no Kafka client sent a request.", counted(explorer.idle_tests, "test")));
+        lines.push(format!("{} in which no Kafka client sent a request.", pluralize(explorer.idle_tests, "test")));
     }
     if explorer.has_other_requests {
         lines.push("The requests before, between and after the tests.".to_owned());
@@ -262,9 +263,4 @@ fn omissions(explorer: &Explorer) -> Vec<String> {
 
 fn indented(lines: impl IntoIterator<Item = String>) -> impl Iterator<Item = String> {
     lines.into_iter().map(|line| format!("  {line}"))
-}
-
-fn counted(count: impl std::fmt::Display, noun: &str) -> String {
-    let count = count.to_string();
-    if count == "1" { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }

@@ -52,7 +52,7 @@ pub(super) fn lines(view: &View, long_cells: LongCells) -> Vec<Line> {
 }
 
 fn push_group_list(out: &mut Lines, list: &GroupList) {
-    let groups = pluralize(list.by_type.values().sum(), "group");
+    let groups = pluralize(list.by_type.values().sum::<usize>(), "group");
     let members = pluralize(list.members, "member");
     out.push(
         Style::Plain,

@@ -4,14 +4,13 @@ use hyper::header::HOST;
 
 use crate::config::TopologyUpdates;
 use crate::http::call::Call;
+use crate::http::waits::routes::TIMEOUT_MAX;
 use crate::server::Running;
 use crate::types::TopicName;
 use crate::types::printable::printable;
 
 /// The time that a wait allows for stopping the application, in addition to the session timeout.
-const STOP_SECONDS: i32 = 60;
-/// The longest wait that the server accepts.
-const WAIT_SECONDS_MAX: i32 = 600;
+const STOP_SECONDS: u64 = 60;
 
 /// Builds commands about one group. There is no command if a name cannot be printed without escaping.
 pub(in crate::http) struct Commands<'a> {
@@ -34,7 +33,8 @@ impl<'a> Commands<'a> {
     }
 
     pub(super) fn wait_until_empty(&self, session_timeout_ms: i32) -> Option<String> {
-        let timeout = format!("{}s", (session_timeout_ms / 1000 + STOP_SECONDS).min(WAIT_SECONDS_MAX));
+        let session_seconds = u64::try_from(session_timeout_ms / 1000).unwrap_or_default();
+        let timeout = format!("{}s", (session_seconds + STOP_SECONDS).min(TIMEOUT_MAX.as_secs()));
         let mut options = vec!["explain", "--wait", "empty", "--timeout", &timeout];
         if let Some(url) = &self.http_url {
             options.extend(["--http", url.as_str()]);

@@ -29,8 +29,6 @@ pub(crate) struct UiAccess {
     requires_auth: bool,
     /// The reason records are hidden, or `None` if they are shown.
     pub(super) records_hidden_reason: Option<&'static str>,
-    /// Whether `http.records.enable` is false.
-    pub(super) are_records_disabled: bool,
 }
 
 impl UiAccess {
@@ -61,8 +59,12 @@ impl UiAccess {
             ),
             Some(true) | None => None,
         };
-        let are_records_disabled = config.http_records_enable == Some(false);
-        Self { allowed_hosts, requires_auth, records_hidden_reason, are_records_disabled }
+        Self { allowed_hosts, requires_auth, records_hidden_reason }
+    }
+
+    /// Whether `http.records.enable` is false.
+    pub(super) fn are_records_disabled(&self) -> bool {
+        self.records_hidden_reason == Some(RECORDS_DISABLED)
     }
 
     /// Rejects a request whose `Host` is not an IP address or a known name.

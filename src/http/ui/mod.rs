@@ -77,7 +77,7 @@ impl WebUi {
     /// Fails if `http.records.enable` is false. Test control needs no stricter rule: it is served only on loopback or
     /// with authentication, rejects web pages, and bypasses the ACLs for every other operation.
     pub(super) fn check_records_enabled(&self) -> Result<(), HttpError> {
-        if self.access.are_records_disabled {
+        if self.access.are_records_disabled() {
             return Err(HttpError::forbidden(access::RECORDS_DISABLED));
         }
         Ok(())

@@ -15,7 +15,7 @@ use crate::http::responses::{self, HttpError, HttpResponse, HttpResult, bounded_
 use crate::http::{GATEWAY_HAS_NO_RECORDS, GATEWAY_ON_STANDBY, HttpContext, waits};
 use crate::server::ServerState;
 
-const TIMEOUT_MAX: Duration = Duration::from_mins(10);
+pub(in crate::http) const TIMEOUT_MAX: Duration = Duration::from_mins(10);
 /// Maximum number of concurrent waits. It is below the connection limit, so that other requests can still be served.
 pub(crate) const WAITS_MAX: usize = 48;
 

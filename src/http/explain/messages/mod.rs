@@ -270,8 +270,9 @@ fn format_partitions(partitions: &PartitionSet<Arc<str>>, noun: &str, separator:
 }
 
 /// Formats a count with its noun: `1 task`, `2 tasks`.
-pub(crate) fn pluralize(count: usize, noun: &str) -> String {
-    if count == 1 { format!("1 {noun}") } else { format!("{count} {noun}s") }
+pub(crate) fn pluralize(count: impl std::fmt::Display, noun: &str) -> String {
+    let count = count.to_string();
+    if count == "1" { format!("1 {noun}") } else { format!("{count} {noun}s") }
 }
 
 /// Formats the time from `from` to `to`, such as `3 s` or `5 min`. A negative span is shown as `0 ms`.

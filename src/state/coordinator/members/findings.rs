@@ -45,11 +45,8 @@ pub(crate) struct ClassicConsumers {
 }
 
 impl NameSample {
-    /// Counts a name, and keeps it if `first` is not full. Ignores a name that is already in `first`.
+    /// Counts a name, and keeps it if `first` is not full. The caller must add each name only once.
     pub(crate) fn add(&mut self, name: &str) {
-        if self.first.iter().any(|existing| existing == name) {
-            return;
-        }
         self.count += 1;
         if self.first.len() < NAMES_MAX {
             self.first.push(shortened(name.to_owned()));

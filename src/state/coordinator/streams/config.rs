@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::StreamsGroup;
 use super::assignor::AssignmentSettings;
-use crate::config::GroupConfig;
+use crate::config::{GroupConfig, STICKY};
 use crate::state::Env;
 pub(super) use crate::state::coordinator::members::config::group_config;
 
@@ -15,7 +15,6 @@ const RACK_AWARE_ASSIGNMENT_TAGS: &str = "rack.aware.assignment.tags";
 /// The broker setting for the number of warm-up replicas in the draft dialect. In the released protocol, the same
 /// setting is only the upper bound for the group config.
 const DRAFT_WARMUP_REPLICAS: &str = "group.streams.max.warmup.replicas";
-const DEFAULT_ASSIGNOR: &str = "sticky";
 
 /// Returns the effective config of an existing group.
 pub(super) fn effective(env: &Env, group_id: &str, group: &StreamsGroup) -> GroupConfig {
@@ -53,7 +52,7 @@ fn num_standby_replicas(assignment_configs: &BTreeMap<String, String>) -> usize 
 
 /// Returns the name of the assignor to use: the group's choice, otherwise the broker's default.
 pub(super) fn assignor_name(config: &GroupConfig) -> &str {
-    config.streams_assignor_name.as_deref().unwrap_or(DEFAULT_ASSIGNOR)
+    config.streams_assignor_name.as_deref().unwrap_or(STICKY)
 }
 
 /// Builds the settings passed to the assignor. The standby replica count is the one stored with the group epoch.

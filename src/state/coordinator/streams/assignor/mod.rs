@@ -19,7 +19,6 @@ mod validate;
 
 use std::collections::BTreeMap;
 
-pub(super) use highly_available::NAME as HIGHLY_AVAILABLE;
 pub(crate) use registry::Assignors;
 pub use registry::built_in;
 pub(super) use registry::built_in_by_own_name;

@@ -2,13 +2,12 @@
 
 use super::endpoints;
 use super::plan::HeartbeatPlan;
-use crate::config::GroupConfig;
+use crate::config::{GroupConfig, HIGHLY_AVAILABLE};
 use crate::protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse, streams_group_heartbeat_response as response,
 };
 use crate::protocol::{StrBytes, message};
 use crate::state::coordinator::GroupError;
-use crate::state::coordinator::streams::assignor::HIGHLY_AVAILABLE;
 use crate::state::coordinator::streams::config::assignor_name;
 use crate::state::coordinator::streams::reconcile::MemberState;
 use crate::state::coordinator::streams::soft::SoftGroup;

@@ -16,9 +16,7 @@ use super::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
 use super::rack_aware::{self, Handover};
 use super::sticky::{AssignmentBuilder, PreviousAssignment};
 use super::{Assignment, AssignorError, GroupSpec, TaskAssignor, lag};
-
-/// The assignor's name in settings.
-pub(in crate::state::coordinator::streams) const NAME: &str = "highly_available";
+use crate::config::HIGHLY_AVAILABLE;
 
 /// Warms up stateful tasks before moving them.
 #[derive(Debug)]
@@ -26,7 +24,7 @@ pub(super) struct HighlyAvailableAssignor;
 
 impl TaskAssignor for HighlyAvailableAssignor {
     fn name(&self) -> &'static str {
-        NAME
+        HIGHLY_AVAILABLE
     }
 
     fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError> {

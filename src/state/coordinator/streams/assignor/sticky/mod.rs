@@ -15,6 +15,7 @@ use super::index::{GroupIndex, IndexVec, MemberIdx, ProcessIdx, TaskIdx};
 use super::rack_aware::{self, Handover};
 use super::replicas::Replicas;
 use super::{Assignment, AssignorError, GroupSpec, TaskAssignor};
+use crate::config::STICKY;
 
 /// Balances tasks across members while moving as few as possible.
 #[derive(Debug)]
@@ -22,7 +23,7 @@ pub(super) struct StickyAssignor;
 
 impl TaskAssignor for StickyAssignor {
     fn name(&self) -> &'static str {
-        "sticky"
+        STICKY
     }
 
     fn assign(&self, group: &GroupSpec) -> Result<Assignment, AssignorError> {
