@@ -46,12 +46,21 @@ pub(crate) struct Control {
 pub(super) enum ControlRule {
     /// The whole broker.
     Exclusive,
+    /// Like `Exclusive`, and its handler pauses chaos mode, which makes a postponed crash happen at once.
+    PausesChaos,
     /// Only the member or transaction that it names, or nothing.
     Shared,
     /// Only the topics or groups that it names. No restart can interrupt it.
     Fixture,
     /// Like `Fixture`, and its body may have records or a schema.
     Records,
+}
+
+impl ControlRule {
+    /// Whether the route affects the whole broker.
+    pub(super) fn is_exclusive(self) -> bool {
+        matches!(self, Self::Exclusive | Self::PausesChaos)
+    }
 }
 
 #[derive(Serialize)]
@@ -77,14 +86,19 @@ struct DisconnectResponse {
 pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule, handler: Handler) -> HttpResult {
     let control = enabled(call.context)?;
     origin::check(&call.head.headers, call.context.requires_auth())?;
-    if rule == ControlRule::Exclusive {
+    if rule.is_exclusive() {
         shared::reject_prefix(call.head.uri.path())?;
     }
 
     call.body = match rule {
         ControlRule::Records => receive_records(&call, body).await?,
-        ControlRule::Exclusive | ControlRule::Shared | ControlRule::Fixture => JsonBody::receive(body).await?,
+        ControlRule::Exclusive | ControlRule::PausesChaos | ControlRule::Shared | ControlRule::Fixture => {
+            JsonBody::receive(body).await?
+        }
     };
+    if rule == ControlRule::PausesChaos {
+        return handler.run(&call).await;
+    }
     // Most routes need a running broker, so wait until chaos mode has no crash due or in progress.
     control.faults.chaos.recovered().await;
     if matches!(rule, ControlRule::Exclusive | ControlRule::Shared) {

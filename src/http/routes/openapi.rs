@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use super::route::{Access, Content, Response, Route, Verb, error, text};
-use crate::http::control::{ControlRule, shared};
+use crate::http::control::shared;
 
 const INTRODUCTION: &str = "The API on the broker's HTTP address, which `--http` sets. A gateway serves the health \
     checks, the metrics, the explanations, and the waits for `stable` and `empty`. The schema registry has its own \
@@ -73,7 +73,7 @@ pub(super) fn document(routes: &[Route]) -> Value {
         paths.entry(route.path.to_owned()).or_default().insert(method, operation(route, route.operation_id, tag));
 
         if let Access::TestControl(rule) = route.access
-            && rule != ControlRule::Exclusive
+            && !rule.is_exclusive()
         {
             let shared_operation = operation(route, &format!("{}Shared", route.operation_id), SHARED_BROKER);
             paths.entry(shared::with_prefix(route.path)).or_default().insert(method, shared_operation);

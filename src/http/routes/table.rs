@@ -17,6 +17,7 @@ use crate::http::waits::routes as waits;
 use crate::http::{backup, status};
 
 const EXCLUSIVE: Access = Access::TestControl(ControlRule::Exclusive);
+const PAUSES_CHAOS: Access = Access::TestControl(ControlRule::PausesChaos);
 const SHARED: Access = Access::TestControl(ControlRule::Shared);
 const FIXTURE: Access = Access::TestControl(ControlRule::Fixture);
 const FIXTURE_RECORDS: Access = Access::TestControl(ControlRule::Records);
@@ -105,7 +106,7 @@ pub(super) static ROUTES: &[Route] = &[
         )
         .body("ClockRequest")
         .responses(&[json(200, "Clock", "Everything that became due has happened.")]),
-    Route::post("/test/v1/reset", EXCLUSIVE, Async(|call| commands::reset(call).boxed()))
+    Route::post("/test/v1/reset", PAUSES_CHAOS, Async(|call| commands::reset(call).boxed()))
         .summary("reset", "Deletes all data, also in a `--data-dir`.")
         .description(
             "Also closes all connections, undoes clock advances, removes all faults, and re-creates the topics of \
@@ -279,7 +280,7 @@ pub(super) static ROUTES: &[Route] = &[
         .description("`pauseChaos` stops it. A reset returns to the `--chaos` flags, or turns chaos off.")
         .body("ChaosRequest")
         .responses(&[CHAOS_REPORT]),
-    Route::post("/test/v1/chaos/pause", EXCLUSIVE, Async(|call| chaos::pause(call).boxed()))
+    Route::post("/test/v1/chaos/pause", PAUSES_CHAOS, Async(|call| chaos::pause(call).boxed()))
         .summary("pauseChaos", "Pauses the schedule of chaos mode.")
         .description("Does nothing if chaos is off.")
         .body("Empty")

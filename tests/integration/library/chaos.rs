@@ -14,6 +14,7 @@ use streamkeeper::protocol::{Response, message};
 use streamkeeper::types::ErrorCode;
 use streamkeeper::{Chaos, ChaosIntensity, ChaosKind, ChaosState, Config, NewTopic, Server};
 
+use crate::support::http;
 use crate::support::kafka::{Member, TxnProducer, call, connect, idempotent_request, produce, produce_request};
 
 /// More requests than any of these tests needs to meet a fault.
@@ -181,19 +182,23 @@ async fn a_crash_refuses_no_connection() {
     panic!("no crash had a downtime");
 }
 
-#[tokio::test]
-async fn a_crash_waits_for_a_rebalance() {
-    let builder = Server::builder().config(Config::dev()).topic(NewTopic::new("orders"));
-    let server = builder.chaos(only(ChaosKind::Crash)).start().await.expect("the server starts");
-    let mut member = connect(server.bootstrap()).await;
-    let join = message!(JoinGroupRequest {
+/// A join after which the group is rebalancing until the member sends `SyncGroup`.
+fn first_join() -> JoinGroupRequest {
+    message!(JoinGroupRequest {
         group_id: "billing".into(),
         session_timeout_ms: 60_000,
         rebalance_timeout_ms: 60_000,
         protocol_type: "custom".into(),
         protocols: vec![message!(JoinGroupRequestProtocol { name: "range".into() })],
-    });
-    let joined = call!(member, JoinGroup 3, join);
+    })
+}
+
+#[tokio::test]
+async fn a_crash_waits_for_a_rebalance() {
+    let builder = Server::builder().config(Config::dev()).topic(NewTopic::new("orders"));
+    let server = builder.chaos(only(ChaosKind::Crash)).start().await.expect("the server starts");
+    let mut member = connect(server.bootstrap()).await;
+    let joined = call!(member, JoinGroup 3, first_join());
     trigger_crash(&server).await;
 
     let sync = message!(SyncGroupRequest {
@@ -203,6 +208,24 @@ async fn a_crash_waits_for_a_rebalance() {
     });
     assert_eq!(call!(member, SyncGroup 3, sync).error_code, 0);
     assert!(member.read_frame().await.is_err(), "the crash follows the rebalance");
+}
+
+#[tokio::test]
+async fn a_pause_or_reset_over_http_does_not_wait_for_a_postponed_crash() {
+    for path in ["/test/v1/chaos/pause", "/test/v1/reset"] {
+        let builder = Server::builder().config(Config::dev()).topic(NewTopic::new("orders"));
+        let builder = builder.http("127.0.0.1:0").test_control();
+        let server = builder.chaos(only(ChaosKind::Crash)).start().await.expect("the server starts");
+        let mut member = connect(server.bootstrap()).await;
+        assert_eq!(call!(member, JoinGroup 3, first_join()).error_code, 0);
+        trigger_crash(&server).await;
+
+        let address = server.http_address().expect("an HTTP address").to_string();
+        let request = tokio::task::spawn_blocking(move || http::post(&address, path, &serde_json::json!({})).0);
+        // The rebalance would postpone the crash for 30 s.
+        let status = tokio::time::timeout(Duration::from_secs(25), request).await.expect("the postponement ends");
+        assert_eq!(status.expect("a response"), 200, "{path}");
+    }
 }
 
 #[tokio::test]
