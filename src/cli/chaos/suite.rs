@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::process::Command;
 use tokio::time::Instant;
 
+use crate::platform::Os;
 use crate::platform::process::ProcessGroup;
 use crate::server::chaos::exploration::{
     DIRECTORY_VARIABLE, LOG_PREFIX, Language, LogEntry, PLAN_FILE, RunPlan, TestEvent, TestOutcome,
@@ -88,9 +89,19 @@ pub(super) struct Injected {
 /// Ends a command's processes when dropped. SIGTERM lets their brokers delete their data.
 struct Processes(ProcessGroup);
 
+impl Processes {
+    /// Sends SIGTERM. Windows has no such signal, so there the processes are killed.
+    fn end(&self) {
+        match Os::CURRENT {
+            Os::Linux | Os::Mac => self.0.terminate(),
+            Os::Windows => self.0.kill(),
+        }
+    }
+}
+
 impl Drop for Processes {
     fn drop(&mut self) {
-        self.0.terminate();
+        self.end();
     }
 }
 
@@ -113,7 +124,9 @@ impl Suite {
 
     async fn execute(&self, directory: &Path, limit: Duration) -> Result<Exit, SuiteError> {
         let (program, arguments) = self.command.split_first().expect("the command is a required argument");
-        let output = File::options().create(true).append(true).open(directory.join(OUTPUT_FILE))?;
+        // The programs of Git for Windows cannot write to a file that is open only for appending.
+        let appends = Os::CURRENT != Os::Windows;
+        let output = File::options().create_new(true).write(true).append(appends).open(directory.join(OUTPUT_FILE))?;
         // Without this flag, `go test` prints a cached result instead of running the tests.
         let mut go_flags = std::env::var_os("GOFLAGS").unwrap_or_default();
         go_flags.push(" -count=1");
@@ -130,7 +143,7 @@ impl Suite {
             status = child.wait() => return Ok(if status?.success() { Exit::Success } else { Exit::Failure }),
             stall = stalled(directory, limit) => stall?,
         }
-        processes.0.terminate();
+        processes.end();
         let _ = tokio::time::timeout(EXIT_WAIT, child.wait()).await;
         processes.0.kill();
         Ok(Exit::TimedOut)

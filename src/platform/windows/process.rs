@@ -54,12 +54,41 @@ pub(super) fn own_entry(field: fn(&PROCESSENTRY32) -> u32) -> Option<u32> {
     list.iter_processes().map_while(Result::ok).find(|entry| entry.th32ProcessID == std::process::id()).map(field)
 }
 
+/// The ids of the processes that name `id` as their parent. Some may be the children of an earlier process with that id.
+fn child_ids(id: u32) -> Vec<u32> {
+    let Ok(mut list) = HPROCESSLIST::CreateToolhelp32Snapshot(co::TH32CS::SNAPPROCESS, None) else { return Vec::new() };
+    let entries = list.iter_processes().map_while(Result::ok);
+    entries.filter(|entry| entry.th32ParentProcessID == id).map(|entry| entry.th32ProcessID).collect()
+}
+
+fn creation_time(process: &HPROCESS) -> Option<u64> {
+    process.GetProcessTimes().ok().map(|(created, ..)| u64::from(created))
+}
+
 /// An open process. Its id is not reused while the handle exists.
 struct Handle(Mutex<CloseHandleGuard<HPROCESS>>);
 
 impl Handle {
     fn open(id: u32, access: co::PROCESS) -> Result<Self, co::ERROR> {
         HPROCESS::OpenProcess(access | co::PROCESS::SYNCHRONIZE, false, id).map(Mutex::new).map(Self)
+    }
+
+    fn open_to_kill(id: u32) -> Result<Self, co::ERROR> {
+        Self::open(id, co::PROCESS::TERMINATE | co::PROCESS::QUERY_LIMITED_INFORMATION)
+    }
+
+    /// Kills this process, which has the id `id`, and then its descendants.
+    fn kill_tree(&self, id: u32) {
+        // This fails only if the process has exited.
+        let _ = self.get().TerminateProcess(KILLED_CODE);
+        let Some(created) = creation_time(&self.get()) else { return };
+        for child_id in child_ids(id) {
+            let Ok(child) = Self::open_to_kill(child_id) else { continue };
+            let is_own_child = creation_time(&child.get()) >= Some(created);
+            if is_own_child {
+                child.kill_tree(child_id);
+            }
+        }
     }
 
     fn get(&self) -> MutexGuard<'_, CloseHandleGuard<HPROCESS>> {
@@ -80,9 +109,8 @@ pub(crate) struct Parent {
 impl Parent {
     pub(crate) fn find() -> Self {
         let id = own_entry(|entry| entry.th32ParentProcessID).unwrap_or(0);
-        let created = |process: &HPROCESS| process.GetProcessTimes().ok().map(|(created, ..)| u64::from(created));
         // A process that is younger than this one has reused the parent's id.
-        let is_older = |handle: &Handle| created(&handle.get()) <= created(&HPROCESS::GetCurrentProcess());
+        let is_older = |handle: &Handle| creation_time(&handle.get()) <= creation_time(&HPROCESS::GetCurrentProcess());
         Self { id, handle: Handle::open(id, co::PROCESS::QUERY_LIMITED_INFORMATION).ok().filter(is_older) }
     }
 
@@ -103,7 +131,7 @@ impl Parent {
     }
 }
 
-/// Only the child itself can be killed, not its descendants.
+/// Descendants are found through their parents, so the children of a descendant that has exited are missed.
 pub(crate) struct ProcessGroup {
     id: u32,
     child: Handle,
@@ -113,7 +141,7 @@ impl ProcessGroup {
     pub(crate) fn spawn(command: &mut Command) -> io::Result<(Child, Self)> {
         let child = command.creation_flags(CREATE_NEW_PROCESS_GROUP).spawn()?;
         let id = child.id().ok_or(io::ErrorKind::NotFound)?;
-        Ok((child, Self { id, child: Handle::open(id, co::PROCESS::TERMINATE).map_err(os_error)? }))
+        Ok((child, Self { id, child: Handle::open_to_kill(id).map_err(os_error)? }))
     }
 
     pub(crate) fn id(&self) -> i32 {
@@ -121,8 +149,7 @@ impl ProcessGroup {
     }
 
     pub(crate) fn kill(&self) {
-        // This fails only if the process has exited.
-        let _ = self.child.get().TerminateProcess(KILLED_CODE);
+        self.child.kill_tree(self.id);
     }
 
     /// Does nothing, because there is no SIGTERM. Close the child's stdin instead.
