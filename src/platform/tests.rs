@@ -3,6 +3,9 @@
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;
+use std::process::Stdio;
+
+use tokio::io::AsyncReadExt;
 
 use super::*;
 
@@ -60,6 +63,37 @@ fn a_directory_with_an_open_file_is_emptied_at_once_and_removed_after_the_file_i
         fs::remove_dir_all(&dir).unwrap();
     }
     assert!(!dir.exists());
+}
+
+#[test]
+fn a_locked_file_can_be_read() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("file");
+    let file = create(&path);
+    file.lock().unwrap();
+    assert_eq!(fs::read_locked(&path).unwrap(), b"");
+    fs::write_all_at(&file, b"text", 0).unwrap();
+    assert_eq!(fs::read_locked(&path).unwrap(), b"text");
+}
+
+/// The shell's child waits for input, and holds the output pipe open until it is killed.
+#[tokio::test]
+async fn killing_a_process_group_ends_the_descendants() {
+    let [shell, option, script] = match Os::CURRENT {
+        Os::Windows => ["cmd", "/c", "cmd /k echo started"],
+        Os::Linux | Os::Mac => ["sh", "-c", "(echo started; read line); true"],
+    };
+    let mut command = tokio::process::Command::new(shell);
+    command.args([option, script]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let (mut child, group) = process::ProcessGroup::spawn(&mut command).unwrap();
+    let mut output = child.stdout.take().unwrap();
+    output.read_u8().await.unwrap();
+
+    group.kill();
+    let mut rest = Vec::new();
+    let read = tokio::time::timeout(Duration::from_mins(1), output.read_to_end(&mut rest)).await;
+    read.expect("no process has the pipe open").unwrap();
+    assert!(!child.wait().await.unwrap().success());
 }
 
 #[test]

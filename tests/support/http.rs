@@ -38,7 +38,9 @@ pub fn send(
     // With HTTP/1.0 the response is not chunked, and the server closes the connection after it.
     let mut request = format!("{method} {path} HTTP/1.0\r\nContent-Length: {}\r\n", body.len());
     request.extend(headers.iter().map(|(name, value)| format!("{name}: {value}\r\n")));
-    write!(stream, "{request}\r\n{body}")?;
+    request.extend(["\r\n", body]);
+    // A single write, because a server that responds before the body has arrived resets the connection.
+    stream.write_all(request.as_bytes())?;
 
     let mut response = String::new();
     stream.read_to_string(&mut response)?;

@@ -90,6 +90,12 @@ pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<u64> {
     fs::copy(from, to)
 }
 
+/// Reads a whole file, even if another handle has locked it.
+#[cfg(test)]
+pub(crate) fn read_locked(path: &Path) -> io::Result<Vec<u8>> {
+    fs::read(path)
+}
+
 /// The absolute path without symbolic links, for other programs to use.
 pub(crate) fn canonicalize(path: &Path) -> io::Result<PathBuf> {
     fs::canonicalize(path)

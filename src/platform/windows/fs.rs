@@ -190,6 +190,31 @@ pub(crate) fn copy(from: &Path, to: &Path) -> io::Result<u64> {
     io::copy(&mut source, &mut target)
 }
 
+/// A lock does not apply to a mapped view.
+#[cfg(test)]
+pub(crate) fn read_locked(path: &Path) -> io::Result<Vec<u8>> {
+    use winsafe::{HFILE, SysResult, co};
+
+    /// The file has shrunk since its length was read.
+    const ERROR_NOT_ENOUGH_MEMORY: i32 = 8;
+
+    fn read_mapped(path: &str) -> SysResult<Vec<u8>> {
+        let share = Some(co::FILE_SHARE::READ | co::FILE_SHARE::WRITE | co::FILE_SHARE::DELETE);
+        let existing = co::DISPOSITION::OPEN_EXISTING;
+        let normal = co::FILE_ATTRIBUTE::NORMAL;
+        let (file, _) = HFILE::CreateFile(path, co::GENERIC::READ, share, None, existing, normal, None, None, None)?;
+        let len = file.GetFileSizeEx()?;
+        if len == 0 {
+            return Ok(Vec::new());
+        }
+        let mapping = file.CreateFileMapping(None, co::PAGE::READONLY, None, Some(len), None)?;
+        let view = mapping.MapViewOfFile(co::FILE_MAP::READ, 0, None)?;
+        Ok(view.as_slice(usize::try_from(len).expect("the file fits in memory")).to_vec())
+    }
+
+    retry(&[ERROR_NOT_ENOUGH_MEMORY], || read_mapped(&path.to_string_lossy()).map_err(super::os_error))
+}
+
 /// Returns a path without the `\\?\` prefix where possible, because many programs do not understand it.
 pub(crate) fn canonicalize(path: &Path) -> io::Result<PathBuf> {
     let verbatim = fs::canonicalize(path)?;

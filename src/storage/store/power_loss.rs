@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::platform;
 use crate::types::Rng;
 
 const DISK_PAGE_BYTES: usize = 4096;
@@ -27,7 +28,7 @@ pub(crate) fn read(dir: &Path) -> Files {
             if path.is_dir() {
                 pending_dirs.push(path);
             } else {
-                files.insert(path.strip_prefix(dir).unwrap().to_owned(), fs::read(&path).unwrap());
+                files.insert(path.strip_prefix(dir).unwrap().to_owned(), platform::fs::read_locked(&path).unwrap());
             }
         }
     }

@@ -44,7 +44,8 @@ async fn a_directory_is_verified_dumped_restored_and_served_again() {
     let server = Launcher::on(&dir).quiet().start();
     create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
     let error = expect_failure(&mut streamkeeper(&["verify", path_str(&dir)]));
-    assert!(error.contains(&format!("is in use by another process (pid {})", server.pid())), "{error}");
+    let holder = if cfg!(windows) { String::new() } else { format!(" (pid {})", server.pid()) };
+    assert!(error.contains(&format!("is in use by another process{holder}")), "{error}");
     server.kill();
 
     assert!(stdout_of(&["verify", path_str(&dir)]).contains(" is intact; checked all data up to LSN "));

@@ -157,6 +157,14 @@ fn torture_detects_a_registry_that_loses_schemas() {
     assert_eq!((&violation["kind"], &violation["place"]), (&"lost".into(), &"schemas".into()), "{report:#}");
 }
 
+#[cfg(windows)]
+#[test]
+fn another_server_is_rejected_on_windows() {
+    let (code, _, stderr) = torture(awkward_dir().path(), 1, &["--server", "exit 3"]);
+    assert!(code == Some(1) && stderr.contains("requires Linux or macOS"), "{stderr}");
+}
+
+#[cfg(unix)]
 #[test]
 fn failure_to_start_is_not_reported_as_a_violation() {
     let dir = awkward_dir();

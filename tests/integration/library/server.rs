@@ -135,12 +135,14 @@ async fn http_serves_health_metrics_and_the_web_ui() {
 }
 
 /// Reserves a port without listening on it. The server can still bind the port, but other tests will not be given it.
-fn reserve_port() -> (TcpSocket, SocketAddr) {
+///
+/// Only Linux allows that second bind. Other systems hand out ports in sequence, so there the port is released again.
+fn reserve_port() -> (Option<TcpSocket>, SocketAddr) {
     let socket = TcpSocket::new_v4().expect("a socket");
     socket.set_reuseaddr(true).expect("the option is set");
     socket.bind(([127, 0, 0, 1], 0).into()).expect("a port is free");
     let address = socket.local_addr().expect("a local address");
-    (socket, address)
+    (cfg!(target_os = "linux").then_some(socket), address)
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -157,6 +157,8 @@ fn invalid_password_input_creates_no_user_and_is_not_shown() {
         ("ann", &b"\n"[..], "it is empty"),
         ("ann", b"ann\nhunter2\n", "it has several lines"),
         ("ann", b"hunter2\xff", "it is not UTF-8"),
+        ("ann", &[b'x'; 5000], "it is longer than 4096 bytes"),
+        #[cfg(unix)]
         ("ann --password-file /dev/zero", b"", "it is longer than 4096 bytes"),
         ("ann hunter2", b"", "takes one user name"),
         ("ann:hunter2", b"", "Use --user for a name that contains a colon"),

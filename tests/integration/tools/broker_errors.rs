@@ -133,8 +133,15 @@ async fn delete_reports_the_error_of_each_group() {
 #[tokio::test(flavor = "multi_thread")]
 async fn error_names_an_unreachable_broker() {
     let refused = TcpStream::connect("127.0.0.1:1").expect_err("nothing listens on this port");
+    let output = call("kafka-consumer-groups --list --timeout 200 --bootstrap-server 127.0.0.1:1");
+    if cfg!(windows) {
+        // Windows takes two seconds to refuse a connection, so the attempts time out instead.
+        assert!(output.contains("gave up after 200ms: broker 127.0.0.1:1: "), "{output}");
+        assert!(output.contains("err| broker 127.0.0.1:1: ") && output.ends_with("exit code 1"), "{output}");
+        return;
+    }
     assert_eq!(
-        call("kafka-consumer-groups --list --timeout 200 --bootstrap-server 127.0.0.1:1"),
+        output,
         format!(
             "out|\nout| {FAILURE_PREFIX}TimeoutException: gave up after 200ms: broker 127.0.0.1:1: connection error: {refused}\n\
              err| broker 127.0.0.1:1: connection error: {refused}; retrying for 200ms\n\

@@ -111,6 +111,7 @@ async fn unapplied_property_or_option_is_reported() {
     }
 }
 
+#[cfg(unix)]
 #[tokio::test]
 async fn properties_file_may_be_a_pipe() {
     let Broker { server, _dir } = Broker::start().await;

@@ -308,7 +308,8 @@ fn properties_file_is_validated_before_connecting() {
         assert_eq!(call(&format!("{list} {path}")), format!("{failed} {path}{expected}\nexit code 1"));
     }
     let missing = "/no/such/file";
-    let expected = format!("{failed} cannot read {missing}: No such file or directory (os error 2)\nexit code 1");
+    let not_found = std::fs::read(missing).expect_err("the file does not exist");
+    let expected = format!("{failed} cannot read {missing}: {not_found}\nexit code 1");
     assert_eq!(call(&format!("{list} {missing}")), expected);
 }
 
