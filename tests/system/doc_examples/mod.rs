@@ -1,6 +1,8 @@
 //! Runs the commands in the README and the docs as they are printed. The test changes only the addresses and the number
 //! of torture rounds.
 
+mod rust_fixture;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -37,6 +39,23 @@ struct Example {
     location: String,
     command: String,
     shown_output: String,
+}
+
+impl Example {
+    /// Whether this is a command of the README or the quickstart whose output is the same in every run.
+    fn has_fixed_output(&self) -> bool {
+        let is_introduction = ["README.md:", "docs/quickstart.md:"].iter().any(|page| self.location.starts_with(page));
+        let is_fixed =
+            ["consume ", "topics create ", "groups describe "].iter().any(|name| self.command.contains(name));
+        is_introduction && is_fixed
+    }
+}
+
+/// Returns the lines that are not empty, sorted because partitions are read in any order.
+fn sorted_lines(text: &str) -> Vec<&str> {
+    let mut lines: Vec<&str> = text.lines().map(str::trim_end).filter(|line| !line.is_empty()).collect();
+    lines.sort_unstable();
+    lines
 }
 
 /// Extracts the commands from a page: each `$ ` line of a `console` block, and each `sh` block as a whole.
@@ -146,7 +165,8 @@ async fn documented_commands_work() {
     let source_url = format!("http://{}", source.schema_registry());
     http::put(source.schema_registry(), "/mode/imported", r#"{"mode": "IMPORT"}"#).expect("the registry responds");
     http::post(source.schema_registry(), "/subjects/imported/versions", &json!({"schema": "\"int\"", "id": 100}));
-    for Example { location, command, shown_output } in &examples {
+    for example in &examples {
+        let Example { location, command, shown_output } = example;
         let command = &command.replace("https://registry.example.com", &source_url);
         if let Some((variables, arguments)) = command.trim().split_once("streamkeeper serve") {
             let uses_free_ports = arguments.contains("127.0.0.1:0");
@@ -165,7 +185,17 @@ async fn documented_commands_work() {
         let printed = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.success(), error.is_none(), "{location}: {command}\n{printed}");
         assert!(error.is_none_or(|error| printed.contains(error)), "{location}: {command}\n{printed}");
+        if example.has_fixed_output() {
+            assert_eq!(sorted_lines(&printed), sorted_lines(shown_output), "{location}: {command}");
+        }
     }
+}
+
+#[test]
+fn documented_rust_example_is_the_tested_one() {
+    let (_header, code) = include_str!("rust_fixture.rs").split_once("\n\n").expect("the file has a header");
+    let block = format!("```rust\n{code}```\n");
+    assert!(include_str!("../../../docs/testing.md").contains(&block), "docs/testing.md should have:\n{block}");
 }
 
 /// This page has its own broker, because the other pages assume one without an authorizer.
