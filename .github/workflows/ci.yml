@@ -22,10 +22,5 @@ jobs:
       - uses: actions/checkout@v6
         # The compatibility stages build the last release from the history.
         with: { fetch-depth: 0, persist-credentials: false }
-      - uses: ./.github/actions/toolchains
-      - name: Prepare the container
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq && apt-get install -y -qq --no-install-recommends maven
-          rustup component add clippy rustfmt
+      - uses: ./.github/actions/container
       - run: .ci/run

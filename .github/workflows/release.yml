@@ -1,4 +1,5 @@
-# Builds the release files on Linux and tests them on every platform. For a version tag, attaches them to a draft release.
+# Builds the release files on Linux, tests them on every platform, and runs all stages of .ci/run.
+# For a version tag, then creates a draft release.
 name: Release
 
 on:
@@ -10,28 +11,59 @@ permissions:
   contents: read
 
 env:
-  RUSTUP_TOOLCHAIN: "1.95"
+  RUST_VERSION: "1.95"
 
 defaults:
   run:
     shell: bash
 
 jobs:
+  notes:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v6
+        with: { fetch-depth: 0, persist-credentials: false }
+      - run: awk -F '"' '/^version = / { print "VERSION=" $2; exit }' Cargo.toml >>"$GITHUB_ENV"
+      - name: Check the tags
+        if: github.ref_type == 'tag'
+        run: |
+          if [ "$GITHUB_REF_NAME" != "v$VERSION" ]; then
+            echo "::error::The tag is $GITHUB_REF_NAME, but Cargo.toml has version $VERSION." && exit 1
+          fi
+          if ! git tag --points-at HEAD | grep -Fx "clients/go/v$VERSION"; then
+            echo "::error::Go needs the tag clients/go/v$VERSION on this commit. Push it, and run the workflow again." && exit 1
+          fi
+      - name: Take the version's section of the changelog, with absolute links
+        run: |
+          awk -v heading="## $VERSION" '/^## / { inside = $0 == heading; next } inside' CHANGELOG.md |
+            sed -E "s|\]\(([^):]+)\)|]($GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/v$VERSION/\1)|g" >notes.md
+          test -s notes.md
+      - uses: actions/upload-artifact@v6
+        with: { name: notes, path: notes.md, if-no-files-found: error }
+
   ci:
+    needs: notes
     uses: ./.github/workflows/ci.yml
 
+  stages:
+    needs: binary
+    uses: ./.github/workflows/stages.yml
+    with: { release: true }
+
   binary:
+    needs: notes
     strategy:
       matrix:
         platform: [linux-amd64, linux-arm64, macos-amd64, macos-arm64, windows-amd64]
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     env:
       PLATFORM: ${{ matrix.platform }}
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: rustup toolchain install "$RUST_VERSION" --profile minimal && rustup default "$RUST_VERSION"
       - run: packaging/build program
       - run: install -D -t "binaries/$PLATFORM" target/packages/*/streamkeeper*
       - uses: actions/upload-artifact@v6
@@ -40,23 +72,18 @@ jobs:
   packages:
     needs: binary
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 120
     # The image takes its tools from Debian's packages, and podman needs the privileges.
     container:
       image: rust:1.95-bookworm
-      options: --init --privileged --volume /var/lib/containers
+      options: --init --privileged --cgroupns host --volume /var/lib/containers
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
-      - uses: ./.github/actions/toolchains
+      - uses: ./.github/actions/container
       - uses: actions/download-artifact@v7
-        with: { pattern: binary-*, merge-multiple: true, path: "${{ runner.temp }}/binaries" }
-      - name: Prepare the container
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq && apt-get install -y -qq --no-install-recommends maven
-          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: PLATFORM=all BINARIES=$RUNNER_TEMP/binaries .ci/run packages
+        with: { pattern: binary-*, merge-multiple: true, path: target/binaries }
+      - run: PLATFORM=all BINARIES=target/binaries .ci/run packages
       - uses: actions/upload-artifact@v6
         with: { name: release, path: target/packages/release, if-no-files-found: error }
 
@@ -65,9 +92,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        runner: [ubuntu-24.04, ubuntu-24.04-arm, macos-15, macos-15-intel, windows-2025]
+        include:
+          - { runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu }
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
+          - { runner: macos-15, target: aarch64-apple-darwin }
+          - { runner: macos-15-intel, target: x86_64-apple-darwin }
+          # The release's target. The runner's default is MSVC, but it also has MinGW's gcc.
+          - { runner: windows-2025, target: x86_64-pc-windows-gnu }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    timeout-minutes: 120
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
@@ -79,9 +112,13 @@ jobs:
       - run: packaging/check target/packages/release
       - name: cargo test
         if: ${{ !cancelled() }}
+        env:
+          RUST_TARGET: ${{ matrix.target }}
         run: |
-          rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
-          cargo test --locked --no-fail-fast
+          rustup toolchain install "$RUST_VERSION" --profile minimal --no-self-update --target "$RUST_TARGET"
+          if [ "$RUNNER_OS" = macOS ]; then ulimit -n 10240; fi
+          rustup default "$RUST_VERSION"
+          cargo test --locked --no-fail-fast --target "$RUST_TARGET"
 
   site:
     runs-on: ubuntu-24.04
@@ -91,7 +128,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: rustup toolchain install "$RUST_VERSION" --profile minimal && rustup default "$RUST_VERSION"
       - run: .ci/run site
       - run: tar -czf streamkeeper-manual.tar.gz -C target site
       - uses: actions/upload-artifact@v6
@@ -99,7 +136,7 @@ jobs:
 
   publish:
     if: github.ref_type == 'tag'
-    needs: [ci, test, site]
+    needs: [notes, ci, stages, test, site]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
@@ -109,9 +146,9 @@ jobs:
         with: { name: release, path: release }
       - uses: actions/download-artifact@v7
         with: { name: site, path: release }
-      - name: Check that the tag is the crate's version
-        run: ls "release/streamkeeper-${GITHUB_REF_NAME#v}.crate"
-      - run: gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --notes "See CHANGELOG.md."
+      - uses: actions/download-artifact@v7
+        with: { name: notes }
+      - run: gh release create "$GITHUB_REF_NAME" release/* --draft --verify-tag --title "Streamkeeper ${GITHUB_REF_NAME#v}" --notes-file notes.md
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ secrets.GITHUB_TOKEN }}
