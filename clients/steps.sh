@@ -3,7 +3,7 @@
 # The caller sets `clients` to this directory and `work` to an empty one outside the checkout.
 #
 # test_LANGUAGE runs a package's own tests against STREAMKEEPER_BINARY. try_LANGUAGE then installs the built package in
-# `work` and runs the first example of its README with the bundled binary.
+# `work` with the first command of its README, and runs the README's first example with the bundled binary.
 
 # code_block PAGE LANGUAGE N prints the Nth code block in that language.
 code_block() {
@@ -17,6 +17,34 @@ code_block() {
 # example PACKAGE LANGUAGE [N] prints a code block (default: the first) of the package's README.
 example() {
   code_block "$clients/$1/README.md" "$2" "${3:-1}"
+}
+
+# run_readme_command PACKAGE [N] runs a shell block (default: the first) of the package's README.
+run_readme_command() {
+  local block
+  block=$(example "$1" sh "${2:-1}")
+  bash -ec "${block:?the README of $1 has no such shell block}"
+}
+
+# Commits the working copy of the packages to a temporary repository with the tags of a release, and points
+# STREAMKEEPER_REPOSITORY to it.
+create_repository() {
+  local repository version address
+  git init -q --bare --initial-branch main "$work/streamkeeper.git"
+  # On Windows, this is a path that programs outside Git Bash understand.
+  repository=$(git -C "$work/streamkeeper.git" rev-parse --absolute-git-dir)
+  local git=(git -C "$clients/.." --git-dir "$repository" --work-tree . -c user.name=check -c user.email=check@localhost)
+  version=$(awk -F '"' '/^version = / { print $2; exit }' "$clients/../Cargo.toml")
+  "${git[@]}" add clients
+  "${git[@]}" commit -q -m packages
+  "${git[@]}" tag "v$version"
+  "${git[@]}" tag "clients/go/v$version"
+
+  # Go requires a host name, so git maps a fake one to the repository. Go also caches a version forever, so the address
+  # differs for each commit.
+  address=https://git.invalid/$("${git[@]}" rev-parse --short HEAD)/streamkeeper
+  export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://${repository%.git}.insteadOf GIT_CONFIG_VALUE_0=$address
+  export GIT_ALLOW_PROTOCOL=file:https GOPRIVATE=git.invalid STREAMKEEPER_REPOSITORY=$address.git
 }
 
 # for_each_language FUNCTION_PREFIX [LANGUAGE...] calls PREFIX_LANGUAGE in a subshell with its own `work`.
@@ -44,11 +72,13 @@ test_python() {
 
 # try_python DIRECTORY
 try_python() {
-  mkdir "$work/tests"
-  example python python >"$work/tests/test_orders.py"
-  # pip selects the wheel by its tags.
-  pip install -q --force-reinstall --no-index --find-links "$1" streamkeeper
-  (cd "$work/tests" && env -u STREAMKEEPER_BINARY pytest -q)
+  mkdir -p "$work/tests/vendor"
+  cd "$work/tests" || exit
+  cp "$1"/*.whl vendor
+  example python python >test_orders.py
+  pip uninstall -q -y streamkeeper
+  run_readme_command python
+  env -u STREAMKEEPER_BINARY pytest -q
 }
 
 test_java() {
@@ -60,7 +90,9 @@ try_java() {
   cp -r "$clients/examples/java" "$work"
   mkdir -p "$work/java/src/test/java"
   example java java >"$work/java/src/test/java/OrdersTest.java"
-  mvn -q -B -ntp org.apache.maven.plugins:maven-install-plugin:3.1.4:install-file -Dfile="$(echo "$1"/*.jar)"
+  mkdir "$work/java/libs"
+  cp "$1"/*.jar "$work/java/libs"
+  (cd "$work/java" && run_readme_command java)
   XDG_CACHE_HOME=$work/cache env -u STREAMKEEPER_BINARY mvn -q -B -ntp -f "$work/java" test
   ls "$work"/cache/streamkeeper/*/streamkeeper* >/dev/null
 }
@@ -80,13 +112,12 @@ run_jest() {
 
 # try_node DIRECTORY
 try_node() {
-  mkdir "$work/tests"
+  mkdir -p "$work/tests/vendor"
   cd "$work/tests" || exit
+  cp "$1"/*.tgz vendor
   echo '{}' >package.json
   example node js >orders.test.js
-  npm_install --save-dev "$1"/streamkeeper-[0-9]*.tgz
-  # A package for one platform has the binary itself.
-  [ -d node_modules/streamkeeper/bin ] || npm_install --save-optional "$1"/streamkeeper-[a-z]*.tgz
+  npm_config_audit=false npm_config_fund=false run_readme_command node
   (unset STREAMKEEPER_BINARY && run_jest)
 }
 
@@ -96,12 +127,10 @@ test_go() {
 
 # try_go DIRECTORY_WITH_THE_BINARY
 try_go() {
-  cp -r "$clients/go" "$work/streamkeeper"
   mkdir "$work/tests"
   cd "$work/tests" || exit
   example go go >orders_test.go
   go mod init orders
-  go mod edit -require=streamkeeper@v0.3.0 -replace=streamkeeper=../streamkeeper
-  go mod tidy
+  run_readme_command go
   PATH=$1:$PATH env -u STREAMKEEPER_BINARY go test .
 }

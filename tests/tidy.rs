@@ -337,23 +337,45 @@ fn each_dependency_is_justified() {
     fail_if_any("each dependency needs a line in ARCHITECTURE.md that explains its purpose", &violations);
 }
 
+/// The files that name the current version, and the text before each mention, with every run of whitespace as one space.
+const VERSION_PINS: &[(&str, &str)] = &[
+    ("clients/examples/java/pom.xml", MAVEN_PIN),
+    ("clients/examples/spring/build.gradle.kts", "libs/streamkeeper-"),
+    ("clients/examples/spring/pom-boot3.xml", MAVEN_PIN),
+    ("clients/examples/spring/pom.xml", MAVEN_PIN),
+    ("clients/go/README.md", "clients/go@v"),
+    ("clients/java/README.md", MAVEN_PIN),
+    ("clients/java/README.md", "libs/streamkeeper-"),
+    ("clients/java/pom.xml", MAVEN_PIN),
+    ("clients/node/README.md", "download `streamkeeper-"),
+    ("clients/node/README.md", "streamkeeper-linux-x64-"),
+    ("clients/node/package.json", "\"version\": \""),
+    ("clients/python/README.md", "streamkeeper=="),
+    ("clients/python/README.md", "REPOSITORY@v"),
+    ("clients/python/pyproject.toml", " version = \""),
+    ("docs/install.md", "--tag v"),
+    ("docs/install.md", "key: streamkeeper-"),
+];
+const MAVEN_PIN: &str = "<artifactId>streamkeeper</artifactId> <version>";
+
 #[test]
-fn client_packages_have_the_crate_version() {
+fn packages_and_recipes_have_the_crate_version() {
+    let version = env!("CARGO_PKG_VERSION");
     let mut violations = Vec::new();
-    for (path, version) in [
-        ("go/README.md", "streamkeeper@vVERSION"),
-        ("java/README.md", "<version>VERSION</version>"),
-        ("java/pom.xml", "<artifactId>streamkeeper</artifactId>\n  <version>VERSION</version>"),
-        ("node/package.json", "\"version\": \"VERSION\""),
-        ("python/pyproject.toml", "version = \"VERSION\""),
-    ] {
-        let text = fs::read_to_string(root().join("clients").join(path)).expect("the file exists");
-        let version = version.replace("VERSION", env!("CARGO_PKG_VERSION"));
-        if !text.contains(&version) {
-            violations.push(format!("clients/{path}: no {version:?}"));
+    for (path, prefix) in VERSION_PINS {
+        let text = fs::read_to_string(root().join(path)).expect("the file exists");
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let pin = format!("{prefix}{version}");
+        let current = text.matches(pin.as_str()).count();
+        if current == 0 || current != text.matches(*prefix).count() {
+            violations.push(format!("{path}: expected {version} after every {prefix:?}"));
         }
     }
-    fail_if_any("the packages in clients/ must have the version of the crate", &violations);
+    let changelog = fs::read_to_string(root().join("CHANGELOG.md")).expect("the file exists");
+    if !changelog.contains(&format!("\n## {version}\n")) {
+        violations.push(format!("CHANGELOG.md: no section for {version}"));
+    }
+    fail_if_any("packages and recipes must have the version of the crate", &violations);
 }
 
 #[test]
