@@ -20,7 +20,6 @@ const PAGES: &[&str] = &[
     "docs/groups.md",
     "docs/operations.md",
     "docs/durability.md",
-    "docs/quickstart.md",
     "docs/schema-registry.md",
     "docs/settings.md",
     "docs/testing.md",
@@ -42,12 +41,14 @@ struct Example {
 }
 
 impl Example {
-    /// Whether this is a command of the README or the quickstart whose output is the same in every run.
-    fn has_fixed_output(&self) -> bool {
+    /// Compares the output of a command in the README or the quickstart, if it is the same in every run.
+    fn assert_fixed_output(&self, printed: &str) {
         let is_introduction = ["README.md:", "docs/quickstart.md:"].iter().any(|page| self.location.starts_with(page));
         let is_fixed =
             ["consume ", "topics create ", "groups describe "].iter().any(|name| self.command.contains(name));
-        is_introduction && is_fixed
+        if is_introduction && is_fixed {
+            assert_eq!(sorted_lines(printed), sorted_lines(&self.shown_output), "{}: {}", self.location, self.command);
+        }
     }
 }
 
@@ -93,6 +94,7 @@ fn examples(page: &str) -> Vec<Example> {
 /// A working directory with the files that the docs refer to, and a broker for the commands to connect to.
 struct Fixture {
     dir: tempfile::TempDir,
+    launcher: Launcher,
     server: Process,
 }
 
@@ -102,9 +104,10 @@ impl Fixture {
         let launcher = Launcher::on(&dir.path().join("test-broker"));
         let launcher = settings.iter().fold(launcher, |launcher, (key, value)| launcher.set(key, value));
         let launcher = launcher.argument("--schema-registry=127.0.0.1:0");
-        let server = launcher.argument("--dev").argument("--test-control").quiet().start();
+        let launcher = launcher.argument("--dev").argument("--test-control").quiet();
+        let server = launcher.start();
         create_topic(&mut connect(server.bootstrap()).await, "orders", 3).await;
-        let fixture = Self { dir, server };
+        let fixture = Self { dir, launcher, server };
         fs::create_dir_all(fixture.path("bin")).expect("the directory is created");
         let link = |name: &str| {
             let link = fixture.path("bin").join(name);
@@ -118,6 +121,11 @@ impl Fixture {
             .run("streamkeeper groups import-offsets offsets.csv --group billing --bootstrap-server localhost:9092");
         assert!(prepared.status.success(), "{prepared:?}");
         fixture
+    }
+
+    fn kill_and_restart(self) -> Self {
+        self.server.kill();
+        Self { server: self.launcher.start(), ..self }
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -185,10 +193,25 @@ async fn documented_commands_work() {
         let printed = String::from_utf8_lossy(&output.stdout).into_owned() + &String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.success(), error.is_none(), "{location}: {command}\n{printed}");
         assert!(error.is_none_or(|error| printed.contains(error)), "{location}: {command}\n{printed}");
-        if example.has_fixed_output() {
-            assert_eq!(sorted_lines(&printed), sorted_lines(shown_output), "{location}: {command}");
-        }
+        example.assert_fixed_output(&printed);
     }
+}
+
+#[tokio::test]
+async fn quickstart_works_across_its_crash() {
+    let mut fixture = Fixture::new(&[]).await;
+    let mut start_count = 0;
+    for example in examples("docs/quickstart.md") {
+        if example.command == "streamkeeper serve" {
+            fixture = fixture.kill_and_restart();
+            start_count += 1;
+            continue;
+        }
+        let output = fixture.run(&example.command);
+        assert!(output.status.success(), "{}: {output:?}", example.location);
+        example.assert_fixed_output(&String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+    }
+    assert_eq!(start_count, 2);
 }
 
 #[test]
