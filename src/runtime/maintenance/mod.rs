@@ -1,5 +1,6 @@
 //! Background maintenance: runs the tasks for retention, log compaction, disk space monitoring, dead-letter topics,
-//! `__consumer_offsets` and unused read buffers. Also schedules the passes of retention and compaction.
+//! `__consumer_offsets`, failed deletions and unused read buffers. Also schedules the passes of retention and
+//! compaction.
 
 pub(super) mod compaction;
 pub(super) mod dead_letters;
@@ -14,6 +15,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::Handle;
+use super::checkpoint::Work;
 use super::disk_space::DiskMonitor;
 use super::handle::{OffsetsTopicReader, PassRequest, Trigger};
 use crate::types::{TimestampMs, TopicId};
@@ -28,6 +30,8 @@ const BACKOFF_MAX: Duration = Duration::from_secs(1);
 const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A read buffer is freed after one to two such periods without use.
 const READ_BUFFER_PERIOD: Duration = Duration::from_secs(10);
+/// The pause between attempts to delete files that were in use.
+const BUSY_DELETE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Decides when a periodic task starts its next pass.
 pub(super) struct Schedule {
@@ -104,6 +108,7 @@ pub(super) async fn run(
             poll_disk_space(&handle, Arc::clone(&space)),
             dead_letters::run(&handle),
             offsets_topic::run(&handle, offsets_topic_readers),
+            retry_busy_deletes(&handle),
             free_unused_read_buffers(&handle)
         )
     };
@@ -128,6 +133,23 @@ async fn poll_disk_space(handle: &Handle, space: Arc<DiskMonitor>) {
             tokio::task::spawn_blocking(move || space.set_min(min_bytes))
         };
         let _ = polled.await;
+    }
+}
+
+/// Repeats the deletions that failed because a file was in use, because an idle broker has no checkpoint that would.
+/// They run on the checkpointer, so that none outlives the lock on the data directory.
+async fn retry_busy_deletes(handle: &Handle) {
+    let Some(backups) = &handle.shared.backups else { return };
+    loop {
+        tokio::time::sleep(BUSY_DELETE_INTERVAL).await;
+        if !handle.logs().has_busy_deletes() {
+            continue;
+        }
+        let Some(checkpointer) = backups.checkpointer.upgrade() else { return };
+        let logs = Arc::clone(handle.logs());
+        let retry = Work::Task(Box::new(move |_| logs.retry_busy_deletes()));
+        // If the queue is full, the next attempt follows.
+        let _ = checkpointer.try_send(retry);
     }
 }
 

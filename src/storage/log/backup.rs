@@ -140,6 +140,16 @@ impl Logs {
         deletes.iter().try_for_each(|delete| self.shared.deferred_deletes.run_or_defer(delete, &*self.shared.disk))
     }
 
+    /// Whether a deletion has failed because a file was in use.
+    pub(crate) fn has_busy_deletes(&self) -> bool {
+        !self.shared.deferred_deletes.0.lock().busy.is_empty()
+    }
+
+    /// Repeats the deletions that failed because a file was in use, as each checkpoint does. Blocks on disk I/O.
+    pub(crate) fn retry_busy_deletes(&self) {
+        self.shared.deferred_deletes.retry_busy(&*self.shared.disk);
+    }
+
     /// Opens a segment file, even if its topic has been deleted since the file was listed.
     pub(crate) fn open_segment_file(&self, file: SegmentFile) -> io::Result<Arc<dyn DiskFile>> {
         let open = |dir: String| {

@@ -31,6 +31,18 @@ fn directory_of_a_deleted_topic_is_removed_after_its_last_reader() {
 }
 
 #[test]
+fn deletion_that_met_a_reader_can_be_repeated_without_a_checkpoint() {
+    let (mut fixture, reader) = delete_during_a_read();
+    fixture.sync();
+    fixture.logs.retry_busy_deletes();
+    assert!(fixture.logs.has_busy_deletes());
+    drop(reader);
+    fixture.logs.retry_busy_deletes();
+    assert!(!fixture.logs.has_busy_deletes());
+    assert_eq!(dirs(&fixture.disk), Vec::<String>::new());
+}
+
+#[test]
 fn files_of_a_topic_that_is_deleted_during_a_read_are_kept_for_a_backup() {
     let (mut fixture, reader) = delete_during_a_read();
     let hold = fixture.logs.hold_deletions();
