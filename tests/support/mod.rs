@@ -199,6 +199,13 @@ impl Process {
         self.child.id()
     }
 
+    /// Part of the error of another process that opens this server's data directory. On Windows, that process cannot
+    /// read the process id from the locked file.
+    pub fn in_use_message(&self) -> String {
+        let holder = if cfg!(windows) { String::new() } else { format!(" (pid {})", self.pid()) };
+        format!("is in use by another process{holder}")
+    }
+
     /// Crashes and restarts the broker through test control, within the same process.
     pub fn simulate_crash(&self) {
         let (status, body) = http::post(self.http(), "/test/v1/restart", &serde_json::json!({ "crash": true }));

@@ -112,14 +112,14 @@ fn mounted_stores_are_used_and_require_client_certificates() {
         fs::write(certs.join(format!("kafka.{name}")), name).unwrap();
     }
     let (jks, _) = read_in(root.path(), "CFG_LISTENERS=SSL://:1|CERTIFICATE_PASSWORD=secret").unwrap();
-    assert_eq!(jks.explicit_text("ssl.keystore.location"), certs.join("kafka.keystore.jks").to_str());
+    assert_eq!(jks.explicit_text("ssl.keystore.location").map(Path::new), Some(&*certs.join("kafka.keystore.jks")));
     assert_eq!(jks.explicit_text("ssl.truststore.password"), Some("secret"));
     assert_eq!(jks.explicit_text("ssl.client.auth"), Some("required"));
 
     let environment = "CFG_LISTENERS=SSL://:1|TLS_TYPE=PEM|TLS_CLIENT_AUTH=none|TLS_SSL_CLIENT_AUTH=requested";
     let (pem, unused) = read_in(root.path(), environment).unwrap();
     assert_eq!(pem.explicit_text("ssl.keystore.key"), Some("keystore.key"));
-    assert_eq!(pem.explicit_text("ssl.truststore.location"), certs.join("kafka.truststore.pem").to_str());
+    assert_eq!(pem.explicit_text("ssl.truststore.location").map(Path::new), Some(&*certs.join("kafka.truststore.pem")));
     assert_eq!(pem.explicit_text("ssl.client.auth"), Some("none"));
     assert_eq!(pem.explicit_text("listener.name.ssl.ssl.client.auth"), Some("requested"));
     assert!(unused.is_empty(), "{unused:?}");

@@ -44,8 +44,7 @@ async fn a_directory_is_verified_dumped_restored_and_served_again() {
     let server = Launcher::on(&dir).quiet().start();
     create_topic(&mut connect(server.bootstrap()).await, "orders", 2).await;
     let error = expect_failure(&mut streamkeeper(&["verify", path_str(&dir)]));
-    let holder = if cfg!(windows) { String::new() } else { format!(" (pid {})", server.pid()) };
-    assert!(error.contains(&format!("is in use by another process{holder}")), "{error}");
+    assert!(error.contains(&server.in_use_message()), "{error}");
     server.kill();
 
     assert!(stdout_of(&["verify", path_str(&dir)]).contains(" is intact; checked all data up to LSN "));

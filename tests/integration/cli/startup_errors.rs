@@ -116,8 +116,7 @@ fn second_server_on_a_data_directory_is_rejected() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = Launcher::on(dir.path()).start();
     let error = expect_failure(&mut Launcher::on(dir.path()).command());
-    let holder = if cfg!(windows) { String::new() } else { format!(" (pid {})", server.pid()) };
-    assert!(error.contains(&format!("is in use by another process{holder}")), "{error}");
+    assert!(error.contains(&server.in_use_message()), "{error}");
     assert_eq!(server.terminate(), Some(0));
 }
 

@@ -190,7 +190,7 @@ async fn corruption_fails_startup_and_changes_no_files() {
 
     let server = launcher("30000").start();
     let error = startup_error(&launcher("30000"), "another server");
-    assert!(error.contains(&format!("is in use by another process (pid {})", server.pid())), "{error}");
+    assert!(error.contains(&server.in_use_message()), "{error}");
     workload.check(server.bootstrap(), Duration::ZERO).await.expect("no acknowledged data is lost");
 }
 

@@ -38,6 +38,10 @@ fn run(command: &str, paths: &[&Path]) -> Vec<u8> {
 #[tokio::test]
 async fn a_kill_does_not_fence_producers() {
     assert_eq!(commit_after("synced", |_| ()).await, 0);
+}
+
+#[tokio::test]
+async fn a_kill_with_relaxed_durability_does_not_fence_producers() {
     assert_eq!(commit_after("relaxed", |data| drop(run("verify", &[data]))).await, 0);
 }
 

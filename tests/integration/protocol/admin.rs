@@ -1,5 +1,7 @@
 //! Admin APIs about the broker itself: log directories, the quorum, features and API versions.
 
+use std::path::Path;
+
 use streamkeeper::protocol::errors::{part_errors, top_level_error};
 use streamkeeper::protocol::messages::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
 use streamkeeper::protocol::messages::describe_log_dirs_request::DescribableLogDirTopic;
@@ -27,7 +29,7 @@ async fn describe_log_dirs_reports_partition_sizes() {
         let requested = message!(DescribableLogDirTopic { topic: name.as_str().into(), partitions: vec![1, 0, 0, 9] });
         let request = message!(DescribeLogDirsRequest { topics: Some(vec![requested.clone(), requested]) });
         let dir = call!(client, DescribeLogDirs version, request).results.remove(0);
-        assert!(dir.error_code == 0 && dir.log_dir.starts_with('/'), "{version}: {dir:?}");
+        assert!(dir.error_code == 0 && Path::new(&*dir.log_dir).has_root(), "{version}: {dir:?}");
         let [topic] = dir.topics.as_slice() else { panic!("{version}: {dir:?}") };
         let mut sizes: Vec<_> =
             topic.partitions.iter().map(|partition| (partition.partition_index, partition.partition_size)).collect();
