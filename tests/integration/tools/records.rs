@@ -175,7 +175,8 @@ fn broker_crash_neither_loses_nor_duplicates_records() {
     let launcher = Launcher::on(dir.path()).quiet().argument("--topic").argument("orders:1");
     let server = launcher.start();
     let port = server.port();
-    let mut producer = spawn(&server, "streamkeeper produce orders");
+    // Longer than the request timeout, so that the producer also retries if it never learns that the connection closed.
+    let mut producer = spawn(&server, "streamkeeper produce orders --timeout 120000");
     let mut input = producer.stdin.take().expect("stdin is piped");
     let (halfway_tx, halfway_rx) = mpsc::channel();
     let line = |number: usize| format!("{number:0100}\n");
