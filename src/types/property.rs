@@ -6,12 +6,12 @@ use proptest::test_runner::{Config, RngSeed};
 
 const SEED: u64 = 11;
 
-/// Runs `cases` cases from the fixed seed.
+/// Runs a sample of `cases` cases from the fixed seed.
 pub(crate) fn seeded(cases: u32) -> Config {
     // `Config::default()` has already applied the environment variables.
     let mut config = Config { failure_persistence: None, ..Config::default() };
     if std::env::var_os("PROPTEST_CASES").is_none() {
-        config.cases = cases;
+        config.cases = super::seeds::sample_size(cases.into()).try_into().expect("at most `cases`");
     }
     if config.rng_seed == RngSeed::Random {
         config.rng_seed = RngSeed::Fixed(SEED);

@@ -1,7 +1,7 @@
 //! Runs a deterministic simulation over a range of seeds.
 //!
 //! `STREAMKEEPER_SIM_SEEDS` sets the number of seeds or a range (`300..900`). `SEED` reruns a single seed and prints
-//! its trace.
+//! its trace. `STREAMKEEPER_ALL_CASES` makes the randomized tests run all their cases instead of a sample.
 
 use std::ops::Range;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,16 +24,21 @@ fn env_number(name: &str) -> Option<u64> {
     std::env::var(name).ok().map(|text| text.parse().expect("a number"))
 }
 
-/// The seeds selected by the environment, or the first `count` by default.
+/// The number of random cases to run out of `count`: all with `STREAMKEEPER_ALL_CASES`, and otherwise a fifth.
+pub(crate) fn sample_size(count: u64) -> u64 {
+    if std::env::var_os("STREAMKEEPER_ALL_CASES").is_some() { count } else { count.div_ceil(5) }
+}
+
+/// The seeds selected by the environment, or a sample of the first `count` by default.
 fn selected_seeds(count: u64) -> Range<u64> {
-    let Ok(text) = std::env::var("STREAMKEEPER_SIM_SEEDS") else { return 0..count };
+    let Ok(text) = std::env::var("STREAMKEEPER_SIM_SEEDS") else { return 0..sample_size(count) };
     let (first, end) = text.split_once("..").unwrap_or(("0", &text));
     first.parse().expect("a number")..end.parse().expect("a number")
 }
 
-/// Runs `count` seeds in parallel, unless the environment selects others. `run` receives the seed and whether to print
-/// a trace. `run` returns the time that the simulation took to converge, in milliseconds. The longest time is printed
-/// at the end.
+/// Runs a sample of `count` seeds in parallel, unless the environment selects others. `run` receives the seed and
+/// whether to print a trace. `run` returns the time that the simulation took to converge, in milliseconds. The longest
+/// time is printed at the end.
 pub(crate) fn for_each(count: u64, run: impl Fn(u64, bool) -> i64 + Sync) {
     // The test harness names each test's thread after the test.
     let thread = std::thread::current();

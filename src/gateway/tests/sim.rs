@@ -180,7 +180,7 @@ fn offsets_and_groups_stay_consistent_under_gateway_and_upstream_cluster_faults(
 
 #[test]
 fn same_seed_gives_same_run() {
-    for seed in 0..2 {
+    for seed in 0..seeds::sample_size(2) {
         assert_eq!(run(seed, false), run(seed, false));
     }
 }

@@ -216,7 +216,7 @@ fn corruption_is_detected_and_never_served() {
     let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let first_seed = number("SEED");
     let count = number("STREAMKEEPER_DAMAGES");
-    let count = count.unwrap_or(if first_seed.is_some() { 1 } else { 100 });
+    let count = count.unwrap_or(if first_seed.is_some() { 1 } else { crate::types::seeds::sample_size(100) });
     let seeds = first_seed.unwrap_or(0)..first_seed.unwrap_or(0) + count;
     let baselines = [(ShutdownMode::Stop, "0"), (ShutdownMode::Crash, "1")].map(|(shutdown_mode, dump_interval_ms)| {
         let dir = fill(&[("dump.interval.ms", dump_interval_ms)], shutdown_mode);

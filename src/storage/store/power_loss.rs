@@ -5,17 +5,20 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::platform;
-use crate::types::Rng;
+use crate::types::{Rng, seeds};
 
 const DISK_PAGE_BYTES: usize = 4096;
 
 /// The contents of a directory's files, by relative path.
 pub(crate) type Files = BTreeMap<PathBuf, Vec<u8>>;
 
-/// The number of disk images that a test checks: `STREAMKEEPER_POWER_IMAGES` if set, otherwise `default_count`.
+/// The number of disk images that a test checks: `STREAMKEEPER_POWER_IMAGES` if set, otherwise a sample of
+/// `default_count`.
 pub(crate) fn image_count(default_count: u64) -> u64 {
     let value = std::env::var("STREAMKEEPER_POWER_IMAGES").ok();
-    value.map_or(default_count, |value| value.parse().expect("STREAMKEEPER_POWER_IMAGES is a number"))
+    value.map_or(seeds::sample_size(default_count), |value| {
+        value.parse().expect("STREAMKEEPER_POWER_IMAGES is a number")
+    })
 }
 
 /// Reads all files under `dir`, recursively.

@@ -148,7 +148,7 @@ fn sim_invariants_hold_under_faults() {
 
 #[test]
 fn sim_same_seed_gives_same_run() {
-    for seed in 0..10 {
+    for seed in 0..seeds::sample_size(10) {
         assert_eq!(run(seed, false), run(seed, false));
     }
     assert_ne!(run(1, false).fingerprint, run(2, false).fingerprint);

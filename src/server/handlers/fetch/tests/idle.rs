@@ -201,7 +201,7 @@ impl Comparison {
 
 #[tokio::test]
 async fn skipping_idle_partitions_gives_the_results_of_a_full_scan() {
-    for seed in 0..60 {
+    for seed in 0..crate::types::seeds::sample_size(60) {
         let mut fixture = Fixture::new();
         let mut updates = BTreeMap::new();
         for name in TOPICS {
