@@ -10,9 +10,7 @@ COPY --chown=1000:1000 scripts /etc/confluent/docker/
 ENV PATH=/usr/local/bin:/usr/bin:/bin:/usr/sbin:/sbin:/opt/kafka/bin KAFKA_HOME=/opt/kafka
 WORKDIR /var/lib/kafka
 USER 1000:1000
-# The schema registry is off unless KAFKA_SCHEMA_REGISTRY_LISTEN=0.0.0.0:8081 is set. Kafka's port is listed too, because
-# some CI systems wait until an exposed port opens.
-EXPOSE 9092 8081
+# There is no EXPOSE. On Podman, Testcontainers for Node.js waits until every exposed port is published, and times out.
 # SIGKILL is safe because acknowledged writes survive it. Under Testcontainers, PID 1 is a shell, which ignores SIGTERM.
 STOPSIGNAL SIGKILL
 # Startup replays the journal first. Failed checks do not count during the start period, which ends at the first successful check.
