@@ -441,7 +441,7 @@ class Streamkeeper {
         if (reached) return;
         wait.reason = reason;
         leftMs -= stepMs;
-        if (leftMs <= 0) throw new Error(reason);
+        if (leftMs <= 0) throw new Error(`timed out: ${reason}`);
       }
     } finally {
       this.#waits.delete(wait);

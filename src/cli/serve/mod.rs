@@ -61,6 +61,9 @@ async fn serve(arguments: ServeArguments, config: Config) -> Result<(), ServeErr
 
     let has_https = config.explicit_text("http.ssl.enable").is_some_and(|value| value.eq_ignore_ascii_case("true"));
     let durability = if arguments.ephemeral { Durability::Ephemeral } else { Durability::configured(&config) };
+    if durability == Durability::Relaxed {
+        tracing::warn!("durability=relaxed: a power loss can lose acknowledged writes");
+    }
     let builder = builder(&arguments, config)?;
     let server = tokio::select! {
         started = builder.start() => started?,

@@ -48,7 +48,7 @@ pub(super) enum ControlRule {
     Exclusive,
     /// Like `Exclusive`, and its handler pauses chaos mode, which makes a postponed crash happen at once.
     PausesChaos,
-    /// Only the member or transaction that it names, or nothing.
+    /// Only the member or transaction that it names, or nothing. No restart can interrupt it.
     Shared,
     /// Only the topics or groups that it names. No restart can interrupt it.
     Fixture,
@@ -101,7 +101,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     }
     // Most routes need a running broker, so wait until chaos mode has no crash due or in progress.
     control.faults.chaos.recovered().await;
-    if matches!(rule, ControlRule::Exclusive | ControlRule::Shared) {
+    if rule == ControlRule::Exclusive {
         return handler.run(&call).await;
     }
 
@@ -109,7 +109,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
     let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());
-    if has_query && !call.arguments.takes_query {
+    if rule != ControlRule::Shared && has_query && !call.arguments.takes_query {
         return Err(HttpError::bad_request(NO_QUERY));
     }
     handler.run(&call).await

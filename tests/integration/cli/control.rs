@@ -112,6 +112,23 @@ async fn advancing_the_clock_expires_sessions_and_records_before_it_returns() {
     assert!(info["time_ms"].as_i64() < Some(started_ms + 45_000), "{info}");
 }
 
+/// A fixture requests this route to attach, which can happen while another test restarts the broker.
+#[test]
+fn info_waits_for_a_restart() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start(dir.path());
+    let address = server.http().to_owned();
+    let restart = std::thread::spawn({
+        let address = address.clone();
+        move || http::json(&address, "POST", "/test/v1/restart", r#"{"crash": true, "down_ms": 300}"#).0
+    });
+    while !restart.is_finished() {
+        let (status, info) = http::json(&address, "GET", "/test/v1", "");
+        assert_eq!(status, 200, "{info}");
+    }
+    assert_eq!(restart.join().expect("the request completes"), 200);
+}
+
 #[tokio::test]
 async fn restart_keeps_acknowledged_records_and_the_port() {
     let dir = tempfile::tempdir().expect("a temporary directory");

@@ -76,6 +76,9 @@ final class Connection {
     }
 
     private static IllegalStateException error(int status, String message) {
+        if (status == HttpURLConnection.HTTP_CLIENT_TIMEOUT) {
+            return new IllegalStateException("timed out: " + message);
+        }
         boolean isNotFound = status == HttpURLConnection.HTTP_NOT_FOUND;
         return isNotFound ? new NotFoundException(message) : new IllegalStateException(message);
     }
