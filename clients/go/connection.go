@@ -170,5 +170,8 @@ func (s *Server) send(method, path string, body, result any) (status int, err er
 	if json.Unmarshal(text, &failure) != nil {
 		return status, fmt.Errorf("status %d: %.200s", status, bytes.TrimSpace(text))
 	}
+	if status == http.StatusRequestTimeout {
+		return status, fmt.Errorf("timed out: %s%s", failure.Error, failure.Reason)
+	}
 	return status, fmt.Errorf("%s%s", failure.Error, failure.Reason)
 }

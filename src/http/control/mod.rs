@@ -109,6 +109,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
     let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());
+    // The shared routes were released without this check.
     if rule != ControlRule::Shared && has_query && !call.arguments.takes_query {
         return Err(HttpError::bad_request(NO_QUERY));
     }
