@@ -117,16 +117,13 @@ async fn advancing_the_clock_expires_sessions_and_records_before_it_returns() {
 fn info_waits_for_a_restart() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let server = start(dir.path());
-    let address = server.http().to_owned();
-    let restart = std::thread::spawn({
-        let address = address.clone();
-        move || http::json(&address, "POST", "/test/v1/restart", r#"{"crash": true, "down_ms": 300}"#).0
+    std::thread::scope(|scope| {
+        let restart = scope.spawn(|| control(&server, "restart", &json!({"crash": true, "down_ms": 300})));
+        while !restart.is_finished() {
+            let (status, info) = http::json(server.http(), "GET", "/test/v1", "");
+            assert_eq!(status, 200, "{info}");
+        }
     });
-    while !restart.is_finished() {
-        let (status, info) = http::json(&address, "GET", "/test/v1", "");
-        assert_eq!(status, 200, "{info}");
-    }
-    assert_eq!(restart.join().expect("the request completes"), 200);
 }
 
 #[tokio::test]
