@@ -86,7 +86,9 @@ impl Sasl {
     /// Sends the frames of `input` on one connection. Returns whether the client authenticated or received a SCRAM
     /// challenge.
     pub fn frames(&mut self, input: &[u8]) -> bool {
-        let has_credentials = contains(input, PASSWORD) || contains(input, &self.signed);
+        // Until a challenge arrives the nonce is empty, so its placeholder may be inside valid credentials.
+        let sent = server::replace(input, NONCE.as_bytes(), b"");
+        let has_credentials = contains(&sent, PASSWORD) || contains(&sent, &self.signed);
         let frames = server::split(input, SEPARATOR);
         // After authentication, some requests get no response, such as a Produce with `acks=0`.
         let max_wait = if has_credentials && frames.len() > 3 { PARKED_TIMEOUT } else { HANG_TIMEOUT };

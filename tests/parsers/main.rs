@@ -159,6 +159,15 @@ fn sasl_messages_of_every_mechanism() {
 }
 
 #[test]
+fn the_sasl_target_recognizes_a_password_around_an_empty_nonce() {
+    let handshake = Request::from(message!(SaslHandshakeRequest { mechanism: "PLAIN".into() }));
+    let (start, end) = sasl::PASSWORD.split_at(3);
+    let login = format!("bob\0bob\0{start}{}{end}", sasl::NONCE);
+    let frames = [&handshake.encode(0, 1, None).unwrap()[4..], login.as_bytes()];
+    assert!(Sasl::default().frames(&frames.join(readers::SEPARATOR)));
+}
+
+#[test]
 fn jwt_headers_and_claims() {
     let claims = r#"{"sub":"\u00e4","iss":"issuer","aud":"kafka","exp":1e300,"roles":{"a":[[null,true,-0.5]]}}"#;
     let valid = [format!("{}\n{}", sasl::TOKEN_HEADER, sasl::TOKEN_CLAIMS), format!("{{\"alg\":\"EdDSA\"}}\n{claims}")];
