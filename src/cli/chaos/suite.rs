@@ -89,19 +89,9 @@ pub(super) struct Injected {
 /// Ends a command's processes when dropped. SIGTERM lets their brokers delete their data.
 struct Processes(ProcessGroup);
 
-impl Processes {
-    /// Sends SIGTERM. Windows has no such signal, so there the processes are killed.
-    fn end(&self) {
-        match Os::CURRENT {
-            Os::Linux | Os::Mac => self.0.terminate(),
-            Os::Windows => self.0.kill(),
-        }
-    }
-}
-
 impl Drop for Processes {
     fn drop(&mut self) {
-        self.end();
+        self.0.terminate_or_kill();
     }
 }
 
@@ -143,7 +133,7 @@ impl Suite {
             status = child.wait() => return Ok(if status?.success() { Exit::Success } else { Exit::Failure }),
             stall = stalled(directory, limit) => stall?,
         }
-        processes.end();
+        processes.0.terminate_or_kill();
         let _ = tokio::time::timeout(EXIT_WAIT, child.wait()).await;
         processes.0.kill();
         Ok(Exit::TimedOut)

@@ -103,6 +103,11 @@ impl ProcessGroup {
         let _ = kill_process_group(self.0, Signal::TERM);
     }
 
+    /// Sends SIGTERM, for a child that cannot be asked to stop in any other way.
+    pub(crate) fn terminate_or_kill(&self) {
+        self.terminate();
+    }
+
     pub(crate) fn is_running(&self) -> bool {
         test_kill_process_group(self.0).is_ok()
     }

@@ -48,17 +48,20 @@ pub(crate) fn exit_signal(_status: ExitStatus) -> Option<i32> {
     None
 }
 
+/// Filters and maps the entries of the system's process list. The result is empty if the list cannot be read.
+fn select_processes(select: impl Fn(&PROCESSENTRY32) -> Option<u32>) -> Vec<u32> {
+    let Ok(mut list) = HPROCESSLIST::CreateToolhelp32Snapshot(co::TH32CS::SNAPPROCESS, None) else { return Vec::new() };
+    list.iter_processes().map_while(Result::ok).filter_map(select).collect()
+}
+
 /// Reads a field of this process's entry in the system's process list.
 pub(super) fn own_entry(field: fn(&PROCESSENTRY32) -> u32) -> Option<u32> {
-    let mut list = HPROCESSLIST::CreateToolhelp32Snapshot(co::TH32CS::SNAPPROCESS, None).ok()?;
-    list.iter_processes().map_while(Result::ok).find(|entry| entry.th32ProcessID == std::process::id()).map(field)
+    select_processes(|entry| (entry.th32ProcessID == std::process::id()).then(|| field(entry))).pop()
 }
 
 /// The ids of the processes that name `id` as their parent. Some may be the children of an earlier process with that id.
 fn child_ids(id: u32) -> Vec<u32> {
-    let Ok(mut list) = HPROCESSLIST::CreateToolhelp32Snapshot(co::TH32CS::SNAPPROCESS, None) else { return Vec::new() };
-    let entries = list.iter_processes().map_while(Result::ok);
-    entries.filter(|entry| entry.th32ParentProcessID == id).map(|entry| entry.th32ProcessID).collect()
+    select_processes(|entry| (entry.th32ParentProcessID == id).then_some(entry.th32ProcessID))
 }
 
 fn creation_time(process: &HPROCESS) -> Option<u64> {
@@ -155,6 +158,11 @@ impl ProcessGroup {
     /// Does nothing, because there is no SIGTERM. Close the child's stdin instead.
     #[allow(clippy::unused_self, reason = "Unix uses it")]
     pub(crate) fn terminate(&self) {}
+
+    /// Kills the processes, because there is no SIGTERM.
+    pub(crate) fn terminate_or_kill(&self) {
+        self.kill();
+    }
 
     pub(crate) fn is_running(&self) -> bool {
         !self.child.has_exited()
