@@ -61,6 +61,16 @@ impl ControlRule {
     pub(super) fn is_exclusive(self) -> bool {
         matches!(self, Self::Exclusive | Self::PausesChaos)
     }
+
+    /// Whether the route first waits until chaos mode has no crash due or in progress.
+    fn waits_for_chaos(self) -> bool {
+        self != Self::PausesChaos
+    }
+
+    /// Whether a query is an error if the route takes none. The `Shared` routes were released without this check.
+    fn rejects_unused_query(self) -> bool {
+        matches!(self, Self::Fixture | Self::Records)
+    }
 }
 
 #[derive(Serialize)]
@@ -96,12 +106,10 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
             JsonBody::receive(body).await?
         }
     };
-    if rule == ControlRule::PausesChaos {
-        return handler.run(&call).await;
+    if rule.waits_for_chaos() {
+        control.faults.chaos.recovered().await;
     }
-    // Most routes need a running broker, so wait until chaos mode has no crash due or in progress.
-    control.faults.chaos.recovered().await;
-    if rule == ControlRule::Exclusive {
+    if rule.is_exclusive() {
         return handler.run(&call).await;
     }
 
@@ -109,8 +117,7 @@ pub(super) async fn serve(mut call: Call<'_>, body: Incoming, rule: ControlRule,
     let _no_restart = control.replacement.read().await;
     call.pin_runtime(call.running()?);
     let has_query = call.head.uri.query().is_some_and(|query| !query.is_empty());
-    // The shared routes were released without this check.
-    if rule != ControlRule::Shared && has_query && !call.arguments.takes_query {
+    if rule.rejects_unused_query() && has_query && !call.arguments.takes_query {
         return Err(HttpError::bad_request(NO_QUERY));
     }
     handler.run(&call).await
