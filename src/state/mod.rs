@@ -95,7 +95,7 @@ pub struct Env {
     pub rng: Rng,
     /// The latest metadata image, which may not be durable yet.
     pub(crate) image: Arc<MetadataImage>,
-    /// The broker's startup configuration.
+    /// The broker's configuration. The engine applies the dynamic broker configs to it.
     pub config: Arc<Config>,
 }
 

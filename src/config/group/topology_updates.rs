@@ -5,8 +5,6 @@
 use crate::config::{Bounds, Config, Key, Kind};
 use crate::types::MetadataImage;
 
-const BROKER_KEY: &str = "group.streams.topology.updates";
-
 pub(super) const TOPOLOGY_UPDATES: Key = Key {
     name: TopologyUpdates::GROUP_KEY,
     kind: Kind::String,
@@ -15,7 +13,7 @@ pub(super) const TOPOLOGY_UPDATES: Key = Key {
     is_dynamic: true,
     is_per_broker: false,
     is_internal: true,
-    synonym: Some(BROKER_KEY),
+    synonym: Some("group.streams.topology.updates"),
     doc: "Whether the group accepts a changed topology. With `reject` it never does, as \
           in Kafka. With `when-empty` it does while it has no live members, and keeps its offsets.",
 };
@@ -39,8 +37,7 @@ impl TopologyUpdates {
         if let Some(text) = image.group_config(group, Self::GROUP_KEY) {
             return Self::parse(text);
         }
-        let dynamic = image.broker_configs.get(BROKER_KEY);
-        Self::parse(dynamic.unwrap_or(&broker.group_streams_topology_updates))
+        Self::parse(&broker.with_dynamic(&image.broker_configs).group_streams_topology_updates)
     }
 
     fn parse(text: &str) -> Self {
