@@ -16,7 +16,7 @@ use streamkeeper::protocol::Request;
 use support::Process;
 use support::kafka::connect;
 
-/// The limit for each workload: at least 25% above the count of a release build on x86-64.
+/// The limit for each workload: 10% to 40% above the count of a release build on x86-64.
 const LIMITS: [usize; workloads::ALL.len()] = [35_000, 59_000, 130_000, 140_000, 840_000, 145_000];
 /// The minimum over this many rounds is used, because some rounds include a metrics sample or a checkpoint.
 const ROUNDS: usize = 7;

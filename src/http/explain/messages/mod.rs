@@ -271,8 +271,8 @@ fn format_partitions(partitions: &PartitionSet<Arc<str>>, noun: &str, separator:
 
 /// Formats a count with its noun: `1 task`, `2 tasks`.
 pub(crate) fn pluralize(count: impl std::fmt::Display, noun: &str) -> String {
-    let count = count.to_string();
-    if count == "1" { format!("1 {noun}") } else { format!("{count} {noun}s") }
+    let text = format!("{count} {noun}");
+    if text.starts_with("1 ") { text } else { text + "s" }
 }
 
 /// Formats the time from `from` to `to`, such as `3 s` or `5 min`. A negative span is shown as `0 ms`.
