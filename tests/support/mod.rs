@@ -29,6 +29,16 @@ use serde_json::Value;
 pub use platform::send_signal;
 pub use platform::{TEMP_DIR_VARIABLE, command_named};
 
+/// A command whose process has the default SIGHUP action on Linux, even if the tests run under `nohup`.
+pub fn command_with_default_sighup(program: impl AsRef<std::ffi::OsStr>) -> Command {
+    if !cfg!(target_os = "linux") {
+        return Command::new(program);
+    }
+    let mut command = Command::new("env");
+    command.arg("--default-signal=HUP").arg(program);
+    command
+}
+
 /// A server process. Killed when dropped.
 pub struct Process {
     child: Child,

@@ -92,12 +92,7 @@ fn each_kind_of_unsupported_client_is_logged_once() {
 fn ephemeral_servers_run_side_by_side_and_exit_with_their_parent() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     // The shell stands in for a test runner that gets killed.
-    let mut shell = Command::new(if cfg!(windows) { "cmd" } else { "sh" });
-    if cfg!(target_os = "linux") {
-        // Restore the default SIGHUP action, because the tests may run under nohup.
-        shell = Command::new("env");
-        shell.args(["--default-signal=HUP", "sh"]);
-    }
+    let mut shell = crate::support::command_with_default_sighup(if cfg!(windows) { "cmd" } else { "sh" });
     let binary = env!("CARGO_BIN_EXE_streamkeeper");
     let servers = if cfg!(windows) { 1 } else { 2 };
     if cfg!(windows) {

@@ -41,9 +41,8 @@ fn log_has_the_web_ui_url_and_sighup_stops_gracefully() {
     let dir = tempfile::tempdir().expect("a temporary directory");
     let log = dir.path().join("log");
     let serve = Launcher::ephemeral(dir.path()).command();
-    // Restore the default SIGHUP action, because the tests may run under nohup.
-    let mut command = Command::new("env");
-    command.arg("--default-signal=HUP").arg(serve.get_program()).args(serve.get_args()).env("TMPDIR", dir.path());
+    let mut command = crate::support::command_with_default_sighup(serve.get_program());
+    command.args(serve.get_args()).env("TMPDIR", dir.path());
     let server = Process::spawn(command.stderr(fs::File::create(&log).expect("a file can be created")));
     let url = format!("the web UI is at http://{}/", server.http());
     assert_eq!(server.stop_with("HUP"), (Some(0), String::new()));
