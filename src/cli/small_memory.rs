@@ -55,13 +55,38 @@ fn allocator_variables(limit: usize) -> Vec<(&'static str, String)> {
 /// Builds the broker's Tokio runtime.
 ///
 /// It has one worker per core. Each thread has a stack and allocator caches, so the memory limit caps the number of
-/// threads too.
+/// workers too. Each kind of blocking work limits its own threads. A limit on their total would let one kind delay another.
 pub(super) fn runtime() -> io::Result<Runtime> {
-    let threads = process_limit().map_or(usize::MAX, |limit| limit / BYTES_PER_THREAD);
+    runtime_within(process_limit())
+}
+
+fn runtime_within(limit: Option<usize>) -> io::Result<Runtime> {
+    let threads = limit.map_or(usize::MAX, |limit| limit / BYTES_PER_THREAD);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();
     if std::env::var_os(WORKERS_VARIABLE).is_none() {
         builder.worker_threads(cores.min(threads.max(2)));
     }
-    builder.max_blocking_threads(threads.clamp(6, 512)).enable_all().build()
+    builder.enable_all().build()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::{Arc, Barrier};
+
+    use super::*;
+
+    /// This hangs if a task has to wait for the thread of another.
+    #[test]
+    fn all_kinds_of_blocking_work_run_at_once_under_a_small_limit() {
+        const TASKS: usize = 20;
+        let runtime = runtime_within(Some(128 * MIB)).unwrap();
+        let barrier = Arc::new(Barrier::new(TASKS));
+        let tasks = [(); TASKS].map(|()| {
+            let barrier = Arc::clone(&barrier);
+            runtime.spawn_blocking(move || barrier.wait().is_leader())
+        });
+        let leaders = tasks.into_iter().filter_map(|task| runtime.block_on(task).unwrap().then_some(()));
+        assert_eq!(leaders.count(), 1);
+    }
 }

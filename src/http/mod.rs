@@ -333,6 +333,20 @@ mod tests {
         }
     }
 
+    #[tokio::test]
+    async fn the_documented_limits_on_the_url_and_the_headers_hold() {
+        for (url_bytes, header_count, status) in [(65_534, 100, 200), (65_535, 1, 414), (1, 101, 431)] {
+            let (mut client, server) = tokio::io::duplex(1 << 20);
+            let headers = "Connection: close\r\n".repeat(header_count);
+            let request = format!("GET {} HTTP/1.1\r\n{headers}\r\n", "/".repeat(url_bytes));
+            client.write_all(request.as_bytes()).await.unwrap();
+            serve_connection(server, false, Arc::new(PlaceService::default()), Arc::new(Semaphore::new(64))).await;
+            let mut response = String::new();
+            client.read_to_string(&mut response).await.unwrap();
+            assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{response:?}");
+        }
+    }
+
     #[tokio::test(start_paused = true)]
     async fn a_client_that_does_not_read_its_records_is_disconnected() {
         let (mut client, server) = tokio::io::duplex(1024);

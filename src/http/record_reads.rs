@@ -1,7 +1,8 @@
 //! Applies the memory budget to the routes that return records, in the record browser and in the fixtures.
 //!
 //! Their requests take turns on one blocking thread. Each reserves an *allowance* from the fetch pool and derives its
-//! limits from that. A large response keeps the turn until it is sent, so consumers always have the rest of the pool.
+//! limits from that. A large response keeps the turn until it is sent, but not the reservation, for which consumers
+//! would have to wait.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use hyper::body::Body;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::responses::{HttpError, HttpResponse, closing};
-use crate::memory::{Budget, Purpose, Reservation};
+use crate::memory::{Budget, Purpose};
 use crate::runtime::Unavailable;
 
 const ALLOWANCE_BYTES_MIN: usize = 2 * 1024 * 1024;
@@ -32,7 +33,6 @@ pub(super) struct HoldsMemory;
 /// The body of a large response.
 struct ReservedBody {
     json: Bytes,
-    _memory: Reservation,
     _turn: OwnedSemaphorePermit,
 }
 
@@ -57,22 +57,21 @@ impl RecordReads {
         let turn = Arc::clone(&self.turn).acquire_owned().await.map_err(|_| Unavailable::Stopping)?;
         let pool = budget.pool(Purpose::Fetch);
         let allowance = (pool.capacity() / 2).clamp(ALLOWANCE_BYTES_MIN, ALLOWANCE_BYTES_MAX);
-        let mut memory = pool.reserve(allowance).await;
+        let memory = pool.reserve(allowance).await;
 
         let task = tokio::task::spawn_blocking(move || {
             let json = read(memory.bytes())?;
             if json.len() <= UNRESERVED_RESPONSE_BYTES {
                 return Ok(json);
             }
-            memory.resize(json.len());
-            Ok(Bytes::from_owner(ReservedBody { json, _memory: memory, _turn: turn }))
+            Ok(Bytes::from_owner(ReservedBody { json, _turn: turn }))
         });
         task.await.map_err(|_| Unavailable::Panicked)?
     }
 }
 
-/// Limits the time for sending a large response. Otherwise a client that stops reading would keep the memory that
-/// [`RecordReads::run`] reserved.
+/// Limits the time for sending a large response. Otherwise a client that stops reading would keep its turn and its
+/// memory.
 pub(super) fn with_send_timeout(mut response: HttpResponse) -> HttpResponse {
     if response.body().size_hint().lower() <= UNRESERVED_RESPONSE_BYTES as u64 {
         return response;
@@ -88,7 +87,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_read_reserves_half_of_the_fetch_pool_and_a_large_response_keeps_its_part_until_it_is_dropped() {
+    async fn a_read_reserves_half_of_the_fetch_pool_and_a_large_response_keeps_only_its_turn_until_it_is_dropped() {
         let budget = Budget::new(Some(100_000_000), None, None);
         let pool = budget.pool(Purpose::Fetch).clone();
         let reads = RecordReads::new();
@@ -103,7 +102,7 @@ mod tests {
         let large = read(1_000_000).await.unwrap();
         let mut next = Box::pin(read(0));
         assert!(next.as_mut().now_or_never().is_none());
-        assert_eq!(pool.usage().used, 1_000_000);
+        assert_eq!(pool.usage().used, 0);
         drop(large);
         next.await.unwrap();
     }

@@ -3,7 +3,7 @@
 //! The budget is split into pools of fixed size, so that one kind of work cannot starve another. Work that needs memory reserves
 //! it first and waits if its pool is full. Three rules prevent deadlock:
 //!
-//! - A reservation larger than its pool is granted once the pool is empty, so one operation can always finish.
+//! - A reservation larger than its pool is granted once the pool has no other large one, so one operation can always finish.
 //! - A task that holds a reservation waits only for a pool later in [`Purpose::ALL`].
 //! - Nothing waits for [`Purpose::Receive`].
 //!
@@ -13,7 +13,7 @@ mod limit;
 mod pool;
 mod wait;
 
-pub(crate) use limit::process_limit;
+pub(crate) use limit::{items_max, process_limit};
 pub(crate) use pool::{Pool, Reservation, Usage};
 
 const MIB: usize = 1024 * 1024;

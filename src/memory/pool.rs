@@ -1,5 +1,8 @@
 //! A pool of bytes with first-come, first-served reservations. Kafka's counterpart is `SimpleMemoryPool`.
 //!
+//! Small and large reservations wait in separate queues, and small ones have headroom above the pool's capacity. A small
+//! reservation therefore never waits for a large one.
+//!
 //! Unlike a semaphore, a pool can be overdrawn: by one reservation that is larger than the pool, and by memory whose size is known
 //! only after it has been allocated. New reservations then wait until the excess is released.
 
@@ -11,9 +14,20 @@ use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
+/// The largest reservation that counts as small, unless the pool is tiny.
+const SMALL_BYTES_MAX: usize = 128 * 1024;
+
 /// A fixed amount of memory. Clones share it.
 #[derive(Clone, Debug)]
 pub(crate) struct Pool(Arc<Shared>);
+
+/// The queue in which a reservation waits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Lane {
+    /// May use the headroom, and must not be larger than it.
+    Small,
+    Large,
+}
 
 #[derive(Debug)]
 struct Shared {
@@ -25,8 +39,14 @@ struct Shared {
 #[derive(Debug, Default)]
 struct State {
     used: usize,
+    /// The part of `used` that belongs to the large lane.
+    large_bytes: usize,
+    /// The size of the latest large grant, but at most `large_bytes`. If it exceeds the capacity, the headroom begins
+    /// above it.
+    last_large_bytes: usize,
     /// Keyed by ticket number, which gives the order of arrival.
-    waiters: BTreeMap<u64, Waiter>,
+    small_waiters: BTreeMap<u64, Waiter>,
+    large_waiters: BTreeMap<u64, Waiter>,
     next_ticket: u64,
     waited: Duration,
 }
@@ -55,6 +75,7 @@ pub(crate) struct Usage {
 #[derive(Debug)]
 pub(crate) struct Reservation {
     pool: Pool,
+    lane: Lane,
     bytes: usize,
 }
 
@@ -62,6 +83,7 @@ pub(crate) struct Reservation {
 /// granted.
 struct Ticket<'a> {
     pool: &'a Pool,
+    lane: Lane,
     number: u64,
     bytes: usize,
 }
@@ -75,43 +97,76 @@ impl Pool {
         self.0.capacity
     }
 
-    /// Reserves `bytes` if that is possible without waiting and without overtaking a waiter.
+    /// The memory above the capacity that only small reservations may use.
+    pub(crate) fn headroom(&self) -> usize {
+        self.capacity() / 4
+    }
+
+    /// The largest reservation that waits in the small lane.
+    pub(crate) fn small_bytes_max(&self) -> usize {
+        SMALL_BYTES_MAX.min(self.headroom() / 4)
+    }
+
+    pub(crate) fn lane_of(&self, bytes: usize) -> Lane {
+        if bytes <= self.small_bytes_max() { Lane::Small } else { Lane::Large }
+    }
+
+    /// Reserves `bytes` if that is possible without waiting and without overtaking a waiter of the same lane.
     pub(crate) fn try_reserve(&self, bytes: usize) -> Option<Reservation> {
+        self.try_reserve_in(self.lane_of(bytes), bytes)
+    }
+
+    pub(crate) fn try_reserve_in(&self, lane: Lane, bytes: usize) -> Option<Reservation> {
         let mut state = self.lock();
-        if !state.waiters.is_empty() || !self.admits(state.used, bytes) {
+        if !state.waiters(lane).is_empty() || !self.admits(&state, lane, bytes) {
             return None;
         }
-        Some(self.charge_locked(&mut state, bytes))
+        state.grant(lane, bytes);
+        Some(Reservation { pool: self.clone(), lane, bytes })
     }
 
     /// Reserves `bytes`, waiting in order of arrival. Cancel safe.
     pub(crate) async fn reserve(&self, bytes: usize) -> Reservation {
-        if let Some(reservation) = self.try_reserve(bytes) {
+        self.reserve_in(self.lane_of(bytes), bytes).await
+    }
+
+    pub(crate) async fn reserve_in(&self, lane: Lane, bytes: usize) -> Reservation {
+        if let Some(reservation) = self.try_reserve_in(lane, bytes) {
             return reservation;
         }
-        let (ticket, granted) = self.enqueue(bytes);
+        let (ticket, granted) = self.enqueue(lane, bytes);
         // This cannot fail: the sender is dropped without sending only when `ticket` is dropped.
         let _ = granted.await;
         ticket.redeem()
     }
 
-    /// Reserves up to `max` bytes. Takes half of the free memory but at least `min`, waiting if necessary.
+    /// Reserves half of the free memory, but at least `min` and at most `max` bytes. Waits only for `min` bytes.
     ///
-    /// Taking only half keeps a few slow clients from starving the others.
+    /// Taking only half leaves memory for the next client.
     pub(crate) async fn reserve_up_to(&self, max: usize, min: usize) -> Reservation {
         let free = self.capacity().saturating_sub(self.lock().used);
-        let fair_share = (free / 2).max(min);
-        self.reserve(fair_share.min(max)).await
+        let fair_share = (free / 2).max(min).min(max);
+        match self.try_reserve(fair_share) {
+            Some(reservation) => reservation,
+            None => self.reserve(min.min(max)).await,
+        }
     }
 
     /// Accounts for memory that is already allocated, even if that overdraws the pool.
     pub(crate) fn charge(&self, bytes: usize) -> Reservation {
-        self.charge_locked(&mut self.lock(), bytes)
+        self.lock().add(Lane::Large, bytes);
+        Reservation { pool: self.clone(), lane: Lane::Large, bytes }
     }
 
     /// Whether a reservation is waiting.
     pub(crate) fn is_contended(&self) -> bool {
-        !self.lock().waiters.is_empty()
+        self.lock().waiting() > 0
+    }
+
+    /// Whether a reservation is waiting or more than half of the pool is in use.
+    pub(crate) fn is_crowded(&self) -> bool {
+        let state = self.lock();
+        state.waiting() > 0 || state.used > self.capacity() / 2
     }
 
     /// Returns once a reservation is waiting.
@@ -127,7 +182,7 @@ impl Pool {
         Usage {
             capacity: self.capacity(),
             used: state.used,
-            waiting: state.waiters.len(),
+            waiting: state.waiting(),
             waits: state.next_ticket,
             waited: state.waited,
         }
@@ -137,39 +192,80 @@ impl Pool {
         self.0.state.lock()
     }
 
-    /// Whether `bytes` can be granted. An empty pool grants any size, even above its capacity.
-    fn admits(&self, used: usize, bytes: usize) -> bool {
-        used == 0 || used.saturating_add(bytes) <= self.capacity()
+    /// Whether `bytes` can be granted. An empty large lane grants any size, even above the capacity.
+    fn admits(&self, state: &State, lane: Lane, bytes: usize) -> bool {
+        let total = state.used.saturating_add(bytes);
+        match lane {
+            Lane::Small => total <= self.capacity().max(state.last_large_bytes).saturating_add(self.headroom()),
+            Lane::Large => state.large_bytes == 0 || total <= self.capacity(),
+        }
     }
 
-    fn charge_locked(&self, state: &mut State, bytes: usize) -> Reservation {
-        state.used = state.used.saturating_add(bytes);
-        Reservation { pool: self.clone(), bytes }
-    }
-
-    fn enqueue(&self, bytes: usize) -> (Ticket<'_>, oneshot::Receiver<()>) {
+    fn enqueue(&self, lane: Lane, bytes: usize) -> (Ticket<'_>, oneshot::Receiver<()>) {
         let (granted, receiver) = oneshot::channel();
         let mut state = self.lock();
         let number = state.next_ticket;
         state.next_ticket += 1;
-        state.waiters.insert(number, Waiter { bytes, since: Instant::now(), granted });
+        state.waiters(lane).insert(number, Waiter { bytes, since: Instant::now(), granted });
         // Memory may have been released since `try_reserve` failed, so grant the waiters that fit now.
-        self.release_locked(&mut state, 0);
+        self.grant_waiters(&mut state);
         drop(state);
         self.0.contention.notify_waiters();
-        (Ticket { pool: self, number, bytes }, receiver)
+        (Ticket { pool: self, lane, number, bytes }, receiver)
     }
 
     /// Releases `bytes` and grants the waiters that fit now.
-    fn release_locked(&self, state: &mut State, bytes: usize) {
-        state.used = state.used.saturating_sub(bytes);
-        while let Some(first) = state.waiters.first_entry()
-            && self.admits(state.used, first.get().bytes)
-        {
-            let waiter = first.remove();
-            state.used = state.used.saturating_add(waiter.bytes);
-            state.waited += waiter.since.elapsed();
-            let _ = waiter.granted.send(());
+    fn release_locked(&self, state: &mut State, lane: Lane, bytes: usize) {
+        state.remove(lane, bytes);
+        self.grant_waiters(state);
+    }
+
+    fn grant_waiters(&self, state: &mut State) {
+        // The large lane goes first. Small reservations could otherwise take the space that it has been waiting for.
+        for lane in [Lane::Large, Lane::Small] {
+            while let Some(bytes) = state.waiters(lane).values().next().map(|first| first.bytes)
+                && self.admits(state, lane, bytes)
+            {
+                let (_, waiter) = state.waiters(lane).pop_first().expect("the lane has a first waiter");
+                state.grant(lane, bytes);
+                state.waited += waiter.since.elapsed();
+                let _ = waiter.granted.send(());
+            }
+        }
+    }
+}
+
+impl State {
+    fn waiters(&mut self, lane: Lane) -> &mut BTreeMap<u64, Waiter> {
+        match lane {
+            Lane::Small => &mut self.small_waiters,
+            Lane::Large => &mut self.large_waiters,
+        }
+    }
+
+    fn waiting(&self) -> usize {
+        self.small_waiters.len() + self.large_waiters.len()
+    }
+
+    fn grant(&mut self, lane: Lane, bytes: usize) {
+        self.add(lane, bytes);
+        if lane == Lane::Large {
+            self.last_large_bytes = bytes;
+        }
+    }
+
+    fn add(&mut self, lane: Lane, bytes: usize) {
+        self.used = self.used.saturating_add(bytes);
+        if lane == Lane::Large {
+            self.large_bytes = self.large_bytes.saturating_add(bytes);
+        }
+    }
+
+    fn remove(&mut self, lane: Lane, bytes: usize) {
+        self.used = self.used.saturating_sub(bytes);
+        if lane == Lane::Large {
+            self.large_bytes = self.large_bytes.saturating_sub(bytes);
+            self.last_large_bytes = self.last_large_bytes.min(self.large_bytes);
         }
     }
 }
@@ -177,21 +273,21 @@ impl Pool {
 impl Ticket<'_> {
     /// Moves the granted bytes into a reservation, so that dropping the ticket releases nothing.
     fn redeem(mut self) -> Reservation {
-        Reservation { pool: self.pool.clone(), bytes: std::mem::take(&mut self.bytes) }
+        Reservation { pool: self.pool.clone(), lane: self.lane, bytes: std::mem::take(&mut self.bytes) }
     }
 }
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut state = self.pool.lock();
-        let granted_bytes = match state.waiters.remove(&self.number) {
+        let granted_bytes = match state.waiters(self.lane).remove(&self.number) {
             Some(cancelled) => {
                 state.waited += cancelled.since.elapsed();
                 0
             }
             None => self.bytes,
         };
-        self.pool.release_locked(&mut state, granted_bytes);
+        self.pool.release_locked(&mut state, self.lane, granted_bytes);
     }
 }
 
@@ -207,8 +303,8 @@ impl Reservation {
     /// Resizes the reservation to the actual usage. Growing never waits and may overdraw the pool.
     pub(crate) fn resize(&mut self, bytes: usize) {
         let mut state = self.pool.lock();
-        state.used = state.used.saturating_add(bytes);
-        self.pool.release_locked(&mut state, self.bytes);
+        state.add(self.lane, bytes);
+        self.pool.release_locked(&mut state, self.lane, self.bytes);
         self.bytes = bytes;
     }
 
@@ -218,9 +314,9 @@ impl Reservation {
         let more = bytes.saturating_sub(self.bytes);
         let mut state = self.pool.lock();
         let has_room = state.used.saturating_add(more) <= self.pool.capacity();
-        let fits = more == 0 || (state.waiters.is_empty() && has_room);
+        let fits = more == 0 || (state.waiting() == 0 && has_room);
         if fits {
-            state.used += more;
+            state.add(self.lane, more);
             self.bytes += more;
         }
         fits
@@ -230,7 +326,7 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         if self.bytes > 0 {
-            self.pool.release_locked(&mut self.pool.lock(), self.bytes);
+            self.pool.release_locked(&mut self.pool.lock(), self.lane, self.bytes);
         }
     }
 }
@@ -249,7 +345,7 @@ mod tests {
         let mut small = Box::pin(pool.reserve(10));
         assert!((&mut large).now_or_never().is_none());
         assert!((&mut small).now_or_never().is_none(), "the reservation fits, but must not overtake the earlier one");
-        assert!(pool.try_reserve(1).is_none());
+        assert!(pool.try_reserve(10).is_none());
         drop(held);
         assert!((&mut small).now_or_never().is_none());
         assert_eq!(large.now_or_never().unwrap().bytes(), 95);
@@ -259,14 +355,33 @@ mod tests {
     }
 
     #[test]
-    fn a_reservation_larger_than_the_pool_runs_alone() {
+    fn a_reservation_larger_than_the_pool_is_the_only_large_one() {
         let pool = Pool::new(100);
-        let small = pool.try_reserve(1);
+        let earlier = pool.try_reserve(10);
         assert!(pool.try_reserve(500).is_none());
-        drop(small);
+        drop(earlier);
         let _large = pool.try_reserve(500).unwrap();
         assert_eq!(pool.usage().used, 500);
-        assert!(pool.try_reserve(1).is_none());
+        assert!(pool.try_reserve(10).is_none());
+    }
+
+    #[test]
+    fn small_reservations_use_the_headroom_and_never_wait_for_large_ones() {
+        for large_bytes in [100, 500] {
+            let pool = Pool::new(100);
+            let held = pool.try_reserve(large_bytes).unwrap();
+            let mut large = Box::pin(pool.reserve(200));
+            assert!((&mut large).now_or_never().is_none());
+            let mut small: Vec<_> = std::iter::from_fn(|| pool.try_reserve(5)).collect();
+            assert_eq!(pool.usage().used, large_bytes + 25);
+
+            let mut next = Box::pin(pool.reserve(5));
+            assert!((&mut next).now_or_never().is_none());
+            small.pop();
+            assert!(next.now_or_never().is_some());
+            drop(held);
+            assert!(large.now_or_never().is_some(), "small reservations do not starve a large one");
+        }
     }
 
     #[test]
@@ -301,5 +416,9 @@ mod tests {
         let pool = Pool::new(1000);
         let held = [900, 900, 20].map(|max| pool.reserve_up_to(max, 10).now_or_never().unwrap());
         assert_eq!(held.each_ref().map(Reservation::bytes), [500, 250, 20]);
+
+        let mut large = Box::pin(pool.reserve_up_to(900, 300));
+        assert!((&mut large).now_or_never().is_none());
+        assert_eq!(pool.reserve_up_to(900, 10).now_or_never().unwrap().bytes(), 10, "the free memory is promised");
     }
 }

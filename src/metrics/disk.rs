@@ -8,6 +8,7 @@ pub(crate) struct DiskMetrics {
     usable_bytes: IntGauge,
     floor_bytes: IntGauge,
     is_low: IntGauge,
+    spool_bytes: IntGauge,
 }
 
 impl DiskMetrics {
@@ -29,6 +30,11 @@ impl DiskMetrics {
                 "1 while records, offset commits and new topics are rejected because disk space is low, \
                  otherwise 0",
             )?,
+            spool_bytes: gauge(
+                registry,
+                "streamkeeper_disk_spool_bytes",
+                "Bytes in temporary files that hold the requests and responses of slow clients",
+            )?,
         })
     }
 
@@ -37,5 +43,13 @@ impl DiskMetrics {
         set_saturating(&self.usable_bytes, usable_bytes);
         set_saturating(&self.floor_bytes, floor_bytes);
         self.is_low.set(i64::from(is_low));
+    }
+
+    pub(crate) fn spool_grew(&self, bytes: usize) {
+        self.spool_bytes.add(i64::try_from(bytes).expect("the spool is bounded"));
+    }
+
+    pub(crate) fn spool_shrank(&self, bytes: usize) {
+        self.spool_bytes.sub(i64::try_from(bytes).expect("the spool is bounded"));
     }
 }

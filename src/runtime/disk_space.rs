@@ -11,7 +11,7 @@
 //! Free space is polled once a second and after every MiB written, never while handling a request.
 
 use std::fmt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -123,6 +123,11 @@ impl DiskMonitor {
         };
         space.set_min(min_bytes);
         space
+    }
+
+    /// The monitored directory.
+    pub(crate) fn dir(&self) -> &Path {
+        &self.dir
     }
 
     /// A receiver whose value is `Some` while the disk is nearly full.

@@ -12,7 +12,7 @@ use std::task::{Context, Poll, ready};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::backup::Backups;
-use super::disk_space::LowDiskSpace;
+use super::disk_space::{DiskMonitor, LowDiskSpace};
 use super::engine::inputs::Outcome;
 use super::{BusyTime, Call, Clock, Durability, Expiry, Input, Reply, Status, Unavailable};
 use crate::config::Config;
@@ -75,6 +75,8 @@ pub(super) struct Shared {
     pub(super) durability: Durability,
     /// `None` if the runtime has no data directory.
     pub(super) backups: Option<Arc<Backups>>,
+    /// `None` if the runtime has no data directory.
+    pub(super) disk: Option<Arc<DiskMonitor>>,
 }
 
 impl Handle {
@@ -227,6 +229,11 @@ impl Handle {
         *self.shared.low_disk_space.borrow()
     }
 
+    /// The monitor of the data directory's volume, if the runtime has a data directory.
+    pub(crate) fn disk(&self) -> Option<&Arc<DiskMonitor>> {
+        self.shared.disk.as_ref()
+    }
+
     pub(super) fn stop_reason(&self) -> Unavailable {
         match *self.shared.status.borrow() {
             Status::Failed(_) => Unavailable::Failed,
@@ -319,6 +326,7 @@ impl Shared {
             checkpointed: watch::channel(Lsn(0)).1,
             durability: Durability::Synced,
             backups: None,
+            disk: None,
             retention_trigger: mpsc::channel(1).0,
             compaction_trigger: mpsc::channel(1).0,
             offsets_topic_readers: mpsc::channel(1).0,

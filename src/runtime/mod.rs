@@ -71,6 +71,7 @@ pub(crate) use calls::{AppendReply, Call};
 pub(crate) use checkpoint::dumps::dumps_in;
 pub use clock::Clock;
 pub(crate) use clock::ClockShift;
+pub(crate) use disk_space::DiskMonitor;
 pub(crate) use engine::inputs::{Expiry, Input, Reply};
 pub use failures::OpenError;
 use failures::OpenFailure;
@@ -169,7 +170,7 @@ impl LoadedRuntime {
 
         // The state that the threads share.
         let settings = options.config.with_dynamic(&recovered.engine.image().broker_configs);
-        let space = disk_space::DiskMonitor::new(
+        let space = DiskMonitor::new(
             Arc::clone(&disk),
             options.data_dir.clone(),
             settings.disk_free_min_bytes,
@@ -285,6 +286,7 @@ impl LoadedRuntime {
             checkpointed: checkpoint_rx,
             durability: options.durability,
             backups: Some(Arc::new(backups)),
+            disk: Some(Arc::clone(&space)),
         };
         let sequencer_task = panics::spawn_task("sequencer", &status, sequencer.run());
         // Every thread that writes shares the directory lock, so the lock is held even after the `Runtime` is dropped.

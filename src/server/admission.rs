@@ -4,10 +4,12 @@
 //! the bytes that have arrived. Each growth step copies the buffer. To avoid these copies, a Produce frame reserves its
 //! whole length at once if the receive pool is mostly free.
 //!
-//! If the receive pool is full, a frame turns to the produce or request pool, and waits there for all the memory that
-//! it could need. The frame never waits on the same pool again, so partial frames cannot deadlock.
+//! Nothing waits for the receive pool. A frame that does not fit into it is spooled, and then waits for the produce pool
+//! to hold all of it. The frame never waits on the same pool again, so frames cannot deadlock.
 //!
 //! Small requests such as heartbeats reserve nothing, so they never queue for memory.
+//!
+//! While a connection has responses to send, its next request holds no memory that other clients wait for.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,7 +23,7 @@ use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
 
 /// The maximum number of bytes of a frame that are read without a reservation.
-const UNRESERVED_FRAME_BYTES: usize = 16 * 1024;
+pub(super) const UNRESERVED_FRAME_BYTES: usize = 16 * 1024;
 /// The maximum total cost of a connection's in-flight requests that have no reservation.
 const UNRESERVED_COST_BYTES: usize = 64 * 1024;
 /// A frame's whole length is reserved only after this much has arrived, so a length prefix alone reserves nothing.
@@ -38,14 +40,14 @@ const WORKING_FACTOR: usize = 4;
 const PRODUCE_WORKING_FACTOR: usize = 8;
 /// The minimum cost of a list element. A partition number decodes to 4 bytes, but its response entry is far larger.
 const ELEMENT_BYTES_MIN: usize = 32;
-/// The cost per byte of a frame that consists entirely of tiny list elements.
-const WORST_COST_RATIO: usize = 400;
-/// The extra memory reserved for a listing: a response whose size cannot be predicted from the request. This
-/// reservation limits how many listings are built at once. It is capped at a quarter of the request pool.
+/// The minimum memory reserved for a listing: a response whose size cannot be predicted from the request. This
+/// reservation limits how many listings are built at once. It is capped at the headroom of the request pool.
 const LISTING_BYTES: usize = 4 * 1024 * 1024;
 /// In each [`PROGRESS_TIME`], a partial frame must complete or grow by this many bytes.
 const PROGRESS_BYTES: usize = 512 * 1024;
 const PROGRESS_TIME: Duration = Duration::from_secs(30);
+/// How long a transfer may hold memory of a crowded pool before it counts as slow.
+pub(super) const PATIENCE: Duration = Duration::from_millis(100);
 
 /// The memory that a fully received request needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,8 +95,8 @@ pub(super) enum ReserveMode {
     /// Reserve only if the memory is free. Earlier requests may hold the missing memory, and waiting would block their
     /// responses.
     Try,
-    /// An earlier request is parked. This request may not reserve from the request pool, since it would hold that
-    /// memory until the parked request completes.
+    /// An earlier request is parked. This request may not reserve memory, since it would hold that memory until the
+    /// parked request completes.
     AfterParked,
 }
 
@@ -114,44 +116,42 @@ pub(super) struct Admission {
     /// The cost of the requests in flight that have no reservation.
     unreserved_bytes: usize,
     receive: Option<Reservation>,
+    /// Set only while nothing is in flight.
     produce: Option<Reservation>,
-    request: Option<Reservation>,
     progress: Option<Progress>,
+    /// When to check next whether a partial frame must leave the receive pool.
+    crowding_check: Option<Instant>,
 }
 
 /// The size of a partial frame at its last progress check.
 #[derive(Debug)]
 struct Progress {
     checked_at: Instant,
-    buffered: usize,
+    received_bytes: usize,
 }
 
 impl Admission {
     pub(super) fn new(budget: Budget, stop: CancellationToken) -> Self {
-        Self { budget, stop, unreserved_bytes: 0, receive: None, produce: None, request: None, progress: None }
+        Self { budget, stop, unreserved_bytes: 0, receive: None, produce: None, progress: None, crowding_check: None }
     }
 
     /// Reserves memory for more of a frame, of which `buffered` bytes have arrived. Returns how many of its bytes may
-    /// be buffered.
-    pub(super) async fn admit_partial(
-        &mut self,
-        frame: &FramePrefix,
-        buffered: usize,
-        mode: ReserveMode,
-    ) -> Result<usize, Blocked> {
-        let is_fully_reserved = self.produce.is_some() || self.request.is_some();
-        let has_reservation = is_fully_reserved || self.receive.is_some();
-        if !has_reservation && buffered >= WHOLE_FRAME_AFTER_BYTES && mode != ReserveMode::AfterParked {
+    /// be buffered, or `None` if the receive pool is full.
+    pub(super) fn try_admit_partial(&mut self, frame: &FramePrefix, buffered: usize) -> Option<usize> {
+        if self.produce.is_some() {
+            return Some(frame.len);
+        }
+        if self.receive.is_none() && buffered >= WHOLE_FRAME_AFTER_BYTES {
             self.receive = self.try_reserve_whole(frame);
         }
-
-        let partial_limit = self.receive.as_ref().map_or(UNRESERVED_FRAME_BYTES, Reservation::bytes);
-        let mut allowed_bytes = if is_fully_reserved { frame.len } else { partial_limit.min(frame.len) };
+        let mut allowed_bytes = self.receive.as_ref().map_or(UNRESERVED_FRAME_BYTES, Reservation::bytes).min(frame.len);
         if buffered >= allowed_bytes {
-            allowed_bytes = self.grow(frame, buffered, mode).await?;
+            allowed_bytes = self.try_grow(frame, buffered)?;
         }
-        self.progress.get_or_insert_with(|| Progress { checked_at: Instant::now(), buffered });
-        Ok(allowed_bytes)
+        if self.receive.is_some() {
+            self.crowding_check.get_or_insert_with(|| Instant::now() + PATIENCE);
+        }
+        Some(allowed_bytes)
     }
 
     /// Reserves the whole length of a large Produce frame, if three quarters of the receive pool stay free.
@@ -166,77 +166,86 @@ impl Admission {
         pool.try_reserve(frame.len)
     }
 
-    async fn grow(&mut self, frame: &FramePrefix, buffered: usize, mode: ReserveMode) -> Result<usize, Blocked> {
-        let is_produce = frame.api_key == ApiKey::Produce.code();
+    fn try_grow(&mut self, frame: &FramePrefix, buffered: usize) -> Option<usize> {
         let step = buffered.saturating_mul(GROWTH_FACTOR);
         // Each step copies the buffer, so take the whole frame if little would be left for a last step.
         let target = if frame.len <= step.saturating_add(step / 4) { frame.len } else { step };
         let pool = self.budget.pool(Purpose::Receive);
         let receive = self.receive.get_or_insert_with(|| pool.charge(0));
         // Produce requests may fill only three quarters of the receive pool. The rest is left for other requests.
+        let is_produce = frame.api_key == ApiKey::Produce.code();
         let is_within_share = !is_produce || pool.usage().used + target - receive.bytes() <= pool.capacity() / 4 * 3;
-        let may_grow = mode != ReserveMode::AfterParked && is_within_share;
-        if may_grow && receive.try_grow(target) {
-            return Ok(target);
+        if is_within_share && receive.try_grow(target) {
+            return Some(target);
         }
-
         self.receive.take_if(|receive| receive.bytes() == 0);
-        // Time spent waiting for memory must not count against the client's progress deadline.
-        self.progress = None;
-        if is_produce {
-            let produce_bytes = frame.len.saturating_mul(PRODUCE_COPIES);
-            self.produce = Some(self.reserve(Purpose::Produce, produce_bytes, mode).await?);
-        } else {
-            let capacity = self.budget.pool(Purpose::Request).capacity();
-            let worst_case_bytes = frame.len.saturating_mul(WORST_COST_RATIO).min(capacity).max(frame.len);
-            self.request = Some(self.reserve(Purpose::Request, worst_case_bytes, mode).await?);
-        }
-        self.receive = None;
-        Ok(frame.len)
+        None
     }
 
-    /// Reserves the memory for a fully received request. If the request is blocked, the next call resumes where this
-    /// one stopped.
+    /// Releases the frame's memory in the receive pool.
+    pub(super) fn release_partial(&mut self) {
+        self.receive = None;
+        self.crowding_check = None;
+    }
+
+    /// Reserves memory for all of a frame that the receive pool cannot hold.
+    pub(super) async fn reserve_frame(&mut self, frame: &FramePrefix, mode: ReserveMode) -> Result<(), Blocked> {
+        // Time spent waiting for memory must not count against the client's progress deadline.
+        self.progress = None;
+        if mode != ReserveMode::Wait {
+            return Err(Blocked::ByEarlierRequests);
+        }
+        let copies = if frame.api_key == ApiKey::Produce.code() { PRODUCE_COPIES } else { 1 };
+        let bytes = frame.len.saturating_mul(copies);
+        self.produce = Some(self.reserve(Purpose::Produce, bytes, bytes, mode).await?);
+        self.release_partial();
+        Ok(())
+    }
+
+    /// Reserves the memory for a fully received request.
     pub(super) async fn admit(&mut self, cost: MemoryCost, mode: ReserveMode) -> Result<RequestMemory, Blocked> {
         self.progress = None;
-        if cost.produce > 0 && self.produce.is_none() {
-            self.produce = Some(self.reserve(Purpose::Produce, cost.produce, mode).await?);
-            self.receive = None;
+        let mut produce = self.produce.take();
+        if cost.produce > 0 && produce.is_none() {
+            produce = Some(self.reserve(Purpose::Produce, cost.produce, cost.produce, mode).await?);
         }
 
-        let mut bytes = cost.request;
-        if cost.is_listing {
-            let listing_bytes = LISTING_BYTES.min(self.budget.pool(Purpose::Request).capacity() / 4);
-            bytes = bytes.saturating_add(listing_bytes);
-        }
         let mut memory = RequestMemory::default();
-        if let Some(mut request) = self.request.take() {
-            request.resize(bytes);
-            memory.request = Some(Arc::new(request));
-        } else if !cost.is_listing && self.unreserved_bytes.saturating_add(bytes) <= UNRESERVED_COST_BYTES {
-            self.unreserved_bytes += bytes;
-            memory.unreserved_bytes = bytes;
+        if !cost.is_listing && self.unreserved_bytes.saturating_add(cost.request) <= UNRESERVED_COST_BYTES {
+            self.unreserved_bytes += cost.request;
+            memory.unreserved_bytes = cost.request;
         } else {
-            let request = self.reserve(Purpose::Request, bytes, mode).await?;
+            let headroom = self.budget.pool(Purpose::Request).headroom();
+            let bytes_min = if cost.is_listing { LISTING_BYTES.min(headroom) } else { 0 };
+            let request = self.reserve(Purpose::Request, cost.request, cost.request.max(bytes_min), mode).await?;
             memory.request = Some(Arc::new(request));
         }
-        self.receive = None;
-        memory.produce = self.produce.take().map(Arc::new);
+        self.release_partial();
+        // For other APIs, the produce pool held the frame only until now.
+        memory.produce = produce.filter(|_| cost.produce > 0).map(Arc::new);
         Ok(memory)
     }
 
-    async fn reserve(&self, purpose: Purpose, bytes: usize, mode: ReserveMode) -> Result<Reservation, Blocked> {
-        let pool = self.budget.pool(purpose);
-        if mode == ReserveMode::AfterParked && purpose == Purpose::Request {
+    /// Reserves `bytes`, in the lane for a request of `request_bytes`.
+    async fn reserve(
+        &self,
+        purpose: Purpose,
+        request_bytes: usize,
+        bytes: usize,
+        mode: ReserveMode,
+    ) -> Result<Reservation, Blocked> {
+        if mode == ReserveMode::AfterParked {
             return Err(Blocked::ByEarlierRequests);
         }
-        match (pool.try_reserve(bytes), mode) {
-            (Some(reservation), _) => Ok(reservation),
-            (None, ReserveMode::Wait) => {
-                self.stop.run_until_cancelled(pool.reserve(bytes)).await.ok_or(Blocked::Stopping)
-            }
-            (None, ReserveMode::Try | ReserveMode::AfterParked) => Err(Blocked::ByEarlierRequests),
+        let pool = self.budget.pool(purpose);
+        let lane = pool.lane_of(request_bytes);
+        if let Some(reservation) = pool.try_reserve_in(lane, bytes) {
+            return Ok(reservation);
         }
+        if mode == ReserveMode::Try {
+            return Err(Blocked::ByEarlierRequests);
+        }
+        self.stop.run_until_cancelled(pool.reserve_in(lane, bytes)).await.ok_or(Blocked::Stopping)
     }
 
     /// Drops the connection's reference to a request's memory.
@@ -245,10 +254,25 @@ impl Admission {
         self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
     }
 
-    /// Each of the produce and request pools in which the next request holds memory. Other connections may be waiting
-    /// for that memory.
-    pub(super) fn pools(&self) -> impl Iterator<Item = &Pool> {
-        self.produce.iter().chain(&self.request).map(Reservation::pool)
+    /// The produce pool, if the partial frame holds memory in it. Other connections may be waiting for that memory.
+    pub(super) fn shared_pool(&self) -> Option<&Pool> {
+        self.produce.as_ref().map(Reservation::pool)
+    }
+
+    /// When to call [`Admission::check_crowding`].
+    pub(super) fn crowding_check(&self) -> Option<Instant> {
+        self.crowding_check
+    }
+
+    /// Whether the partial frame should leave the receive pool. Schedules the next check.
+    pub(super) fn check_crowding(&mut self) -> bool {
+        self.crowding_check = Some(Instant::now() + PATIENCE);
+        self.budget.pool(Purpose::Receive).is_crowded()
+    }
+
+    /// Starts the progress deadline of a partial frame, unless it is running.
+    pub(super) fn start_deadline(&mut self, received_bytes: usize) {
+        self.progress.get_or_insert_with(|| Progress { checked_at: Instant::now(), received_bytes });
     }
 
     /// The time by which the partial frame must have made progress.
@@ -257,11 +281,11 @@ impl Admission {
     }
 
     /// Whether the partial frame has made enough progress since the last check. If so, its deadline is renewed.
-    pub(super) fn renew_deadline(&mut self, buffered: usize) -> bool {
+    pub(super) fn renew_deadline(&mut self, received_bytes: usize) -> bool {
         let Some(progress) = &mut self.progress else { return true };
-        let is_enough = buffered >= progress.buffered.saturating_add(PROGRESS_BYTES);
+        let is_enough = received_bytes >= progress.received_bytes.saturating_add(PROGRESS_BYTES);
         if is_enough {
-            *progress = Progress { checked_at: Instant::now(), buffered };
+            *progress = Progress { checked_at: Instant::now(), received_bytes };
         }
         is_enough
     }

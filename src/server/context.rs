@@ -7,7 +7,7 @@ use tokio_util::sync::CancellationToken;
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
-use super::{Endpoint, Shared};
+use super::{Endpoint, Shared, throttle};
 use crate::protocol::StrBytes;
 use crate::runtime::Handle;
 use crate::state::{ReplyTo, RequestContext};
@@ -23,6 +23,8 @@ pub(super) struct Context {
     pub(super) version: i16,
     /// The size of the request's frame.
     pub(super) frame_bytes: usize,
+    /// The connection's limit on the records of a fetch response.
+    pub(super) window_bytes: usize,
     /// The `client.id` from the request header, or "" if it is null.
     pub(super) client_id: Arc<str>,
     /// The client's address in Kafka's format: `/127.0.0.1`.
@@ -54,6 +56,7 @@ impl Context {
             endpoint,
             version: 0,
             frame_bytes: 0,
+            window_bytes: usize::MAX,
             client_id: "".into(),
             client_host,
             principal: Principal::default(),
@@ -103,6 +106,12 @@ impl Context {
             wait_ms = wait_ms.min(wait_ms_max);
         }
         self.handle().now().plus_ms(wait_ms)
+    }
+
+    /// The size limit of a fetch whose client accepts `requested_bytes`.
+    pub(super) fn fetch_bytes_max(&self, requested_bytes: i32) -> usize {
+        let bytes = usize::try_from(requested_bytes.min(self.handle().config().fetch_max_bytes)).unwrap_or(0);
+        bytes.min(throttle::fetch_bytes_max(self)).min(self.window_bytes)
     }
 
     /// Adds a fetch that has just arrived to the recent fetches.

@@ -1,52 +1,36 @@
-//! Memory for fetched records, from the read until the response is sent.
+//! Memory for fetched records, from the read until the response is sent or spooled.
 //!
-//! A fetch must return its first batch even if the batch exceeds the fetch's limits, and the batch's size is known only
-//! after the read. So a read first stays within its reservation. If that yields nothing, the read is repeated without
-//! the limit, by only one fetch at a time. The pool is therefore overdrawn by at most one batch.
+//! A read takes what the fetch pool can spare without waiting, or else a small reservation, which never waits for large
+//! ones. A fetch must return its first batch even if that is larger. The read then reports the batch's size, and the
+//! fetch waits for that much memory.
 
-use tokio::sync::{Mutex, MutexGuard};
+use std::time::Duration;
 
-use crate::memory::{Pool, Reservation};
+use super::context::Context;
+use crate::memory::{Purpose, Reservation};
+use crate::types::TimestampMs;
 
-/// The minimum free memory that a read waits for, unless it needs less. One batch of the default `message.max.bytes`
-/// fits in this amount.
-const READ_BYTES_MIN: usize = 1024 * 1024 + 12;
+/// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
+const WAIT_MIN: Duration = Duration::from_millis(100);
 
-/// The fetch pool of the memory budget.
-#[derive(Debug)]
-pub(super) struct FetchMemory {
-    pool: Pool,
-    /// Held by the one read that may exceed its reservation.
-    oversized: Mutex<()>,
-}
-
-/// The memory granted for one read.
-pub(super) struct Grant<'a> {
-    reservation: Reservation,
-    _exclusive: Option<MutexGuard<'a, ()>>,
-}
-
-impl FetchMemory {
-    pub(super) fn new(pool: Pool) -> Self {
-        Self { pool, oversized: Mutex::new(()) }
-    }
-
-    /// Reserves up to `max_bytes`. With `at_least_one`, the read may return one batch of any size.
-    pub(super) async fn reserve(&self, max_bytes: usize, at_least_one: bool) -> Grant<'_> {
-        let exclusive = if at_least_one { Some(self.oversized.lock().await) } else { None };
-        let reservation = self.pool.reserve_up_to(max_bytes, READ_BYTES_MIN).await;
-        Grant { reservation, _exclusive: exclusive }
-    }
-}
-
-impl Grant<'_> {
-    pub(super) fn bytes(&self) -> usize {
-        self.reservation.bytes()
-    }
-
-    /// Ends the read and resizes the reservation to the bytes actually read.
-    pub(super) fn settle(mut self, bytes_read: usize) -> Reservation {
-        self.reservation.resize(bytes_read);
-        self.reservation
+/// Reserves memory for a read of up to `max_bytes`, and for a first batch of `required_bytes` if its size is known.
+/// Returns `None` if the memory is still unavailable at the fetch's `deadline`.
+pub(super) async fn reserve(
+    context: &Context,
+    max_bytes: usize,
+    required_bytes: Option<usize>,
+    deadline: TimestampMs,
+) -> Option<Reservation> {
+    let pool = context.handle().memory().pool(Purpose::Fetch);
+    let min_bytes = required_bytes.unwrap_or(pool.small_bytes_max() / 2);
+    let max_bytes = max_bytes.max(required_bytes.unwrap_or(0));
+    let timeout = async {
+        tokio::time::sleep(WAIT_MIN).await;
+        context.handle().sleep_until(deadline).await;
+    };
+    tokio::select! {
+        biased;
+        reservation = pool.reserve_up_to(max_bytes, min_bytes) => Some(reservation),
+        () = timeout => None,
     }
 }

@@ -1,11 +1,17 @@
 //! Splits the byte stream into length-prefixed request frames. A length prefix alone never causes an allocation.
 
+use std::io;
+use std::sync::Arc;
+
 use bytes::{Buf, Bytes, BytesMut};
 
+use super::spool::{Spool, SpoolFile};
 use crate::protocol::ApiKey;
 
 const PREFIX_BYTES: usize = 4;
 const API_KEY_BYTES: usize = 2;
+/// The beginning of a frame, which stays in memory when the frame is spooled.
+const HEAD_BYTES: usize = PREFIX_BYTES + API_KEY_BYTES;
 /// The minimum size of a request header: API key, version and correlation id.
 const HEADER_BYTES_MIN: usize = 8;
 /// The maximum frame size for every API except Produce.
@@ -58,16 +64,17 @@ pub(super) struct FramePrefix {
 }
 
 /// Buffers received bytes until they form a complete frame.
-#[derive(Debug)]
 pub(super) struct FrameBuffer {
     buffer: BytesMut,
+    /// A part of the next frame. It belongs after the first [`HEAD_BYTES`] of `buffer`.
+    spooled: Option<SpoolFile>,
     max_bytes: usize,
 }
 
 impl FrameBuffer {
     /// Accepts frames of at most `max_bytes` (`socket.request.max.bytes`).
     pub(super) fn new(max_bytes: usize) -> Self {
-        Self { buffer: BytesMut::new(), max_bytes }
+        Self { buffer: BytesMut::new(), spooled: None, max_bytes }
     }
 
     /// The length and API key of the next frame, or `None` until both have arrived.
@@ -80,7 +87,7 @@ impl FrameBuffer {
         }
         FrameError::check(len, self.max_bytes)?;
 
-        let Some(&[_, _, _, _, high, low]) = self.buffer.first_chunk::<{ PREFIX_BYTES + API_KEY_BYTES }>() else {
+        let Some(&[_, _, _, _, high, low]) = self.buffer.first_chunk::<HEAD_BYTES>() else {
             return Ok(None);
         };
         let api_key = i16::from_be_bytes([high, low]);
@@ -90,9 +97,14 @@ impl FrameBuffer {
         Ok(Some(FramePrefix { len, api_key }))
     }
 
-    /// Takes the next frame if it is complete.
+    /// Whether the whole frame is in memory.
+    pub(super) fn is_ready(&self, prefix: &FramePrefix) -> bool {
+        !self.is_spooled() && self.missing_bytes(prefix) == 0
+    }
+
+    /// Takes the next frame if it is ready.
     pub(super) fn take(&mut self, prefix: &FramePrefix) -> Option<Bytes> {
-        if self.missing_bytes(prefix) > 0 {
+        if !self.is_ready(prefix) {
             return None;
         }
         self.buffer.advance(PREFIX_BYTES);
@@ -106,7 +118,7 @@ impl FrameBuffer {
 
     /// How many bytes of the frame have not arrived.
     pub(super) fn missing_bytes(&self, prefix: &FramePrefix) -> usize {
-        prefix.len.saturating_add(PREFIX_BYTES).saturating_sub(self.buffer.len())
+        prefix.len.saturating_sub(self.received_bytes())
     }
 
     /// Grows the buffer to hold exactly `bytes` of the next frame. Does nothing for small frames.
@@ -131,9 +143,57 @@ impl FrameBuffer {
         &mut self.buffer
     }
 
-    /// The number of buffered bytes after the length prefix. They may include later frames.
-    pub(super) fn buffered(&self) -> usize {
+    /// The number of received bytes after the length prefix. They may include later frames.
+    pub(super) fn received_bytes(&self) -> usize {
+        self.bytes_in_memory() + self.spooled.as_ref().map_or(0, SpoolFile::len)
+    }
+
+    /// The part of [`FrameBuffer::received_bytes`] that is not spooled.
+    pub(super) fn bytes_in_memory(&self) -> usize {
         self.buffer.len().saturating_sub(PREFIX_BYTES)
+    }
+
+    pub(super) fn is_spooled(&self) -> bool {
+        self.spooled.is_some()
+    }
+
+    /// Whether the spool has space for the bytes in memory.
+    pub(super) fn fits_in(&self, spool: &Spool) -> bool {
+        spool.has_space(self.spooled.as_ref(), self.bytes_in_memory())
+    }
+
+    /// Moves the buffered part of an incomplete frame to the spool, and shrinks the buffer to `allowed_bytes`. Blocks.
+    pub(super) fn spool(&mut self, spool: &Arc<Spool>, allowed_bytes: usize) -> io::Result<()> {
+        let (head, rest) = self.buffer.split_at(HEAD_BYTES);
+        spool.append(&mut self.spooled, rest)?;
+        let capacity = allowed_bytes + PREFIX_BYTES;
+        if self.buffer.capacity() == capacity {
+            self.buffer.truncate(HEAD_BYTES);
+            return Ok(());
+        }
+        let mut buffer = BytesMut::with_capacity(capacity);
+        buffer.extend_from_slice(head);
+        self.buffer = buffer;
+        Ok(())
+    }
+
+    /// Grows the buffer to hold the whole frame, and moves any spooled part back into it. That blocks. After an error,
+    /// the received bytes are lost.
+    pub(super) fn load(&mut self, prefix: &FramePrefix) -> io::Result<()> {
+        let capacity = prefix.len.max(self.received_bytes()) + PREFIX_BYTES;
+        let Some(mut file) = self.spooled.take() else {
+            self.allow(prefix.len);
+            return Ok(());
+        };
+        let head = self.buffer.split_to(HEAD_BYTES);
+        let rest = std::mem::take(&mut self.buffer);
+        let mut buffer = BytesMut::with_capacity(capacity);
+        buffer.extend_from_slice(&head);
+        buffer.resize(HEAD_BYTES + file.len(), 0);
+        file.read(buffer.split_at_mut(HEAD_BYTES).1)?;
+        buffer.extend_from_slice(&rest);
+        self.buffer = buffer;
+        Ok(())
     }
 }
 

@@ -12,10 +12,14 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
 use crate::config::{Config, IP_OVERRIDES, parse_ip_overrides};
+use crate::memory::items_max;
 use crate::storage::disk::DescriptorBudget;
 
 /// The maximum time that new connections are delayed while the host names in the overrides are resolved.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(5);
+/// By default, one connection is allowed per this many bytes of the memory limit. A connection's buffers are outside the
+/// memory budget.
+const MEMORY_BYTES_PER_CONNECTION: usize = 64 * 1024;
 
 /// The limits of `max.connections.per.ip.overrides`, by address.
 #[derive(Debug, Default)]
@@ -59,6 +63,12 @@ async fn resolve(text: &str) -> BTreeMap<IpAddr, usize> {
 /// The maximum number of connections that the open file limit allows.
 pub(crate) fn connections_max(config: &Config) -> usize {
     DescriptorBudget::of_process().kafka_connections(config.schema_registry_listen.is_some())
+}
+
+/// Lowers the default of `max.connections` to fit the memory limit. Any other value is kept.
+pub(super) fn fit_default_to_memory(configured: usize) -> usize {
+    let is_default = configured == i32::MAX as usize;
+    if is_default { configured.min(items_max(MEMORY_BYTES_PER_CONNECTION, 1)) } else { configured }
 }
 
 /// The warning that the limit of `max` connections is reached. It names the setting or resource limit to raise.

@@ -30,6 +30,7 @@ mod recent_producers;
 mod registry;
 mod rejection_log;
 mod share_connection;
+mod spool;
 mod state_cost;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -42,7 +43,6 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::AuthorizerConfig;
-use crate::memory::Purpose;
 use crate::metrics::Metrics;
 use crate::protocol::{Numbering, StrBytes};
 use crate::runtime::Handle;
@@ -51,15 +51,16 @@ pub(crate) use authentication::ListenerSecurity;
 use blocking::ReadPool;
 pub(crate) use faults::{CoordinatorState, FaultEffect, FaultTarget, ReportScope, Selector, chaos};
 pub use faults::{Fault, FaultError, Faults};
-use fetch_memory::FetchMemory;
 use handlers::fetch::FetchSessionCache;
 use handlers::produce::RulesCache;
 pub(crate) use handlers::produce::TopicRules;
 pub(crate) use lifecycle::{Running, ServerState};
+use limits::ConnectionCounts;
 pub(crate) use listener::{KafkaListener, reject_connections};
 use offload::Offload;
 pub(crate) use registry::ConnectionRegistry;
 use rejection_log::RejectionLog;
+use spool::Spool;
 
 /// The host and port advertised to clients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -88,7 +89,6 @@ struct Shared {
     authorizer: Option<AuthorizerConfig>,
     denial_log: authorization::DenialLog,
     buckets: throttle::Buckets,
-    fetch_memory: FetchMemory,
     fetch_sessions: FetchSessionCache,
     share_fetch_locks: handlers::share::ShareFetchLocks,
     produce_rules: RulesCache,
@@ -99,26 +99,28 @@ struct Shared {
     auth: AuthState,
     faults: Arc<Faults>,
     registry: Arc<ConnectionRegistry>,
-    /// The maximum number of connections. It follows from the open file limit and leaves enough file descriptors for
-    /// the broker's own files.
-    connections_max: usize,
+    connections: Arc<ConnectionCounts>,
+    spool: Arc<Spool>,
 }
 
 impl Shared {
     fn new(options: Options) -> Self {
         let config = options.handle.config();
         let session_slots = usize::try_from(config.max_incremental_fetch_session_cache_slots).unwrap_or(0);
+        let connections = Arc::new(ConnectionCounts::default());
+        let disk = options.handle.disk().cloned();
+        let descriptors_max = limits::connections_max(config);
         Self {
             authorizer: config.authorizer(),
             denial_log: authorization::DenialLog::default(),
             buckets: throttle::Buckets::new(config),
-            fetch_memory: FetchMemory::new(options.handle.memory().pool(Purpose::Fetch).clone()),
             fetch_sessions: FetchSessionCache::new(session_slots, options.seed),
             share_fetch_locks: handlers::share::ShareFetchLocks::default(),
             produce_rules: RulesCache::default(),
             read_pool: ReadPool::new(options.handle.memory()),
             offload: Offload::default(),
-            connections_max: limits::connections_max(config),
+            spool: Spool::new(disk, Arc::clone(&connections), descriptors_max, Arc::clone(&options.metrics)),
+            connections,
             rejection_log: RejectionLog::default(),
             auth: AuthState::default(),
             faults: options.faults,

@@ -10,11 +10,19 @@ use std::sync::{Arc, Weak};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use crate::memory::items_max;
 use crate::types::{Offset, TimestampMs, TopicId, TopicPartition};
+
+/// The approximate memory for one entry.
+const ENTRY_BYTES: usize = 96;
+/// All entries may take the memory limit divided by this.
+const MEMORY_DIVISOR: usize = 32;
 
 /// The maximum number of entries, one per partition and connection. A connection that pushes the total over this limit
 /// drops its own entries.
-const ENTRIES_MAX: usize = 200_000;
+fn entries_max() -> usize {
+    items_max(ENTRY_BYTES, MEMORY_DIVISOR).min(200_000)
+}
 
 /// A connection that may fetch. Its fetches are forgotten when the connection drops this value.
 #[derive(Debug, Default)]
@@ -161,11 +169,11 @@ impl Fetches {
     /// Drops this connection's earlier fetches if all connections together exceed the limit. If that is not enough,
     /// drops its latest fetch too.
     fn limit_entries(&mut self) {
-        if self.count_entries() <= ENTRIES_MAX {
+        if self.count_entries() <= entries_max() {
             return;
         }
         self.earlier.clear();
-        if self.count_entries() <= ENTRIES_MAX {
+        if self.count_entries() <= entries_max() {
             return;
         }
         self.current.clear();
@@ -259,7 +267,7 @@ mod tests {
         fetch(&small, 0..1);
         fetch(&large, 10..12);
         // Other connections leave room for two more entries.
-        recent.entry_count.fetch_add(ENTRIES_MAX - 5, Ordering::Relaxed);
+        recent.entry_count.fetch_add(entries_max() - 5, Ordering::Relaxed);
         fetch(&large, 20..22);
         fetch(&large, 10..12);
         assert_eq!(counts(), [1, 1, 1], "a partition counts once");

@@ -6,12 +6,20 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::Serialize;
 
+use crate::memory::items_max;
 use crate::types::{TimestampMs, TopicId};
 
-/// The maximum number of topic and client pairs. At the limit, the older half is evicted.
-const ENTRIES_MAX: usize = 10_000;
+/// The approximate memory for one entry with a long client id.
+const ENTRY_BYTES: usize = 512;
+/// All entries may take the memory limit divided by this.
+const MEMORY_DIVISOR: usize = 64;
 /// The maximum length of a stored client id. Longer ids are truncated.
 const CLIENT_ID_BYTES_MAX: usize = 256;
+
+/// The maximum number of topic and client pairs. At the limit, the older half is evicted.
+fn entries_max() -> usize {
+    items_max(ENTRY_BYTES, MEMORY_DIVISOR).min(10_000)
+}
 
 /// Topic, client id and host.
 type Key = (TopicId, Arc<str>, Arc<str>);
@@ -36,9 +44,9 @@ impl RecentProducers {
         let client_id = if rest.is_empty() { Arc::clone(client_id) } else { beginning.into() };
 
         let mut producers = self.0.lock();
-        if producers.len() >= ENTRIES_MAX {
+        if producers.len() >= entries_max() {
             let mut times: Vec<TimestampMs> = producers.values().copied().collect();
-            let (_, median, _) = times.select_nth_unstable(ENTRIES_MAX / 2);
+            let (_, median, _) = times.select_nth_unstable(entries_max() / 2);
             producers.retain(|_, at| *at > *median);
         }
         producers.insert((topic, client_id, Arc::clone(host)), at);
@@ -80,7 +88,7 @@ mod tests {
             );
         }
         let recent = producers.of(topic);
-        assert!((ENTRIES_MAX / 2 - 1..=ENTRIES_MAX).contains(&recent.len()));
+        assert!((entries_max() / 2 - 1..=entries_max()).contains(&recent.len()));
         assert_eq!((recent[0].at_ms, recent[0].client_id.len(), &*recent[0].host), (24_999, 255, "127.0.0.1"));
     }
 }

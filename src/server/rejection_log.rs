@@ -63,7 +63,9 @@ fn explain(close: &CloseReason) -> Option<String> {
              1/12 of the memory limit, and 16 MiB (except for Produce)"
         ),
         CloseReason::OutOfMemory { .. } => format!("{close}; send smaller requests or raise that limit"),
-        CloseReason::Stalled => format!("{close}; raise memory.budget.bytes if this client is only slow"),
+        CloseReason::Stalled => {
+            format!("{close}; free disk space or raise the open file limit, so that it can be spooled")
+        }
         CloseReason::Frame(FrameError::TooShort(_)) | CloseReason::Wire(WireError::Malformed(_)) => {
             "it sent data that is not a valid Kafka request".to_owned()
         }

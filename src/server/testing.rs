@@ -13,8 +13,10 @@ use super::connection::Connection;
 use super::context::Context;
 use super::handlers::fetch::FetchSessionCache;
 use super::handlers::produce::RulesCache;
+use super::limits::ConnectionCounts;
 use super::recent_fetches::Fetcher;
 use super::rejection_log::RejectionLog;
+use super::spool::Spool;
 use super::work::{Outcome, Work};
 use super::{Endpoint, Shared, dispatch};
 use crate::client::Client;
@@ -23,8 +25,10 @@ use crate::memory::{Pool, Purpose};
 use crate::metrics::Metrics;
 use crate::protocol::batch::{BatchBuilder, NewRecord};
 use crate::protocol::{Request, Response};
+use crate::runtime::DiskMonitor;
 use crate::runtime::mock::{self, Inbox};
 use crate::runtime::{Clock, Handle, Input, Reply};
+use crate::storage::disk::RealDisk;
 use crate::storage::disk::sim::SimDisk;
 use crate::storage::log::{DirStatus, LogOptions, LogWriter, SegmentSettings};
 use crate::types::{Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicImage, TopicPartition};
@@ -44,6 +48,7 @@ pub(crate) struct Fixture {
     pub(crate) stop: CancellationToken,
     /// The simulated disk that holds the logs.
     pub(super) disk: SimDisk,
+    spool_disk: Arc<DiskMonitor>,
     writer: LogWriter,
     image: MetadataImage,
     /// Makes topic ids unique.
@@ -117,15 +122,26 @@ impl Fixture {
         let image = MetadataImage { cluster_id: "the-cluster".into(), node_id: 1, ..MetadataImage::default() };
         let clock = Clock::manual(START);
         let (handle, inbox) = mock::handle(setup.config, image.clone(), logs, clock.clone(), setup.queued_max);
+        let metrics = Arc::new(Metrics::new().unwrap());
+        let connections = Arc::new(ConnectionCounts::default());
+        let spool_disk =
+            DiskMonitor::new(Arc::new(RealDisk::new()), std::env::temp_dir(), Some(0), Arc::clone(&metrics));
+        let spool_disk = Arc::new(spool_disk);
         let shared = Shared {
+            spool: Spool::new(
+                Some(Arc::clone(&spool_disk)),
+                Arc::clone(&connections),
+                setup.connections_max,
+                Arc::clone(&metrics),
+            ),
+            connections,
             authorizer: None,
             denial_log: super::authorization::DenialLog::default(),
             buckets: super::throttle::Buckets::new(handle.config()),
-            fetch_memory: super::FetchMemory::new(handle.memory().pool(Purpose::Fetch).clone()),
             read_pool: ReadPool::new(handle.memory()),
             offload: super::Offload::default(),
             handle,
-            metrics: Arc::new(Metrics::new().unwrap()),
+            metrics,
             fetch_sessions: FetchSessionCache::new(setup.session_slots, 1),
             share_fetch_locks: super::handlers::share::ShareFetchLocks::default(),
             produce_rules: RulesCache::default(),
@@ -133,7 +149,6 @@ impl Fixture {
             auth: super::AuthState::default(),
             faults: Arc::default(),
             registry: Arc::default(),
-            connections_max: setup.connections_max,
         };
         Self {
             shared: Arc::new(shared),
@@ -141,6 +156,7 @@ impl Fixture {
             clock,
             stop: CancellationToken::new(),
             disk,
+            spool_disk,
             writer,
             image,
             last_topic_number: 0,
@@ -153,6 +169,11 @@ impl Fixture {
         let mut setup = Setup::default();
         setup.config.memory_budget_bytes = Some(bytes);
         Self::with(setup)
+    }
+
+    /// Leaves the spool no disk space.
+    pub(super) fn fill_disk(&self) {
+        self.spool_disk.set_min(Some(i64::MAX));
     }
 
     pub(super) fn pool(&self, purpose: Purpose) -> &Pool {
@@ -205,7 +226,7 @@ impl Fixture {
         self.shared.handle.logs().publish(partition, self.writer.next_offset(partition), base_offset);
     }
 
-    fn write(&mut self, partition: TopicPartition, timestamp: i64, values: &[&str]) -> Offset {
+    pub(super) fn write(&mut self, partition: TopicPartition, timestamp: i64, values: &[&str]) -> Offset {
         let base_offset = self.writer.next_offset(partition);
         let batch = batch_at(base_offset, timestamp, values);
         let epoch = self.image.leader_epoch;
@@ -239,6 +260,7 @@ impl Fixture {
             endpoint: endpoint(),
             version,
             frame_bytes: 0,
+            window_bytes: usize::MAX,
             client_id: "test".into(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),

@@ -110,6 +110,24 @@ async fn load_larger_than_the_memory_limit_is_throttled_and_completes() {
     assert!(metric_sum("streamkeeper_memory_waits_total{pool=\"produce\"}") > 0);
 }
 
+#[tokio::test]
+async fn sessions_of_vanished_consumers_make_way_and_the_connection_limit_follows_the_memory_limit() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = start_limited(&Launcher::on(dir.path()));
+    create_topic(&mut connect(server.bootstrap()).await, "wide", 2000).await;
+    let partitions = (0..2000).map(|partition| message!(FetchPartition { partition: partition }));
+    let topic = message!(FetchTopic { topic: "wide".into(), partitions: partitions.collect() });
+    let request = message!(FetchRequest { session_epoch: 0, topics: vec![topic] });
+    for _ in 0..130 {
+        let mut client = connect(server.bootstrap()).await;
+        assert_ne!(call!(client, Fetch 12, request.clone()).session_id, 0);
+    }
+
+    let (_, metrics) = http::get(server.http(), "/metrics").expect("the broker is up");
+    let limit = metrics.lines().find_map(|line| line.strip_prefix("streamkeeper_connections_max "));
+    assert!(limit.is_some_and(|limit| limit.parse::<usize>().is_ok_and(|limit| limit <= 2048)), "{limit:?}");
+}
+
 /// Returns the error code, or 0 for success.
 fn register(server: &Process, subject: &str, body: &Value) -> u64 {
     let (_, response) = http::post(server.schema_registry(), &format!("/subjects/{subject}/versions"), body);

@@ -9,6 +9,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::http::responses::HttpError;
+use crate::memory::items_max;
 
 /// The minimum time to live. It is shorter than the web UI's poll interval, so a single viewer always gets fresh data.
 const TTL_MIN: Duration = Duration::from_millis(500);
@@ -21,6 +22,8 @@ const TTL_MAX: Duration = Duration::from_secs(10);
 const VIEWS_MAX: usize = 64;
 /// Maximum total size of the cached views, not counting the newest.
 const BYTES_MAX: usize = 16 * 1024 * 1024;
+/// That size is also at most the memory limit divided by this.
+const MEMORY_DIVISOR: usize = 32;
 
 /// The cached views, oldest first.
 #[derive(Default)]
@@ -48,7 +51,8 @@ impl ViewCache {
             return Ok(view.json.clone());
         }
         let json = build.await?;
-        while views.len() >= VIEWS_MAX || views.iter().map(|view| view.json.len()).sum::<usize>() > BYTES_MAX {
+        let bytes_max = BYTES_MAX.min(items_max(1, MEMORY_DIVISOR));
+        while views.len() >= VIEWS_MAX || views.iter().map(|view| view.json.len()).sum::<usize>() > bytes_max {
             views.pop_front();
         }
         let ttl_by_size = TTL_PER_BYTE * u32::try_from(json.len()).unwrap_or(u32::MAX);

@@ -7,14 +7,16 @@
 //! runtime first reserves a slot in its queue, and [`dispatch::submit`] uses the slot before returning. Any later work
 //! of a handler runs only once its request is the oldest, since only the oldest request is polled.
 //!
-//! Requests and large responses are charged to the memory budget ([`Admission`]). A client that stops reading its
-//! responses or stops sending in the middle of a frame is disconnected after a timeout, which is shorter if other
-//! clients are waiting for its memory.
+//! Requests and large responses are charged to the memory budget ([`Admission`]). Those of a slow client move to a file
+//! ([`receiving`], [`sending`]). A client that stops reading its responses or stops sending in the middle of a frame is
+//! disconnected after a timeout.
 //!
 //! The connection estimates the [`cost`] of each step of a request in advance. Long steps run on a blocking thread
 //! ([`offload`]).
 
 mod output;
+mod receiving;
+mod sending;
 
 use std::collections::VecDeque;
 use std::future::{Future, poll_fn};
@@ -28,7 +30,7 @@ use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use self::output::Output;
-use super::admission::{Admission, Blocked, MemoryCost, PRODUCE_COPIES, RequestMemory, ReserveMode};
+use super::admission::{Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode};
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
@@ -40,7 +42,7 @@ use super::registry::Registration;
 use super::throttle::Throttle;
 use super::work::{Outcome, Work};
 use super::{cost, dispatch, member_size, rejection_log, state_cost, unavailable};
-use crate::memory::{Pool, Purpose, Reservation};
+use crate::memory::{Pool, Purpose};
 use crate::metrics::{RequestMetrics, RequestTimer};
 use crate::protocol::apis::Header;
 use crate::protocol::errors::error_names;
@@ -50,6 +52,7 @@ use crate::runtime::Slot;
 /// The maximum number of in-flight requests per connection.
 const IN_FLIGHT_MAX: usize = 32;
 /// A client that transfers nothing for this long is disconnected if other clients are waiting for memory that it holds.
+/// That happens only if the spool is full.
 const STALL_TIME: Duration = Duration::from_secs(5);
 /// How long a long poll may hold request memory before it can be interrupted. After this time it completes early if
 /// other requests are waiting for that memory.
@@ -126,6 +129,8 @@ enum Event {
     ResponsesReady,
     /// A quota throttle has ended.
     Resumed,
+    /// A partial frame has held memory for a while.
+    FrameIsSlow,
     Stop,
     Close(CloseReason),
 }
@@ -150,6 +155,8 @@ pub(super) struct Connection<S> {
     /// If set, the connection closes for this reason once the in-flight requests have completed.
     closing: Option<CloseReason>,
     output: Output,
+    /// The size limit of a fetch response while the spool is in use.
+    window_bytes: usize,
     idle_timeout: Option<Duration>,
     last_activity: Instant,
     timer: Pin<Box<Sleep>>,
@@ -178,6 +185,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             received: None,
             in_flight: VecDeque::new(),
             output: Output::new(memory.pool(Purpose::Request).clone()),
+            window_bytes: sending::WINDOW_BYTES_MIN,
             admission: Admission::new(memory, stop.clone()),
             throttle: Throttle::default(),
             is_blocked: false,
@@ -225,6 +233,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                     }
                 }
                 Event::Resumed => self.last_activity = Instant::now(),
+                Event::FrameIsSlow => self.spool_slow_frame().await,
                 Event::Stop => self.is_stopping = true,
                 Event::Close(reason) => return reason,
             }
@@ -263,7 +272,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         Ok(true)
     }
 
-    /// Takes the next frame if it is complete. Otherwise reserves buffer space for more of it.
+    /// Takes the next frame if it is complete. Otherwise makes room for more of it.
     async fn receive(&mut self) -> Result<(), Blocked> {
         let prefix = match self.frames.peek() {
             Ok(Some(prefix)) => prefix,
@@ -278,12 +287,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Err(Blocked::ByEarlierRequests);
         }
 
-        let Some(frame) = self.frames.take(&prefix) else {
-            let allowed = self.admission.admit_partial(&prefix, self.frames.buffered(), self.reserve_mode()).await?;
-            self.frames.allow(allowed);
-            self.last_activity = Instant::now();
-            return Ok(());
-        };
+        if !self.frames.is_ready(&prefix) {
+            self.make_room(&prefix).await?;
+        }
+        let Some(frame) = self.frames.take(&prefix) else { return Ok(()) };
 
         offload::pause().await;
         offload::prepare(cost::of_frame(prefix.api_key, frame.len())).await;
@@ -365,8 +372,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.throttle.begin(&self.context, api, frame_bytes);
         let timer = RequestMetrics::start(api.name(), api as usize);
 
-        let may_end_early = dispatch::is_exclusive(api.code())
-            && (memory.request.is_some() || self.context.shared.faults.chaos.is_active());
+        let is_fetch = dispatch::is_exclusive(api.code());
+        if is_fetch {
+            self.context.window_bytes = self.fetch_bytes_max();
+        }
+        let may_end_early = is_fetch && (memory.request.is_some() || self.context.shared.faults.chaos.is_active());
         self.context.interrupt = may_end_early.then(|| self.context.stop.child_token());
         let items_cost = cost::of_items(elements);
         let cost = items_cost.max(cost::of_frame(api.code(), frame_bytes));
@@ -562,7 +572,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if !self.is_stopping && self.stop.as_mut().poll(context).is_ready() {
             return Poll::Ready(Event::Stop);
         }
-        self.poll_deadline(context).map(Event::Close)
+        self.poll_deadline(context)
     }
 
     /// Encodes the responses that are ready, in request order. Returns whether any request completed.
@@ -618,44 +628,32 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.closing = Some(reason);
     }
 
-    async fn write(&mut self) -> Result<(), CloseReason> {
-        let admission = &self.admission;
-        let in_flight = &mut self.in_flight;
-        // The closure only reads `in_flight`, but borrows it mutably to stay `Send`. A shared borrow is not `Send`,
-        // because `Work` is not `Sync`.
-        let blocks_others = move || {
-            let reservations = in_flight.iter_mut().filter_map(|request| request.memory.request.as_deref());
-            reservations.map(Reservation::pool).any(Pool::is_contended) || admission.pools().any(Pool::is_contended)
-        };
-        let bytes = self.output.write(&mut self.stream, blocks_others).await?;
-        self.context.shared.metrics.requests.record_sent(bytes);
-        self.last_activity = Instant::now();
-        Ok(())
-    }
-
-    /// When and why to close the connection, if it is waiting for the client.
-    fn deadline(&self) -> Option<(Instant, CloseReason)> {
+    /// The next deadline and its event, if the connection is waiting for the client.
+    fn deadline(&self) -> Option<(Instant, Event)> {
         if !self.is_blocked
             && let Some(frame_deadline) = self.admission.deadline()
         {
-            let holds_memory = self.admission.pools().next().is_some();
-            if holds_memory && self.last_activity + STALL_TIME < frame_deadline {
-                return Some((self.last_activity + STALL_TIME, CloseReason::Stalled));
+            if let Some(check) = self.admission.crowding_check().filter(|check| *check < frame_deadline) {
+                return Some((check, Event::FrameIsSlow));
             }
-            return Some((frame_deadline, CloseReason::FrameTimeout));
+            let holds_memory = self.admission.shared_pool().is_some();
+            if holds_memory && self.last_activity + STALL_TIME < frame_deadline {
+                return Some((self.last_activity + STALL_TIME, Event::Close(CloseReason::Stalled)));
+            }
+            return Some((frame_deadline, Event::Close(CloseReason::FrameTimeout)));
         }
         if !self.in_flight.is_empty() {
             return None;
         }
         let idle_timeout = self.idle_timeout?;
-        Some((self.last_activity + idle_timeout, CloseReason::Idle))
+        Some((self.last_activity + idle_timeout, Event::Close(CloseReason::Idle)))
     }
 
     /// Gives a client that has reached its deadline more time, if it qualifies. Returns whether it did.
-    fn extend_deadline(&mut self, reason: &CloseReason) -> bool {
-        match reason {
-            CloseReason::FrameTimeout => self.admission.renew_deadline(self.frames.buffered()),
-            CloseReason::Stalled if !self.admission.pools().any(Pool::is_contended) => {
+    fn extend_deadline(&mut self, event: &Event) -> bool {
+        match event {
+            Event::Close(CloseReason::FrameTimeout) => self.admission.renew_deadline(self.frames.received_bytes()),
+            Event::Close(CloseReason::Stalled) if !self.admission.shared_pool().is_some_and(Pool::is_contended) => {
                 self.last_activity = Instant::now();
                 true
             }
@@ -665,8 +663,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
 
     /// Polls for a timeout. To avoid a reset on every request, the timer is reset only after it has fired, or if it
     /// would otherwise fire after the deadline.
-    fn poll_deadline(&mut self, context: &mut TaskContext<'_>) -> Poll<CloseReason> {
-        while let Some((deadline, reason)) = self.deadline() {
+    fn poll_deadline(&mut self, context: &mut TaskContext<'_>) -> Poll<Event> {
+        while let Some((deadline, event)) = self.deadline() {
             if self.timer.deadline() > deadline {
                 self.timer.as_mut().reset(deadline);
             }
@@ -674,9 +672,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
                 return Poll::Pending;
             }
             if Instant::now() >= deadline {
-                let is_extended = self.extend_deadline(&reason);
+                let is_extended = self.extend_deadline(&event);
                 if !is_extended {
-                    return Poll::Ready(reason);
+                    return Poll::Ready(event);
                 }
             }
             if let Some((deadline, _)) = self.deadline() {

@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::authentication::{self, ListenerSecurity, NewClient};
 use super::connection::Connection;
 use super::context::Context;
-use super::limits::{ConnectionCounts, ConnectionPermit, IpOverrides, limit_reached};
+use super::limits::{ConnectionPermit, IpOverrides, fit_default_to_memory, limit_reached};
 use super::{Endpoint, Shared, throttle};
 use crate::config::IP_OVERRIDES;
 
@@ -46,7 +46,6 @@ pub(crate) struct KafkaListener {
 /// Serves connections until `stop` is cancelled, then lets in-flight requests finish for a bounded time. Returns when
 /// all connections are closed.
 pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, stop: CancellationToken) {
-    let counts = Arc::new(ConnectionCounts::default());
     let mut overrides = IpOverrides::default();
     let mut connections = JoinSet::new();
 
@@ -67,9 +66,9 @@ pub(super) async fn serve(listeners: Arc<[KafkaListener]>, shared: Arc<Shared>, 
     let mut acceptor = Acceptor::default();
     loop {
         tokio::select! {
-            accepted = acceptor.accept(&listeners, &counts, &shared) => {
+            accepted = acceptor.accept(&listeners, &shared) => {
                 let Some(connection) = accepted else { continue };
-                let permit = acquire_permit(&counts, &mut overrides, &shared, connection.client.ip).await;
+                let permit = acquire_permit(&mut overrides, &shared, connection.client.ip).await;
                 if let Some(permit) = permit {
                     connections.spawn(serve_connection(connection, permit, Arc::clone(&shared), stop.child_token()));
                 }
@@ -137,13 +136,8 @@ struct Acceptor {
 impl Acceptor {
     /// Waits until the limits allow another connection, then accepts it. Returns `None` if the accept failed. Cancel
     /// safe.
-    async fn accept(
-        &mut self,
-        listeners: &[KafkaListener],
-        counts: &ConnectionCounts,
-        shared: &Shared,
-    ) -> Option<AcceptedConnection> {
-        let max = self.wait_for_capacity(counts, shared).await;
+    async fn accept(&mut self, listeners: &[KafkaListener], shared: &Shared) -> Option<AcceptedConnection> {
+        let max = self.wait_for_capacity(shared).await;
         let static_rate = shared.handle.config().max_connection_creation_rate;
         let rate = effective_limit(shared, "max.connection.creation.rate", static_rate);
         // Passing 0 only queries the wait. The connection is counted below, once it has been accepted.
@@ -153,8 +147,8 @@ impl Acceptor {
         match accept_next(listeners, &mut self.next_listener).await {
             Ok(mut connection) => {
                 throttle::pace_accepts(shared, rate, 1);
-                // `counts` does not include this connection yet.
-                connection.client.took_last_slot = counts.is_at(max - 1);
+                // The count does not include this connection yet.
+                connection.client.took_last_slot = shared.connections.is_at(max - 1);
                 Some(connection)
             }
             Err(error) => {
@@ -168,23 +162,24 @@ impl Acceptor {
     }
 
     /// Waits until the number of open connections is below the limit, and returns the limit.
-    async fn wait_for_capacity(&mut self, counts: &ConnectionCounts, shared: &Shared) -> usize {
+    async fn wait_for_capacity(&mut self, shared: &Shared) -> usize {
         loop {
             let configured = effective_limit(shared, "max.connections", shared.handle.config().max_connections);
-            let max = configured.min(shared.connections_max).max(1);
+            let descriptors_left = shared.spool.descriptors_left();
+            let max = fit_default_to_memory(configured).min(descriptors_left).max(1);
             shared.metrics.requests.set_connection_limit(max);
             let now = Instant::now();
             if let Some(since) = self.blocked_since.take() {
                 shared.metrics.requests.record_blocked(now - since);
             }
-            if !counts.is_at(max) {
+            if !shared.connections.is_at(max) {
                 return max;
             }
             self.blocked_since = Some(now);
             if self.may_warn() {
-                tracing::warn!("{}", limit_reached(max, shared.connections_max));
+                tracing::warn!("{}", limit_reached(max, descriptors_left));
             }
-            let _ = tokio::time::timeout(BLOCKED_CHECK_INTERVAL, counts.wait_below(max)).await;
+            let _ = tokio::time::timeout(BLOCKED_CHECK_INTERVAL, shared.connections.wait_below(max)).await;
         }
     }
 
@@ -197,12 +192,7 @@ impl Acceptor {
     }
 }
 
-async fn acquire_permit(
-    counts: &Arc<ConnectionCounts>,
-    overrides: &mut IpOverrides,
-    shared: &Shared,
-    ip: IpAddr,
-) -> Option<ConnectionPermit> {
+async fn acquire_permit(overrides: &mut IpOverrides, shared: &Shared, ip: IpAddr) -> Option<ConnectionPermit> {
     let image = shared.handle.image();
     let config = shared.handle.config();
     let overrides_text = match image.broker_configs.get(IP_OVERRIDES) {
@@ -214,7 +204,7 @@ async fn acquire_permit(
         None => (PER_IP_LIMIT, effective_limit(shared, PER_IP_LIMIT, config.max_connections_per_ip)),
     };
 
-    let permit = counts.try_acquire(ip, per_ip_max);
+    let permit = shared.connections.try_acquire(ip, per_ip_max);
     if permit.is_none() {
         shared.metrics.requests.record_rejected();
         let reason = format!("its address already has {per_ip_max} connections ({key})");

@@ -89,17 +89,17 @@ async fn assert_second_client_waits(setup: Setup) {
 async fn time_at_the_limit_is_counted_and_raising_the_limit_ends_the_wait() {
     let mut fixture = Fixture::with(setup(1, 10));
     let shared = Arc::clone(&fixture.shared);
-    let counts = Arc::new(ConnectionCounts::default());
+    let counts = &shared.connections;
     let _open = counts.try_acquire(IpAddr::from([127, 0, 0, 1]), 10);
     let mut acceptor = Acceptor::default();
-    let waited = tokio::time::timeout(Duration::from_millis(2_500), acceptor.wait_for_capacity(&counts, &shared));
+    let waited = tokio::time::timeout(Duration::from_millis(2_500), acceptor.wait_for_capacity(&shared));
     assert!(waited.await.is_err());
     let text = shared.metrics.text().unwrap();
     assert!(text.contains("\nstreamkeeper_connections_blocked_seconds_total 2"), "{text}");
     assert!(text.contains("\nstreamkeeper_connections_max 1\n"), "{text}");
     assert!(!acceptor.may_warn(), "a warning was just logged");
 
-    let mut waiting = pin!(acceptor.wait_for_capacity(&counts, &shared));
+    let mut waiting = pin!(acceptor.wait_for_capacity(&shared));
     assert_eq!((&mut waiting).now_or_never(), None);
     fixture.broker_config("max.connections", "2");
     assert_eq!(waiting.await, 2);

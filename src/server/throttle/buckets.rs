@@ -10,14 +10,22 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::config::Config;
+use crate::memory::items_max;
 
-/// The maximum number of buckets, needed because clients choose their own ids. At the limit, further clients share one
-/// overflow bucket.
-const BUCKETS_MAX: usize = 100_000;
+/// The approximate memory for one bucket.
+const BUCKET_BYTES: usize = 48;
+/// All buckets may take the memory limit divided by this.
+const MEMORY_DIVISOR: usize = 64;
 const OVERFLOW_KEY: u64 = 0;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The maximum throttle time, regardless of quota and usage.
 const THROTTLE_TIME_MAX: Duration = Duration::from_hours(24);
+
+/// The maximum number of buckets, needed because clients choose their own ids. At the limit, further clients share one
+/// overflow bucket.
+fn buckets_max() -> usize {
+    items_max(BUCKET_BYTES, MEMORY_DIVISOR).min(100_000)
+}
 
 /// A rate per second, and the key of the bucket that it is charged to.
 #[derive(Clone, Copy, Debug)]
@@ -78,7 +86,7 @@ impl Buckets {
             levels.swept_at = Some(now);
         }
 
-        let has_own_bucket = levels.empty_at.len() < BUCKETS_MAX || levels.empty_at.contains_key(&allowance.key);
+        let has_own_bucket = levels.empty_at.len() < buckets_max() || levels.empty_at.contains_key(&allowance.key);
         let key = if has_own_bucket { allowance.key } else { OVERFLOW_KEY };
         let empty_at = levels.empty_at.entry(key).or_insert(now);
         // A bucket's level is the time that it takes to drain. The client waits for the part above one window.
@@ -117,8 +125,8 @@ mod tests {
         let buckets = Buckets::new(&Config::default());
         let start = Instant::now();
         let count = || buckets.levels.lock().empty_at.len();
-        let waits = (0..BUCKETS_MAX + 20).map(|client| buckets.charge(buckets.allowance(client, 1.0), 1.0, start));
-        assert_eq!((waits.max(), count()), (Some(Duration::from_secs(10)), BUCKETS_MAX + 1));
+        let waits = (0..buckets_max() + 20).map(|client| buckets.charge(buckets.allowance(client, 1.0), 1.0, start));
+        assert_eq!((waits.max(), count()), (Some(Duration::from_secs(10)), buckets_max() + 1));
         buckets.charge(buckets.allowance("late", 1.0), 1.0, start + Duration::from_secs(21));
         assert_eq!(count(), 1);
     }

@@ -24,11 +24,14 @@ impl PartitionLog {
             if !bytes.is_empty() {
                 // Drop the other reference first, or setting the epochs would copy the buffer.
                 drop(batches.bytes);
-                return Ok(self.with_leader_epochs(ReadBatches { bytes, next_offset: batches.next_offset }));
+                return Ok(self.with_leader_epochs(ReadBatches::new(bytes, batches.next_offset)));
             }
             if batches.next_offset == skipped.next_offset {
                 let is_at_end = batches.next_offset >= upper.min(self.bounds().high_watermark);
-                return Ok(if is_at_end { self.with_leader_epochs(skipped) } else { ReadBatches::empty(offset) });
+                if is_at_end {
+                    return Ok(self.with_leader_epochs(skipped));
+                }
+                return Ok(ReadBatches { required_bytes: batches.required_bytes, ..ReadBatches::empty(offset) });
             }
             skipped = batches;
         }

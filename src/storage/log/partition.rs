@@ -39,8 +39,6 @@ pub(crate) struct PartitionLog {
     checkpointed_end: AtomicI64,
     /// The log start offset at the last checkpoint, which is durable regardless of the `durability` setting.
     checkpointed_start: AtomicI64,
-    /// The size of all batches appended since the log was opened.
-    appended_bytes: AtomicU64,
     /// The number of times segments have been replaced by compaction or trimming.
     replacements: AtomicU64,
     /// Held for the duration of a `Replacement`.
@@ -105,7 +103,6 @@ impl PartitionLog {
             epochs: RwLock::default(),
             checkpointed_end: AtomicI64::new(0),
             checkpointed_start: AtomicI64::new(0),
-            appended_bytes: AtomicU64::new(0),
             replacements: AtomicU64::new(0),
             replacing: Mutex::default(),
             is_deleted: AtomicBool::new(false),
@@ -170,15 +167,6 @@ impl PartitionLog {
     /// The size of all segments' batches in bytes.
     pub(crate) fn size_bytes(&self) -> u64 {
         self.segments.read().iter().map(|segment| segment.info().bytes).sum()
-    }
-
-    /// The size of all batches appended since the log was opened. Unlike the log's size, this never decreases.
-    pub(crate) fn appended_bytes(&self) -> u64 {
-        self.appended_bytes.load(Ordering::Acquire)
-    }
-
-    pub(super) fn count_appended(&self, bytes: u32) {
-        self.appended_bytes.fetch_add(bytes.into(), Ordering::AcqRel);
     }
 
     /// The memory budget for decompressing this log's batches.
@@ -316,8 +304,7 @@ impl PartitionLog {
 
     /// Fills in the leader epochs of batches that were read.
     pub(super) fn with_leader_epochs(&self, batches: ReadBatches) -> ReadBatches {
-        let ReadBatches { bytes, next_offset } = batches;
-        ReadBatches { bytes: self.epochs.read().stamp(bytes, next_offset), next_offset }
+        ReadBatches { bytes: self.epochs.read().stamp(batches.bytes, batches.next_offset), ..batches }
     }
 
     pub(super) fn set_leader_epochs(&self, batches: &mut [u8]) {

@@ -97,7 +97,7 @@ impl PartitionLog {
 
         let first_bytes = first.bytes as usize;
         if !limit.admits(0, first_bytes) {
-            return Ok(ReadBatches::empty(offset));
+            return Ok(ReadBatches::too_large(offset, first_bytes));
         }
 
         let remaining = usize::try_from(segment_bytes.saturating_sub(position)).unwrap_or(usize::MAX);
@@ -146,7 +146,7 @@ impl PartitionLog {
         }
         let used = complete_bytes + partial_bytes;
         edit(chunk.get_mut(..used).expect("the batches are part of the chunk"));
-        Ok(ReadBatches { bytes: buffers.freeze(chunk, used), next_offset })
+        Ok(ReadBatches::new(buffers.freeze(chunk, used), next_offset))
     }
 
     /// Returns the position and span of the batch that contains `offset`, which must be in the segment.

@@ -42,10 +42,21 @@ pub(crate) struct ReadBatches {
     /// The offset after the last complete batch, where the next read starts. Equals the requested offset if there is no
     /// complete batch.
     pub(crate) next_offset: Offset,
+    /// The size of the first batch, if nothing was read because that batch exceeds the limit.
+    pub(crate) required_bytes: Option<usize>,
 }
 
 impl ReadBatches {
+    pub(super) fn new(bytes: Bytes, next_offset: Offset) -> Self {
+        Self { bytes, next_offset, required_bytes: None }
+    }
+
     pub(super) fn empty(offset: Offset) -> Self {
-        Self { bytes: Bytes::new(), next_offset: offset }
+        Self::new(Bytes::new(), offset)
+    }
+
+    /// The result of a read whose first batch, of `batch_bytes`, exceeds the limit.
+    pub(super) fn too_large(offset: Offset, batch_bytes: usize) -> Self {
+        Self { required_bytes: Some(batch_bytes), ..Self::empty(offset) }
     }
 }

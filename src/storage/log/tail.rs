@@ -37,6 +37,9 @@ impl Tail {
         let mut partial = Bytes::new();
         for batch in self.batches.iter().skip(first).take_while(|batch| batch.next_offset <= end) {
             if !limit.admits(total, batch.bytes.len()) {
+                if count == 0 {
+                    return Some(ReadBatches::too_large(offset, batch.bytes.len()));
+                }
                 partial = batch.bytes.slice(..limit.partial_bytes(total, batch.bytes.len()));
                 break;
             }
@@ -58,7 +61,7 @@ impl Tail {
                 joined.freeze()
             }
         };
-        Some(ReadBatches { bytes, next_offset })
+        Some(ReadBatches::new(bytes, next_offset))
     }
 
     pub(super) fn push(&mut self, span: &BatchSpan, bytes: Bytes) {

@@ -178,7 +178,6 @@ impl LogWriter {
         segment.note_written(&span, settings.index_interval_bytes);
         let entry = self.partitions.get_mut(&partition).expect("a partition with a segment has an entry");
         self.tail.push(&entry.log, &span, batch);
-        entry.log.count_appended(span.bytes);
         entry.next_offset = span.next_offset;
         self.buffered.insert(partition);
         if span.max_timestamp.0 < 0 {

@@ -9,23 +9,23 @@ use crate::protocol::messages::list_groups_response::ListedGroup;
 use crate::protocol::messages::{JoinGroupRequest, OffsetCommitRequest};
 use crate::runtime::Unavailable;
 
-const KB: usize = 1000;
+pub(super) const KB: usize = 1000;
 
 /// The pools have 200 KB for partial frames, 400 KB for Produce and 300 KB for other requests.
-fn small_fixture() -> Fixture {
+pub(super) fn small_fixture() -> Fixture {
     let mut fixture = Fixture::with_budget(2_000_000);
     fixture.topic("orders", 2, &[("max.message.bytes", "10000000")]);
     fixture
 }
 
-fn connect(fixture: &Fixture) -> (Client<DuplexStream>, JoinHandle<CloseReason>) {
+pub(super) fn connect(fixture: &Fixture) -> (Client<DuplexStream>, JoinHandle<CloseReason>) {
     let (mut client, task) = fixture.connect();
     client.set_timeout(Duration::from_hours(1));
     (client, task)
 }
 
 /// Sends bytes from a task, since the connection may stop reading.
-fn send(fixture: &Fixture, bytes: Vec<u8>) -> (JoinHandle<Client<DuplexStream>>, JoinHandle<CloseReason>) {
+pub(super) fn send(fixture: &Fixture, bytes: Vec<u8>) -> (JoinHandle<Client<DuplexStream>>, JoinHandle<CloseReason>) {
     let (mut client, task) = connect(fixture);
     let sending = tokio::spawn(async move {
         client.send_raw(&bytes).await.unwrap();
@@ -35,15 +35,15 @@ fn send(fixture: &Fixture, bytes: Vec<u8>) -> (JoinHandle<Client<DuplexStream>>,
 }
 
 /// Waits until all other tasks are idle. In paused time, a sleep ends only then.
-async fn idle() {
+pub(super) async fn idle() {
     tokio::time::sleep(Duration::from_millis(1)).await;
 }
 
-fn used(fixture: &Fixture) -> [usize; 3] {
+pub(super) fn used(fixture: &Fixture) -> [usize; 3] {
     [Purpose::Receive, Purpose::Produce, Purpose::Request].map(|purpose| fixture.used(purpose))
 }
 
-fn produce(bytes: usize) -> Vec<u8> {
+pub(super) fn produce(bytes: usize) -> Vec<u8> {
     let Request::Produce(mut produce) = samples::request(ApiKey::Produce, 9) else { panic!() };
     produce.topic_data[0].partition_data.truncate(1);
     produce.topic_data[0].partition_data[0].records = Some(crate::server::testing::batch(&[&"x".repeat(bytes)]));
@@ -55,12 +55,12 @@ fn commit(bytes: usize) -> OffsetCommitRequest {
     message!(OffsetCommitRequest { group_id: "g".repeat(bytes).into() })
 }
 
-fn join(bytes: usize) -> Vec<u8> {
+pub(super) fn join(bytes: usize) -> Vec<u8> {
     let protocol = message!(JoinGroupRequestProtocol { name: "range".into(), metadata: vec![0; bytes].into() });
     frame(message!(JoinGroupRequest { group_id: "g".into(), member_id: "m".into(), protocols: vec![protocol] }), 5)
 }
 
-fn fail(submission: PendingInput) {
+pub(super) fn fail(submission: PendingInput) {
     submission.reply(Err(Unavailable::Stopping));
 }
 
@@ -212,13 +212,16 @@ async fn produce_frame_reserves_its_whole_length_while_the_pool_is_mostly_free()
 }
 
 #[tokio::test(start_paused = true)]
-async fn stalled_frame_times_out_and_does_so_sooner_under_contention() {
+async fn stalled_frame_times_out_and_does_so_sooner_under_contention_without_a_spool() {
     for (is_contended, seconds) in [(false, 30), (true, 5)] {
         let mut fixture = small_fixture();
+        if is_contended {
+            fixture.fill_disk();
+        }
         let started_at = Instant::now();
         let (sending, task) = send(&fixture, produce(500 * KB)[..300 * KB].to_vec());
         let _client = sending.await.unwrap();
-        let waiting = is_contended.then(|| send(&fixture, produce(KB)));
+        let waiting = is_contended.then(|| send(&fixture, produce(90 * KB)));
         let close_reason = task.await.unwrap();
         assert_eq!(started_at.elapsed().as_secs(), seconds);
         if waiting.is_some() {
@@ -232,15 +235,16 @@ async fn stalled_frame_times_out_and_does_so_sooner_under_contention() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unread_responses_block_further_listings_until_their_client_is_disconnected() {
+async fn without_a_spool_unread_responses_block_further_listings_until_their_client_is_disconnected() {
     let mut fixture = small_fixture();
-    let mut clients = [(); 5].map(|()| connect(&fixture));
+    fixture.fill_disk();
+    let mut clients = [(); 6].map(|()| connect(&fixture));
     for (client, _) in &mut clients {
         client.submit(ListGroupsRequest::default(), 0).await.unwrap();
         idle().await;
     }
     let mut submissions = fixture.inbox.drain();
-    assert!((3..=4).contains(&submissions.len()), "only a few are built at once");
+    assert!(submissions.len() == 5, "only a few are built at once");
     let groups = vec![message!(ListedGroup { group_id: "g".repeat(KB).into() }); 400];
     submissions.remove(0).reply(Ok(Reply::Response(message!(ListGroupsResponse { groups: groups }).into())));
     idle().await;

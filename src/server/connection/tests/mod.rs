@@ -5,6 +5,7 @@ mod limits;
 mod long_work;
 mod memory;
 mod order;
+mod slow_clients;
 
 use super::*;
 use crate::client::Client;

@@ -26,12 +26,12 @@ use crate::server::authorization::RequestAuthorizer;
 use crate::server::context::Context;
 use crate::server::recent_fetches::Fetched;
 use crate::server::work::{Outcome, Work};
-use crate::server::{cost, offload, throttle};
-use crate::storage::log::PartitionLog;
+use crate::server::{cost, offload};
+use crate::storage::log::{Bounds, PartitionLog};
 use crate::types::access::Operation;
 use crate::types::topic_names::OFFSETS_TOPIC;
 use crate::types::{ErrorCode, MetadataImage, TimestampMs, TopicId, TopicName, TopicPartition};
-use partition::{LogSnapshot, NoLog, Partition, PartitionKey, PartitionParams, TopicKey};
+use partition::{NoLog, Partition, PartitionKey, PartitionParams, TopicKey};
 use read::{Limits, PartitionResult, ReadPass};
 use session::{PartitionStatus, ReadConditions};
 use session_cache::{FetchContext, NO_SESSION, SessionRequest};
@@ -63,6 +63,7 @@ async fn serve(context: &Context, request: FetchRequest) -> Outcome<FetchRespons
         forgotten: forgotten_partitions(&request, params.version),
         conditions: params.conditions(context),
         is_continuation: context.fetcher.continues(request.session_id, request.session_epoch),
+        connection: Arc::downgrade(&context.fetcher),
     };
     drop(request);
 
@@ -181,17 +182,15 @@ struct FetchParams {
 impl FetchParams {
     fn new(context: &Context, request: &FetchRequest) -> Self {
         let version = context.version;
-        let config = context.handle().config();
         let replica_id =
             if version >= REPLICA_STATE_SINCE { request.replica_state.replica_id } else { request.replica_id };
-        let bytes = |number: i32| usize::try_from(number).unwrap_or(0);
-        let max_bytes = bytes(request.max_bytes.min(config.fetch_max_bytes)).min(throttle::fetch_bytes_max(context));
+        let max_bytes = context.fetch_bytes_max(request.max_bytes);
         Self {
             version,
             is_replica: replica_id >= 0,
             is_read_committed: request.isolation_level == READ_COMMITTED,
             max_bytes,
-            min_bytes: bytes(request.min_bytes).min(max_bytes),
+            min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
             deadline: context.fetch_deadline(request.max_wait_ms),
         }
     }
@@ -255,6 +254,7 @@ impl FetchParams {
             max_bytes: self.max_bytes,
             is_read_committed: self.is_read_committed,
             leader_epoch: context.handle().image().leader_epoch,
+            deadline: self.deadline,
         }
     }
 
@@ -271,7 +271,7 @@ impl FetchParams {
 
     /// Prepares to wait for more data than `pass` has found. Drops its records, so that no memory is held meanwhile.
     fn delay(&self, partitions: &[Partition], pass: ReadPass) -> DelayedFetch {
-        let mut delayed = DelayedFetch::new(self.min_bytes - pass.bytes, self.is_read_committed);
+        let mut delayed = DelayedFetch::new(pass.bytes, self.is_read_committed);
         for ((partition, result), snapshot) in partitions.iter().zip(pass.results).zip(pass.snapshots) {
             if result.can_grow() {
                 delayed.watch(partition.clone(), snapshot);
@@ -321,9 +321,9 @@ impl FetchParams {
         &self,
         partition: &'a Partition,
         result: &PartitionResult,
-        snapshot: LogSnapshot,
+        snapshot: Bounds,
     ) -> Option<&'a Arc<PartitionLog>> {
-        let is_at_end = partition.params.fetch_offset >= snapshot.bounds.readable_end(self.is_read_committed);
+        let is_at_end = partition.params.fetch_offset >= snapshot.readable_end(self.is_read_committed);
         if !is_at_end || !matches!(result, PartitionResult::Records(..)) {
             return None;
         }

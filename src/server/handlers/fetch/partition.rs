@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::protocol::messages::fetch_request::FetchPartition;
-use crate::storage::log::{Bounds, PartitionLog};
+use crate::storage::log::PartitionLog;
 use crate::types::{ErrorCode, Offset, TopicId, TopicName};
 
 /// A topic as the request identifies it.
@@ -48,13 +48,6 @@ pub(super) struct Partition {
     pub(super) key: PartitionKey,
     pub(super) params: PartitionParams,
     pub(super) log: Result<Arc<PartitionLog>, NoLog>,
-}
-
-/// A partition's offsets and appended bytes just before it was read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct LogSnapshot {
-    pub(super) bounds: Bounds,
-    pub(super) appended_bytes: u64,
 }
 
 /// Why there is no log to read.

@@ -4,14 +4,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::partition::{LogSnapshot, NoLog, Partition};
+use super::partition::{NoLog, Partition};
 use crate::memory::Reservation;
 use crate::protocol::message;
 use crate::protocol::messages::fetch_response::{AbortedTransaction, EpochEndOffset, PartitionData};
 use crate::server::context::Context;
+use crate::server::fetch_memory;
 use crate::server::handlers::topics;
 use crate::storage::log::{AbortedTxn, Bounds, PartitionLog, ReadBatches, ReadError, ReadLimit};
-use crate::types::{ErrorCode, Offset};
+use crate::types::{ErrorCode, Offset, TimestampMs};
 
 /// The limits that apply to the whole fetch.
 #[derive(Clone, Copy, Debug)]
@@ -21,6 +22,8 @@ pub(super) struct Limits {
     pub(super) is_read_committed: bool,
     /// The current leader epoch, which is the same for all partitions.
     pub(super) leader_epoch: i32,
+    /// The end of the wait for memory.
+    pub(super) deadline: TimestampMs,
 }
 
 /// The result of reading one partition.
@@ -39,7 +42,8 @@ pub(super) enum PartitionResult {
 /// The result of one read of all partitions.
 pub(super) struct ReadPass {
     pub(super) results: Vec<PartitionResult>,
-    pub(super) snapshots: Vec<LogSnapshot>,
+    /// Each partition's offsets just before it was read.
+    pub(super) snapshots: Vec<Bounds>,
     /// The total size of the batches.
     pub(super) bytes: usize,
     /// Whether the fetch must not wait for more data, because of an error or a size limit.
@@ -48,6 +52,7 @@ pub(super) struct ReadPass {
     pub(super) memory: Option<Reservation>,
 }
 
+#[derive(Clone)]
 enum Precheck {
     Done(PartitionResult),
     /// The partition has records to read, up to this offset.
@@ -56,33 +61,42 @@ enum Precheck {
 
 /// Reads the available batches, within the limits and the available memory.
 pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limits: Limits) -> ReadPass {
-    let (prechecks, snapshots): (Vec<Precheck>, Vec<LogSnapshot>) =
+    let (prechecks, snapshots): (Vec<Precheck>, Vec<Bounds>) =
         partitions.iter().map(|partition| precheck(partition, limits)).unzip();
     if prechecks.iter().all(|check| matches!(check, Precheck::Done(_))) {
-        let results = prechecks.into_iter().filter_map(into_result).collect();
+        let results = prechecks.into_iter().map(Precheck::without_records).collect();
         return ReadPass::new(results, snapshots);
     }
 
     let bytes_to_reserve = readable_bytes_max(partitions, &prechecks).min(limits.max_bytes.max(1));
     let checks = Arc::<[Precheck]>::from(prechecks);
-    let mut at_least_one = false;
+    let mut required_bytes = None;
     loop {
-        let grant = context.shared.fetch_memory.reserve(bytes_to_reserve, at_least_one).await;
-        let limits = Limits { max_bytes: limits.max_bytes.min(grant.bytes()), ..limits };
+        let reserved = fetch_memory::reserve(context, bytes_to_reserve, required_bytes, limits.deadline).await;
+        let Some(mut memory) = reserved else {
+            let results = checks.iter().cloned().map(Precheck::without_records).collect();
+            return ReadPass { is_final: true, ..ReadPass::new(results, snapshots) };
+        };
+        let limits = Limits { max_bytes: limits.max_bytes.min(memory.bytes()), ..limits };
+        let at_least_one = required_bytes.is_some();
         let mut attempt = read_all(partitions, &checks, limits, at_least_one, PartitionLog::fetch_from_memory);
         if matches!(attempt, Err(Retry::NotInMemory)) {
             attempt = read_files(context, Arc::clone(partitions), Arc::clone(&checks), limits, at_least_one).await;
         }
-        let Ok(read) = attempt else {
-            // The first batch exceeds the limits. Read again, and allow that batch to have any size.
-            at_least_one = true;
-            continue;
+        let read = match attempt {
+            Ok(read) => read,
+            Err(Retry::FirstBatchTooLarge(bytes)) => {
+                required_bytes = Some(bytes);
+                continue;
+            }
+            Err(Retry::NotInMemory) => unreachable!("a read from files needs no cache"),
         };
 
         let mut pass = ReadPass::new(read.results, snapshots);
         // If a limit cut the read short, waiting for more data would not help.
         pass.is_final |= read.has_more;
-        pass.memory = Some(grant.settle(pass.bytes));
+        memory.resize(pass.bytes);
+        pass.memory = Some(memory);
         return pass;
     }
 }
@@ -101,8 +115,8 @@ fn readable_bytes_max(partitions: &[Partition], checks: &[Precheck]) -> usize {
 /// Why a read must be retried differently.
 enum Retry {
     NotInMemory,
-    /// The first batch exceeds the limits but must be returned anyway.
-    FirstBatchTooLarge,
+    /// The first batch, of this size, exceeds the limits but must be returned anyway.
+    FirstBatchTooLarge(usize),
 }
 
 /// The results of reading all partitions.
@@ -130,23 +144,21 @@ async fn read_files(
 }
 
 /// Validates a partition's epochs and fetch offset without reading records.
-fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
+fn precheck(partition: &Partition, limits: Limits) -> (Precheck, Bounds) {
     let params = &partition.params;
     let log = match &partition.log {
         Ok(log) => log,
         Err(NoLog::Unknown(error)) => {
-            return (Precheck::Done(PartitionResult::Unknown(*error)), LogSnapshot::default());
+            return (Precheck::Done(PartitionResult::Unknown(*error)), Bounds::default());
         }
         Err(NoLog::Rejected(error)) => {
-            return (Precheck::Done(PartitionResult::Failed(*error)), LogSnapshot::default());
+            return (Precheck::Done(PartitionResult::Failed(*error)), Bounds::default());
         }
     };
 
-    let appended_bytes = log.appended_bytes();
     let bounds = log.bounds();
     let end = bounds.readable_end(limits.is_read_committed);
-    let snapshot = LogSnapshot { bounds, appended_bytes };
-    let done = |result| (Precheck::Done(result), snapshot);
+    let done = |result| (Precheck::Done(result), bounds);
 
     if let Err(error) = topics::check_leader_epoch(limits.leader_epoch, params.current_leader_epoch) {
         return done(PartitionResult::Failed(error));
@@ -161,7 +173,7 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
         }
     }
     if params.fetch_offset >= bounds.log_start && params.fetch_offset < end {
-        return (Precheck::Readable(bounds, end), snapshot);
+        return (Precheck::Readable(bounds, end), bounds);
     }
 
     // There is nothing to read, but an empty read checks that the offset is in range and that the topic still exists.
@@ -172,10 +184,13 @@ fn precheck(partition: &Partition, limits: Limits) -> (Precheck, LogSnapshot) {
     })
 }
 
-fn into_result(check: Precheck) -> Option<PartitionResult> {
-    match check {
-        Precheck::Done(result) => Some(result),
-        Precheck::Readable(..) => None,
+impl Precheck {
+    /// The partition's result if nothing is read.
+    fn without_records(self) -> PartitionResult {
+        match self {
+            Self::Done(result) => result,
+            Self::Readable(bounds, _) => PartitionResult::Records(bounds, Bytes::new(), Vec::new()),
+        }
     }
 }
 
@@ -208,16 +223,17 @@ fn read_all(
         // progress.
         let max_bytes = partition.params.max_bytes.min(remaining);
         let limit = ReadLimit { max_bytes, at_least_one: at_least_one && is_first, allow_partial: true };
-        let ReadBatches { bytes, next_offset } = match read(log, partition.params.fetch_offset, limit, *end) {
-            Ok(Some(batches)) => batches,
-            Ok(None) => return Err(Retry::NotInMemory),
-            Err(error) => {
-                results.push(error_result(partition, &error));
-                continue;
-            }
-        };
-        if is_first && bytes.is_empty() && !at_least_one {
-            return Err(Retry::FirstBatchTooLarge);
+        let ReadBatches { bytes, next_offset, required_bytes } =
+            match read(log, partition.params.fetch_offset, limit, *end) {
+                Ok(Some(batches)) => batches,
+                Ok(None) => return Err(Retry::NotInMemory),
+                Err(error) => {
+                    results.push(error_result(partition, &error));
+                    continue;
+                }
+            };
+        if is_first && let Some(required_bytes) = required_bytes {
+            return Err(Retry::FirstBatchTooLarge(required_bytes));
         }
         has_more |= next_offset < *end;
         is_first &= bytes.is_empty();
@@ -253,7 +269,7 @@ fn error_result(partition: &Partition, error: &ReadError) -> PartitionResult {
 }
 
 impl ReadPass {
-    fn new(results: Vec<PartitionResult>, snapshots: Vec<LogSnapshot>) -> Self {
+    fn new(results: Vec<PartitionResult>, snapshots: Vec<Bounds>) -> Self {
         let is_final = results.iter().any(PartitionResult::is_fatal);
         let bytes = results.iter().fold(0usize, |sum, result| sum.saturating_add(result.bytes()));
         Self { results, snapshots, bytes, is_final, memory: None }

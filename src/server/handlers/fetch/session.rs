@@ -10,9 +10,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
-use super::partition::{LogSnapshot, Partition, PartitionKey, PartitionParams};
+use super::partition::{Partition, PartitionKey, PartitionParams};
 use crate::protocol::messages::fetch_response::PartitionData;
-use crate::storage::log::{PartitionLog, Watch, Watcher};
+use crate::storage::log::{Bounds, PartitionLog, Watch, Watcher};
 use crate::types::{AccessImage, ErrorCode, MetadataImage, Principal};
 
 pub(super) struct FetchSession {
@@ -39,7 +39,7 @@ struct CachedPartition {
     high_watermark: i64,
     log_start: i64,
     /// Set while the partition is idle.
-    idle: Option<(Watch, LogSnapshot)>,
+    idle: Option<(Watch, Bounds)>,
 }
 
 /// Everything that determines a partition's result, apart from its log and its fetch parameters.
@@ -73,11 +73,11 @@ pub(super) struct PartitionStatus {
     pub(super) high_watermark: i64,
     pub(super) log_start: i64,
     /// The log and its state at the read, if the partition becomes idle.
-    pub(super) idle: Option<(Arc<PartitionLog>, LogSnapshot)>,
+    pub(super) idle: Option<(Arc<PartitionLog>, Bounds)>,
 }
 
 impl PartitionStatus {
-    pub(super) fn of(data: &PartitionData, idle: Option<(Arc<PartitionLog>, LogSnapshot)>) -> Self {
+    pub(super) fn of(data: &PartitionData, idle: Option<(Arc<PartitionLog>, Bounds)>) -> Self {
         Self {
             has_records: data.records.as_ref().is_some_and(|records| !records.is_empty()),
             has_error: data.error_code != 0,
@@ -170,7 +170,7 @@ impl FetchSession {
 
     /// Marks the idle partitions whose logs have changed as ready. Returns those partitions, each with its log's state
     /// before the change.
-    pub(super) fn wake_changed(&mut self) -> Vec<(Partition, LogSnapshot)> {
+    pub(super) fn wake_changed(&mut self) -> Vec<(Partition, Bounds)> {
         let mut woken = Vec::new();
         for position in self.watcher.take() {
             // The partition may have been forgotten or updated since its log changed.
@@ -214,7 +214,7 @@ impl FetchSession {
             self.next_position += 1;
         }
         if let Some((log, snapshot)) = &status.idle {
-            let watch = log.watch(snapshot.bounds, &self.watcher, *position);
+            let watch = log.watch(*snapshot, &self.watcher, *position);
             cached.idle = Some((watch, *snapshot));
         } else {
             cached.idle = None;

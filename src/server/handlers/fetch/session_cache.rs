@@ -2,14 +2,16 @@
 //! `FetchSessionCache`.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::{Mutex, MutexGuard};
 
-use super::partition::{LogSnapshot, Partition, PartitionKey, PartitionParams, TopicKey};
+use super::partition::{Partition, PartitionKey, PartitionParams, TopicKey};
 use super::session::{FetchSession, PartitionStatus, ReadConditions};
+use crate::memory::items_max;
 use crate::server::handlers::log_changes::any_change;
-use crate::storage::log::Watcher;
+use crate::server::recent_fetches::Fetcher;
+use crate::storage::log::{Bounds, Watcher};
 use crate::types::{ErrorCode, Rng, TimestampMs, topic_names};
 
 /// The epoch of a full fetch that creates a session.
@@ -23,6 +25,10 @@ pub(super) const NO_SESSION: i32 = 0;
 const EVICTION_MS: i64 = 120_000;
 /// The maximum number of partitions across all sessions.
 const PARTITIONS_MAX: usize = 500_000;
+/// The approximate memory for one partition of a session.
+const PARTITION_BYTES: usize = 512;
+/// All sessions may take the memory limit divided by this. Their fetches need about as much again.
+const MEMORY_DIVISOR: usize = 16;
 
 /// The session fields and partitions of a Fetch request.
 pub(super) struct SessionRequest {
@@ -34,6 +40,7 @@ pub(super) struct SessionRequest {
     pub(super) conditions: ReadConditions,
     /// Whether the session's previous fetch came from the same connection. If not, no partition counts as idle.
     pub(super) is_continuation: bool,
+    pub(super) connection: Weak<Fetcher>,
 }
 
 /// A fetch in progress, with its partitions resolved against its session. Kafka's counterpart is `FetchContext`.
@@ -45,7 +52,7 @@ pub(super) struct FetchContext {
 
 enum Kind {
     Sessionless,
-    Full { uses_topic_ids: bool, conditions: ReadConditions },
+    Full { uses_topic_ids: bool, conditions: ReadConditions, connection: Weak<Fetcher> },
     Incremental(SessionUse),
 }
 
@@ -86,6 +93,8 @@ struct Entry {
     size: usize,
     created: TimestampMs,
     last_used: TimestampMs,
+    /// The connection that used the session last.
+    connection: Weak<Fetcher>,
 }
 
 impl FetchContext {
@@ -113,7 +122,7 @@ impl FetchContext {
     }
 
     /// Waits until logs of idle partitions change, and returns those partitions. Returns `None` if the fetch is stale.
-    pub(super) async fn idle_partitions_changed(&self) -> Option<Vec<(Partition, LogSnapshot)>> {
+    pub(super) async fn idle_partitions_changed(&self) -> Option<Vec<(Partition, Bounds)>> {
         let Kind::Incremental(used) = &self.kind else { return std::future::pending().await };
         any_change(&used.watcher).await;
         let mut session = used.lock()?;
@@ -136,7 +145,7 @@ impl FetchContext {
 impl FetchSessionCache {
     /// Creates a cache for up to `slots` sessions, whose ids are generated from `seed`.
     pub(in crate::server) fn new(slots: usize, seed: u64) -> Self {
-        Self::bounded(slots, PARTITIONS_MAX, seed)
+        Self::bounded(slots, PARTITIONS_MAX.min(items_max(PARTITION_BYTES, MEMORY_DIVISOR)), seed)
     }
 
     pub(super) fn bounded(slots: usize, partitions_max: usize, seed: u64) -> Self {
@@ -166,7 +175,11 @@ impl FetchSessionCache {
             self.cache.lock().remove(request.session_id);
         }
         let kind = if request.session_epoch == INITIAL_EPOCH && !has_long_name {
-            Kind::Full { uses_topic_ids: request.uses_topic_ids, conditions: request.conditions }
+            Kind::Full {
+                uses_topic_ids: request.uses_topic_ids,
+                conditions: request.conditions,
+                connection: request.connection,
+            }
         } else {
             Kind::Sessionless
         };
@@ -192,7 +205,8 @@ impl FetchSessionCache {
 
     fn begin_incremental(&self, request: SessionRequest, now: TimestampMs) -> Result<FetchContext, ErrorCode> {
         let id = request.session_id;
-        let shared_session = self.cache.lock().touch(id, now).ok_or(ErrorCode::FetchSessionIdNotFound)?;
+        let shared_session =
+            self.cache.lock().touch(id, request.connection, now).ok_or(ErrorCode::FetchSessionIdNotFound)?;
         let mut session = shared_session.lock();
         session.check(request.session_epoch, request.uses_topic_ids)?;
         session.update(&request.partitions, &request.forgotten);
@@ -215,7 +229,7 @@ impl FetchSessionCache {
             self.cache.lock().remove(id);
             return Ok(FetchContext { partitions, kind: Kind::Sessionless });
         }
-        let fits = self.cache.lock().resize(id, used.size, self.partitions_max);
+        let fits = self.cache.lock().resize(id, used.size, self.partitions_max, now);
         if !fits {
             return Err(ErrorCode::FetchSessionIdNotFound);
         }
@@ -232,15 +246,14 @@ impl FetchSessionCache {
     ) -> Result<(i32, Vec<bool>), ErrorCode> {
         match &fetch.kind {
             Kind::Sessionless => Ok((NO_SESSION, vec![true; statuses.len()])),
-            Kind::Full { uses_topic_ids, conditions } => {
+            Kind::Full { uses_topic_ids, conditions, connection } => {
                 // Duplicate partitions count twice here, which only makes the check stricter.
                 let has_space = self.cache.lock().try_make_space(self, statuses.len(), now);
-                let id = if has_space {
+                let mut id = NO_SESSION;
+                if has_space {
                     let session = FetchSession::new(*uses_topic_ids, conditions.clone(), &fetch.partitions, statuses);
-                    self.cache.lock().insert(session, now)
-                } else {
-                    NO_SESSION
-                };
+                    id = self.cache.lock().insert(session, Weak::clone(connection), now);
+                }
                 Ok((id, vec![true; statuses.len()]))
             }
             Kind::Incremental(used) => {
@@ -260,9 +273,10 @@ impl FetchSessionCache {
 }
 
 impl Cache {
-    fn touch(&mut self, id: i32, now: TimestampMs) -> Option<Arc<Mutex<FetchSession>>> {
+    fn touch(&mut self, id: i32, connection: Weak<Fetcher>, now: TimestampMs) -> Option<Arc<Mutex<FetchSession>>> {
         let entry = self.entries.get_mut(&id)?;
         entry.last_used = now;
+        entry.connection = connection;
         Some(Arc::clone(&entry.session))
     }
 
@@ -273,20 +287,34 @@ impl Cache {
     }
 
     /// Updates a session's size. Evicts the session and returns false if the total would exceed the limit.
-    fn resize(&mut self, id: i32, size: usize, partitions_max: usize) -> bool {
+    fn resize(&mut self, id: i32, size: usize, partitions_max: usize, now: TimestampMs) -> bool {
         let Some(entry) = self.entries.get_mut(&id) else { return true };
         self.partition_count = self.partition_count.saturating_sub(entry.size).saturating_add(size);
         entry.size = size;
-        let fits = self.partition_count <= partitions_max;
+        let fits = size <= partitions_max && self.shrink_to(partitions_max, now);
         if !fits {
             self.remove(id);
         }
         fits
     }
 
-    /// Returns whether a new session of `size` partitions fits, evicting an eligible session if all slots are taken.
+    /// Evicts abandoned sessions, least recently used first, until at most `partitions_max` partitions are left.
+    /// Returns whether that was enough. A session is abandoned if its connection is closed or if it has been unused for
+    /// [`EVICTION_MS`].
+    fn shrink_to(&mut self, partitions_max: usize, now: TimestampMs) -> bool {
+        while self.partition_count > partitions_max {
+            let is_abandoned = |entry: &Entry| entry.connection.strong_count() == 0 || is_old(entry.last_used, now);
+            let abandoned = self.entries.iter().filter(|(_, entry)| is_abandoned(entry));
+            let Some((id, _)) = abandoned.min_by_key(|(_, entry)| entry.last_used) else { return false };
+            self.remove(*id);
+        }
+        true
+    }
+
+    /// Returns whether a new session of `size` partitions fits, evicting eligible sessions if necessary.
     fn try_make_space(&mut self, limits: &FetchSessionCache, size: usize, now: TimestampMs) -> bool {
-        if limits.slots == 0 || self.partition_count.saturating_add(size) > limits.partitions_max {
+        let Some(others_max) = limits.partitions_max.checked_sub(size) else { return false };
+        if !self.shrink_to(others_max, now) {
             return false;
         }
         if self.entries.len() < limits.slots {
@@ -301,17 +329,16 @@ impl Cache {
     /// session, if it has been unused for [`EVICTION_MS`]. The second choice is the smallest of the sessions that are
     /// older than [`EVICTION_MS`], if it has fewer than `size` partitions.
     fn eviction_victim(&self, size: usize, now: TimestampMs) -> Option<i32> {
-        let is_old = |since: TimestampMs| now.0.saturating_sub(since.0) > EVICTION_MS;
         let (id, least_recently_used) = self.entries.iter().min_by_key(|(_, entry)| entry.last_used)?;
-        if is_old(least_recently_used.last_used) {
+        if is_old(least_recently_used.last_used, now) {
             return Some(*id);
         }
-        let old_entries = self.entries.iter().filter(|(_, entry)| is_old(entry.created));
+        let old_entries = self.entries.iter().filter(|(_, entry)| is_old(entry.created, now));
         let (id, smallest) = old_entries.min_by_key(|(_, entry)| entry.size)?;
         (smallest.size < size).then_some(*id)
     }
 
-    fn insert(&mut self, session: FetchSession, now: TimestampMs) -> i32 {
+    fn insert(&mut self, session: FetchSession, connection: Weak<Fetcher>, now: TimestampMs) -> i32 {
         let id = loop {
             let id = i32::try_from(self.rng.next_u64() >> 33).expect("31 bits fit");
             if id != NO_SESSION && !self.entries.contains_key(&id) {
@@ -320,7 +347,12 @@ impl Cache {
         };
         let size = session.len();
         self.partition_count = self.partition_count.saturating_add(size);
-        self.entries.insert(id, Entry { session: Arc::new(Mutex::new(session)), size, created: now, last_used: now });
+        let session = Arc::new(Mutex::new(session));
+        self.entries.insert(id, Entry { session, size, created: now, last_used: now, connection });
         id
     }
+}
+
+fn is_old(since: TimestampMs, now: TimestampMs) -> bool {
+    now.0.saturating_sub(since.0) > EVICTION_MS
 }

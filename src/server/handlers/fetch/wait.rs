@@ -1,12 +1,19 @@
-//! Long polling: waits for the partitions' logs to change until a fetch may have enough data. Kafka's counterpart is
-//! `DelayedFetch`.
+//! Long polling: waits until one of the partitions has more to read. Kafka's counterpart is `DelayedFetch`.
 
-use super::partition::{LogSnapshot, Partition};
+use std::time::Duration;
+
+use super::partition::Partition;
 use super::session_cache::FetchContext;
 use crate::server::context::Context;
 use crate::server::handlers::log_changes::any_change;
 use crate::storage::log::{Bounds, PartitionLog, ReadLimit, Watch, Watcher};
 use crate::types::TimestampMs;
+
+/// A fetch that is below its `min_bytes` reads the same records again after each append. It pauses for a millisecond
+/// per this many bytes, so that those reads take only a small part of a core.
+const REREAD_BYTES_PER_MS: usize = 128 * 1024;
+/// Visiting a partition takes about as long as reading this many bytes.
+const PARTITION_BYTES: usize = 2048;
 
 /// A fetch that is waiting for data.
 pub(super) struct DelayedFetch {
@@ -14,28 +21,16 @@ pub(super) struct DelayedFetch {
     partitions: Vec<WatchedPartition>,
     /// Collects the indexes of the partitions whose logs have changed.
     watcher: Watcher,
-    /// The number of additional bytes needed. If it is 1, any new data is enough.
-    bytes_needed: usize,
-    /// The sum of the partitions' `grown_bytes`.
-    grown_bytes: usize,
+    /// The size of the batches that the last read found.
+    found_bytes: usize,
     is_read_committed: bool,
 }
 
 struct WatchedPartition {
     partition: Partition,
-    /// The log's state at the last read.
-    snapshot: LogSnapshot,
-    /// How much the log has grown since then.
-    grown_bytes: usize,
+    /// The log's offsets at the last read.
+    snapshot: Bounds,
     watch: Watch,
-}
-
-/// How a change to a partition's log affects the fetch.
-enum LogChange {
-    /// The fetch must read again, regardless of sizes.
-    MustRead,
-    /// The log has grown by this many bytes since the last read.
-    Grown(usize),
 }
 
 /// Why a wait has ended.
@@ -47,23 +42,23 @@ pub(super) enum WaitEnd {
 }
 
 impl DelayedFetch {
-    pub(super) fn new(bytes_needed: usize, is_read_committed: bool) -> Self {
-        Self { partitions: Vec::new(), watcher: Watcher::default(), bytes_needed, grown_bytes: 0, is_read_committed }
+    pub(super) fn new(found_bytes: usize, is_read_committed: bool) -> Self {
+        Self { partitions: Vec::new(), watcher: Watcher::default(), found_bytes, is_read_committed }
     }
 
     /// Watches a partition for changes since `snapshot`.
-    pub(super) fn watch(&mut self, partition: Partition, snapshot: LogSnapshot) {
+    pub(super) fn watch(&mut self, partition: Partition, snapshot: Bounds) {
         let Ok(log) = &partition.log else { return };
-        let watch = log.watch(snapshot.bounds, &self.watcher, self.partitions.len());
-        self.partitions.push(WatchedPartition { partition, snapshot, grown_bytes: 0, watch });
+        let watch = log.watch(snapshot, &self.watcher, self.partitions.len());
+        self.partitions.push(WatchedPartition { partition, snapshot, watch });
     }
 
-    /// Returns when another read may yield enough data, the deadline passes, or the long poll is interrupted (by memory
+    /// Returns when another read may yield more data, the deadline passes, or the long poll is interrupted (by memory
     /// contention or shutdown).
     pub(super) async fn wait(mut self, context: &Context, fetch: &FetchContext, deadline: TimestampMs) -> WaitEnd {
         tokio::select! {
             biased;
-            () = self.until_enough(fetch) => {}
+            () = self.until_more(fetch) => {}
             () = context.handle().sleep_until(deadline) => {}
             () = context.long_poll_end().cancelled() => {}
         }
@@ -71,7 +66,11 @@ impl DelayedFetch {
         if has_deleted { WaitEnd::Deleted } else { WaitEnd::ReadAgain }
     }
 
-    async fn until_enough(&mut self, fetch: &FetchContext) {
+    async fn until_more(&mut self, fetch: &FetchContext) {
+        let pause_ms = (self.found_bytes + self.partitions.len() * PARTITION_BYTES) / REREAD_BYTES_PER_MS;
+        if self.found_bytes > 0 && pause_ms > 0 {
+            tokio::time::sleep(Duration::from_millis(pause_ms as u64)).await;
+        }
         loop {
             tokio::select! {
                 biased;
@@ -95,30 +94,15 @@ impl DelayedFetch {
 
     /// Records a change to a partition's log, and returns whether the fetch should read again.
     fn record_change(&mut self, index: usize) -> bool {
-        let watched = self.partitions.get(index).expect("a token is the index of a partition");
-        let bounds = watched.watch.log().bounds();
-        let LogChange::Grown(bytes) = self.classify(watched, bounds) else { return true };
         let watched = self.partitions.get_mut(index).expect("a token is the index of a partition");
-        self.grown_bytes = (self.grown_bytes - watched.grown_bytes).saturating_add(bytes);
-        watched.grown_bytes = bytes;
-        watched.watch = watched.watch.log().watch(bounds, &self.watcher, index);
-        self.grown_bytes >= self.bytes_needed
-    }
-
-    fn classify(&self, watched: &WatchedPartition, bounds: Bounds) -> LogChange {
-        let WatchedPartition { partition, snapshot, watch, .. } = watched;
-        if !is_readable(watch.log(), partition) {
-            return LogChange::MustRead;
+        let log = watched.watch.log();
+        let bounds = log.bounds();
+        let end_of = |bounds: Bounds| bounds.readable_end(self.is_read_committed);
+        if end_of(bounds) > end_of(watched.snapshot) || !is_readable(log, &watched.partition) {
+            return true;
         }
-        if bounds.readable_end(self.is_read_committed) <= snapshot.bounds.readable_end(self.is_read_committed) {
-            return LogChange::Grown(0);
-        }
-        let bytes = watch.log().appended_bytes().saturating_sub(snapshot.appended_bytes);
-        // If `bytes` is 0, the newly readable batches were appended before the snapshot. Only a read shows their size.
-        if self.bytes_needed <= 1 || bytes == 0 {
-            return LogChange::MustRead;
-        }
-        LogChange::Grown(usize::try_from(bytes).unwrap_or(usize::MAX).min(partition.params.max_bytes))
+        watched.watch = log.watch(bounds, &self.watcher, index);
+        false
     }
 }
 

@@ -17,7 +17,7 @@ use crate::protocol::messages::ShareFetchRequest;
 use crate::runtime::{Call, Pending, Unavailable};
 use crate::server::context::Context;
 use crate::server::handlers::log_changes::any_change;
-use crate::server::{cost, offload, throttle};
+use crate::server::{cost, fetch_memory, offload};
 use crate::state::ReplyTo;
 use crate::state::share_partitions::{
     self, AcquireLimits, AcquiredRecords, Available, FetchedBatch, Reply, SessionId, SessionUpdate,
@@ -115,9 +115,7 @@ impl ShareFetch {
         };
 
         let config = config_of(context, &session);
-        let size = |number: i32| usize::try_from(number).unwrap_or(0);
-        let requested_bytes = size(request.max_bytes.min(context.handle().config().fetch_max_bytes));
-        let max_bytes = requested_bytes.min(throttle::fetch_bytes_max(context));
+        let max_bytes = context.fetch_bytes_max(request.max_bytes);
         let max_records = request.max_records.into();
         let batch_size = request.batch_size.into();
         Some(Self {
@@ -127,7 +125,7 @@ impl ShareFetch {
             context: context.clone(),
             limits: AcquireLimits { max_records, batch_size, is_strict },
             max_bytes,
-            min_bytes: size(request.min_bytes).min(max_bytes),
+            min_bytes: usize::try_from(request.min_bytes).unwrap_or(0).min(max_bytes),
             deadline: context.fetch_deadline(request.max_wait_ms),
         })
     }
@@ -205,7 +203,7 @@ impl ShareFetch {
             return Ok(Attempt::Retry);
         }
 
-        let (read, memory) = self.read(ranges_to_read.into()).await?;
+        let Some((read, memory)) = self.read(ranges_to_read.into()).await? else { return Ok(Attempt::Done) };
         fetched.failed.extend(read.failed);
         let has_enough = read.bytes >= self.min_bytes || read.record_count >= self.limits.max_records;
         if !is_over && !read.has_more && !has_enough {
@@ -309,13 +307,18 @@ impl ShareFetch {
         Ok(())
     }
 
-    async fn read(&self, ranges_to_read: Arc<[(Log, Vec<Range<i64>>)]>) -> Result<(Read, Reservation), Unavailable> {
-        let mut at_least_one = false;
+    /// Returns `None` if no memory becomes available before the deadline.
+    async fn read(
+        &self,
+        ranges_to_read: Arc<[(Log, Vec<Range<i64>>)]>,
+    ) -> Result<Option<(Read, Reservation)>, Unavailable> {
+        let mut required_bytes = None;
         loop {
-            let grant = self.context.shared.fetch_memory.reserve(self.max_bytes, at_least_one).await;
+            let reserved = fetch_memory::reserve(&self.context, self.max_bytes, required_bytes, self.deadline).await;
+            let Some(mut memory) = reserved else { return Ok(None) };
             let options = ShareRead {
-                max_bytes: grant.bytes(),
-                at_least_one,
+                max_bytes: memory.bytes(),
+                at_least_one: true,
                 is_read_committed: self.is_read_committed,
                 may_block: false,
             };
@@ -326,11 +329,11 @@ impl ShareFetch {
                 let from_files = move || Read::of(&ranges, ShareRead { may_block: true, ..options });
                 self.context.shared.read_pool.run(from_files).await.flatten().ok_or(Unavailable::Panicked)?
             };
-            if at_least_one || !read.is_first_batch_too_large {
-                let memory = grant.settle(read.bytes);
-                return Ok((read, memory));
+            if read.required_bytes.is_none() {
+                memory.resize(read.bytes);
+                return Ok(Some((read, memory)));
             }
-            at_least_one = true;
+            required_bytes = read.required_bytes;
         }
     }
 }
@@ -363,8 +366,8 @@ struct Read {
     record_count: i64,
     /// Whether a log has readable data after the batches to deliver. Waiting for more data would then not help.
     has_more: bool,
-    /// The first batch exceeds the limit, so nothing was read.
-    is_first_batch_too_large: bool,
+    /// The size of the first batch, if it exceeds the limit and was therefore dropped.
+    required_bytes: Option<usize>,
 }
 
 impl Read {
@@ -374,7 +377,7 @@ impl Read {
         for ((partition, log), offsets) in ranges_to_read {
             let remaining = ShareRead {
                 max_bytes: options.max_bytes.saturating_sub(read.bytes),
-                at_least_one: options.at_least_one && read.bytes == 0,
+                at_least_one: read.bytes == 0,
                 ..options
             };
             let batches = match log.read_for_share_group(offsets, remaining) {
@@ -387,15 +390,15 @@ impl Read {
                     Vec::new()
                 }
             };
-            if !options.at_least_one && read.bytes == 0 && batches.is_empty() {
-                return Some(Self { is_first_batch_too_large: true, ..read });
+            read.bytes += batches.iter().flat_map(|batch| &batch.bytes).map(Bytes::len).sum::<usize>();
+            if read.bytes > options.max_bytes {
+                return Some(Self { required_bytes: Some(read.bytes), ..Self::default() });
             }
 
             let end = log.bounds().readable_end(options.is_read_committed).0;
             let is_delivered_to_end =
                 batches.last().is_some_and(|last| last.offsets.end >= end && last.bytes.is_some());
             read.has_more |= !is_delivered_to_end;
-            read.bytes += batches.iter().flat_map(|batch| &batch.bytes).map(Bytes::len).sum::<usize>();
             read.record_count += offsets.iter().map(|offsets| offsets.end - offsets.start).sum::<i64>();
             read.batches.push((*partition, batches));
         }

@@ -58,7 +58,7 @@ fn read_at_the_log_end_is_empty_and_beyond_it_is_out_of_range() {
         fixture.write(partition(0), 2);
         let log = fixture.log(partition(0));
         let read = |offset| log.read(Offset(offset), at_least_one(100), Offset(i64::MAX));
-        assert_eq!(read(2).unwrap(), ReadBatches { bytes: Bytes::new(), next_offset: Offset(2) });
+        assert_eq!(read(2).unwrap(), ReadBatches::empty(Offset(2)));
         assert!(matches!(read(3), Err(ReadError::OffsetOutOfRange(_))));
         assert!(matches!(read(-1), Err(ReadError::OffsetOutOfRange(_))));
     }

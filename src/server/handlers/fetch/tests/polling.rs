@@ -93,6 +93,18 @@ async fn min_bytes_counts_all_partitions_together() {
 }
 
 #[tokio::test]
+async fn min_bytes_counts_records_that_were_appended_before_the_fetch_and_become_readable_later() {
+    let (mut fixture, orders) = fixture_with_orders(Setup::default());
+    let partition = partition(orders, 1);
+    fixture.write(partition, 0, &[&"x".repeat(2000)]);
+    let fetch_task = begin(&fixture, 12, poll(&[(1, 0)], 1000));
+    settle().await;
+    assert!(!fetch_task.is_finished());
+    fixture.append(partition, &["as small as a commit marker"]);
+    assert_eq!(read(&result(fetch_task).await), [(1, vec![0, 1])]);
+}
+
+#[tokio::test]
 async fn fetch_cut_short_by_a_size_limit_does_not_wait() {
     let (fixture, _) = fixture_with_orders(Setup::default());
     let mut request = poll(&[(0, 0)], 1000);

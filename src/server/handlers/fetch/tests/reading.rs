@@ -186,7 +186,7 @@ async fn response_memory_is_bounded_and_released() {
     assert_eq!(pool.usage().used, memory.bytes(), "only the bytes read stay reserved");
     assert!(memory.bytes() < 300);
 
-    let all = pool.charge(pool.capacity());
+    let all = pool.charge(pool.capacity() + pool.headroom());
     let mut waiting = Box::pin(send());
     assert!(futures_util::FutureExt::now_or_never(&mut waiting).is_none(), "the read waits for memory");
     drop(all);

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use super::super::partition::{PartitionKey, PartitionParams, TopicKey};
 use super::super::session_cache::{FetchContext, FetchSessionCache, SessionRequest};
+use std::sync::LazyLock;
+
 use super::*;
+use crate::server::recent_fetches::Fetcher;
 use crate::server::testing::START;
 use crate::types::Rng;
 
@@ -160,6 +163,8 @@ fn unchanged() -> PartitionStatus {
     }
 }
 
+static OPEN_CONNECTION: LazyLock<Arc<Fetcher>> = LazyLock::new(Arc::default);
+
 fn full(partitions: i32) -> SessionRequest {
     SessionRequest {
         session_id: 0,
@@ -169,6 +174,7 @@ fn full(partitions: i32) -> SessionRequest {
         forgotten: Vec::new(),
         conditions: ReadConditions::default(),
         is_continuation: true,
+        connection: Arc::downgrade(&OPEN_CONNECTION),
     }
 }
 
@@ -224,6 +230,26 @@ fn total_partitions_of_all_sessions_are_bounded() {
     assert_eq!(sessions.sizes(), (1, 6));
     assert!(touch(&sessions, first, 1, START).is_ok());
     assert_eq!(open(&FetchSessionCache::new(0, 1), 1, START), 0, "a cache without slots creates no sessions");
+}
+
+#[test]
+fn abandoned_sessions_are_evicted_for_the_partitions_of_new_and_growing_ones() {
+    let sessions = FetchSessionCache::bounded(100, 10, 1);
+    let [killed, unused, active] = [3, 3, 4].map(|partitions| open(&sessions, partitions, START));
+    let connection = Arc::default();
+    let last_fetch =
+        SessionRequest { session_id: killed, session_epoch: 1, connection: Arc::downgrade(&connection), ..full(0) };
+    sessions.begin(last_fetch, START).unwrap();
+    assert_eq!(open(&sessions, 3, START), 0, "all connections are open");
+    drop(connection);
+    let new = open(&sessions, 3, START);
+    assert!(new > 0 && touch(&sessions, killed, 2, START).is_err());
+
+    let later = START.plus_ms(120_001);
+    touch(&sessions, new, 1, later).unwrap();
+    sessions.begin(SessionRequest { session_id: active, session_epoch: 1, ..full(7) }, later).unwrap();
+    assert!(touch(&sessions, unused, 1, later).is_err());
+    assert_eq!(sessions.sizes(), (2, 10));
 }
 
 #[test]

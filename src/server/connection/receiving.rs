@@ -1,0 +1,91 @@
+//! Finds a place for a connection's next frame while it arrives: the receive pool, or else the
+//! [spool](crate::server::spool).
+//!
+//! A frame moves to the spool if the receive pool cannot hold it, or if it arrives slowly while that pool is crowded. It
+//! returns to memory once it is complete. Only if the spool is full does a partial frame hold memory that others wait for.
+
+use std::io;
+
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
+use tokio::time::Instant;
+
+use super::Connection;
+use crate::server::admission::{Blocked, UNRESERVED_FRAME_BYTES};
+use crate::server::frames::FramePrefix;
+use crate::server::offload;
+
+/// A fast client sends this much to a spool file before other connections get the thread.
+const SPOOL_TURN_BYTES: usize = 1024 * 1024;
+
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    /// Makes room for more of a frame that is not completely in memory.
+    pub(super) async fn make_room(&mut self, prefix: &FramePrefix) -> Result<(), Blocked> {
+        self.last_activity = Instant::now();
+        self.admission.start_deadline(self.frames.received_bytes());
+        if !self.frames.is_spooled()
+            && let Some(allowed) = self.admission.try_admit_partial(prefix, self.frames.received_bytes())
+        {
+            self.frames.allow(allowed);
+            return Ok(());
+        }
+        // Boxed, because every connection would otherwise have to store this future.
+        Box::pin(self.make_room_in_spool(prefix)).await
+    }
+
+    async fn make_room_in_spool(&mut self, prefix: &FramePrefix) -> Result<(), Blocked> {
+        let mut has_room = self.frames.bytes_in_memory() < UNRESERVED_FRAME_BYTES;
+        if !has_room && self.frames.missing_bytes(prefix) > 0 {
+            has_room = self.spool_frame(prefix).await.is_ok();
+        }
+        if has_room && self.frames.missing_bytes(prefix) > 0 {
+            return Ok(());
+        }
+
+        // The frame is complete, or the spool is full.
+        self.admission.reserve_frame(prefix, self.reserve_mode()).await?;
+        if self.frames.is_spooled() {
+            offload::leave_worker().await;
+        }
+        if let Err(error) = self.frames.load(prefix) {
+            tracing::warn!(%error, "a spooled request could not be read");
+            self.closing = Some(error.into());
+        }
+        self.last_activity = Instant::now();
+        self.admission.start_deadline(self.frames.received_bytes());
+        Ok(())
+    }
+
+    /// Spools the partial frame if its pool is crowded. It stays in memory if the spool is full.
+    pub(super) async fn spool_slow_frame(&mut self) {
+        if self.admission.check_crowding()
+            && let Ok(Some(prefix)) = self.frames.peek()
+            && self.frames.missing_bytes(&prefix) > 0
+        {
+            let _ = Box::pin(self.spool_frame(&prefix)).await;
+        }
+    }
+
+    /// Moves a partial frame to the spool, along with more of it that can be read without waiting.
+    async fn spool_frame(&mut self, prefix: &FramePrefix) -> io::Result<()> {
+        let spool = &self.context.shared.spool;
+        if !self.frames.fits_in(spool) {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        offload::leave_worker().await;
+        let turn_end = self.frames.received_bytes() + SPOOL_TURN_BYTES;
+        loop {
+            self.frames.spool(spool, UNRESERVED_FRAME_BYTES)?;
+            self.admission.release_partial();
+            if self.frames.received_bytes() >= turn_end {
+                return Ok(());
+            }
+            // The connection's own loop deals with the end of the stream and with errors, which recur.
+            let read = futures_util::future::poll_immediate(self.stream.read_buf(self.frames.read_buffer())).await;
+            let Some(Ok(bytes @ 1..)) = read else { return Ok(()) };
+            self.context.shared.metrics.requests.record_received(bytes);
+            if self.frames.missing_bytes(prefix) == 0 {
+                return Ok(());
+            }
+        }
+    }
+}
