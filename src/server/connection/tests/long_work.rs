@@ -119,7 +119,7 @@ async fn produce_does_not_wait_for_codec_memory_on_the_worker() {
     let mut fixture = Fixture::new();
     fixture.topic("t", 1, &[]);
     let pool = fixture.pool(Purpose::Decompression).clone();
-    let memory = pool.try_reserve(pool.capacity());
+    let memory = pool.charge(pool.capacity() + pool.headroom());
     tokio::spawn(async move {
         pool.contended().await;
         drop(memory);

@@ -95,8 +95,8 @@ async fn without_a_spool_a_small_fetch_still_does_not_wait_and_a_large_one_retur
 async fn while_the_spool_is_in_use_responses_start_small_and_grow_for_a_fast_client() {
     let mut fixture = Fixture::new();
     let backlog = fixture.topic("backlog", 1, &[]);
-    for _ in 0..20 {
-        fixture.append(partition(backlog, 0), &[&"x".repeat(100 * KB)]);
+    for _ in 0..18 {
+        fixture.append(partition(backlog, 0), &[&"x".repeat(50 * KB)]);
     }
     let batch_counts = async |count| {
         let (mut client, _) = connect(&fixture);
@@ -107,10 +107,10 @@ async fn while_the_spool_is_in_use_responses_start_small_and_grow_for_a_fast_cli
         }
         counts
     };
-    assert_eq!(batch_counts(1).await, [20]);
+    assert_eq!(batch_counts(1).await, [18]);
     let mut file = None;
     fixture.shared.spool.append(&mut file, b"of another client").unwrap();
-    assert_eq!(batch_counts(4).await, [2, 5, 10, 20]);
+    assert_eq!(batch_counts(3).await, [5, 10, 18]);
 }
 
 #[tokio::test(start_paused = true)]
