@@ -13,8 +13,9 @@ use std::pin::{Pin, pin};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, Wake, Waker, ready};
 
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::Notify;
 
+use super::blocking::ThreadSet;
 use crate::memory::process_limit;
 
 /// Work that costs more than this is long. The unit is the time to copy one byte, so this is about a millisecond.
@@ -50,15 +51,15 @@ thread_local! {
     static PLACE: Cell<Place> = const { Cell::new(Place::Unmanaged) };
 }
 
-/// A limited number of blocking threads for one kind of work. Clones share the limit.
+/// The blocking threads for one kind of task. Clones share them.
 #[derive(Clone, Debug)]
 pub(crate) struct Offload {
-    threads: Arc<Semaphore>,
+    threads: ThreadSet,
 }
 
 impl Default for Offload {
     fn default() -> Self {
-        Self { threads: Arc::new(Semaphore::new(*THREAD_COUNT)) }
+        Self { threads: ThreadSet::new(*THREAD_COUNT) }
     }
 }
 
@@ -71,17 +72,17 @@ impl Offload {
         F: Future<Output: Send> + Send + 'static,
     {
         // Boxed outside the async function, which would otherwise keep space for the unboxed task too.
-        drive(Box::pin(task), Arc::clone(&self.threads))
+        drive(Box::pin(task), self.threads.clone())
     }
 
     /// Occupies all threads until the result is dropped.
     #[cfg(test)]
     pub(crate) async fn occupy(&self) -> tokio::sync::OwnedSemaphorePermit {
-        Arc::clone(&self.threads).acquire_many_owned(u32::try_from(*THREAD_COUNT).unwrap()).await.unwrap()
+        self.threads.occupy(*THREAD_COUNT).await
     }
 }
 
-async fn drive<F>(mut task: Pin<Box<F>>, threads: Arc<Semaphore>) -> F::Output
+async fn drive<F>(mut task: Pin<Box<F>>, threads: ThreadSet) -> F::Output
 where
     F: Future<Output: Send> + Send + 'static,
 {
@@ -91,21 +92,19 @@ where
         }
 
         // The task wants to leave the worker. Poll it once on a blocking thread, then wait until it is woken.
-        let permit = Arc::clone(&threads).acquire_owned().await;
         let wakeup = Arc::new(Wakeup(Notify::new()));
         let waker = Waker::from(Arc::clone(&wakeup));
-        let polled = tokio::task::spawn_blocking(move || {
-            let _permit = permit;
+        let polled = threads.run(move || {
             let _place = PlaceGuard::enter(Place::BlockingThread);
             let poll = task.as_mut().poll(&mut Context::from_waker(&waker));
             (poll, task)
         });
         task = match polled.await {
-            Ok((Poll::Ready(output), _)) => return output,
-            Ok((Poll::Pending, task)) => task,
-            Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+            Some(Ok((Poll::Ready(output), _))) => return output,
+            Some(Ok((Poll::Pending, task))) => task,
+            Some(Err(panic)) => std::panic::resume_unwind(panic),
             // The runtime is shutting down, and is about to drop this future.
-            Err(_) => return pending().await,
+            None => return pending().await,
         };
         wakeup.0.notified().await;
     }
