@@ -25,9 +25,33 @@ pub(super) struct Variation {
     pub(super) reads_offsets_topic: bool,
     /// Whether each schema has metadata and a rule.
     pub(super) has_data_contracts: bool,
+    /// The length of the names that the `neighbors` workload uses. `None` if that workload does not run.
+    pub(super) neighbor_names: Option<Names>,
     consumer_assignor: &'static str,
     streams_assignor: &'static str,
     standby_replicas: u64,
+}
+
+/// The length of topic names, group ids and transactional ids.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Names {
+    Short,
+    /// The longest that Kafka accepts.
+    Maximal,
+}
+
+impl Names {
+    pub(super) fn topic(self, name: &str) -> String {
+        self.pad(name, 249)
+    }
+
+    pub(super) fn id(self, name: &str) -> String {
+        self.pad(name, 32_767)
+    }
+
+    fn pad(self, name: &str, len: usize) -> String {
+        if self == Self::Maximal { format!("{name:x<len$}") } else { name.to_owned() }
+    }
 }
 
 /// The workload that any Kafka-compatible broker can serve.
@@ -39,6 +63,7 @@ impl Default for Variation {
             has_static_members: false,
             reads_offsets_topic: false,
             has_data_contracts: false,
+            neighbor_names: None,
             consumer_assignor: "uniform",
             streams_assignor: "sticky",
             standby_replicas: 0,
@@ -57,6 +82,7 @@ impl Variation {
             streams_assignor: rng.pick(["sticky", "highly_available"]),
             standby_replicas: rng.below(2),
             has_data_contracts: rng.one_in(2),
+            neighbor_names: None,
         }
     }
 
@@ -91,6 +117,7 @@ pub(super) struct Configuration {
     /// Whether a backup runs until the crash.
     pub(super) has_backup: bool,
     has_dumps: bool,
+    has_small_budget: bool,
     /// Whether `disk.free.min.bytes` is [`MIN_FREE_BYTES`].
     pub(super) has_min_free: bool,
     /// The value for `ulimit -n`.
@@ -111,6 +138,7 @@ impl Default for Configuration {
             has_registry: true,
             has_backup: false,
             has_dumps: false,
+            has_small_budget: false,
             has_min_free: false,
             open_files_max: None,
             memory_bytes_max: None,
@@ -138,6 +166,7 @@ impl Configuration {
             has_registry: !rng.one_in(3) || is_first,
             has_backup: rng.one_in(5) && mode != Mode::DiskFull,
             has_dumps: rng.one_in(2),
+            has_small_budget: rng.one_in(4),
             has_min_free: rng.one_in(2) && mode == Mode::DiskFull,
             open_files_max: (rng.one_in(2) && has_ulimit).then_some(256),
             memory_bytes_max: (rng.one_in(4) && can_limit_memory).then_some(128 * MIB),
@@ -165,7 +194,7 @@ impl Configuration {
         self.set("log.segment.delete.delay.ms", rng.pick([0, 0, 30]));
         self.set("log.retention.check.interval.ms", 20);
         self.set("log.cleaner.backoff.ms", 5);
-        if rng.one_in(4) {
+        if self.has_small_budget {
             self.set("memory.budget.bytes", 4 * MIB);
         }
         // On a small volume, leave `disk.free.min.bytes` at its default.
@@ -188,6 +217,7 @@ impl Configuration {
             (self.has_dumps, "dumps"),
             (self.open_files_max.is_some(), "open file limit"),
             (self.memory_bytes_max.is_some(), "memory limit"),
+            (self.has_small_budget, "small budget"),
             (self.free_bytes.is_some(), "small volume"),
         ])
     }

@@ -7,6 +7,9 @@ use serde::Serialize;
 /// The maximum length of a violation's detail text, in characters.
 const DETAIL_CHARS_MAX: usize = 600;
 
+/// The maximum length of a violation's place, in characters. A place may contain an id of 32,767 bytes.
+const PLACE_CHARS_MAX: usize = 300;
+
 /// The kind of guarantee that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -55,14 +58,10 @@ pub struct Fault {
 }
 
 impl Fault {
-    /// Creates a violation that affects one change. A long `detail` is truncated.
+    /// Creates a violation that affects one change. A long `place` or `detail` is truncated.
     pub fn new(kind: FaultKind, place: impl Into<String>, detail: impl Into<String>) -> Self {
-        let mut detail: String = detail.into();
-        if let Some((end, _)) = detail.char_indices().nth(DETAIL_CHARS_MAX) {
-            detail.truncate(end);
-            detail.push_str(" …");
-        }
-        Self { kind, place: place.into(), changes: 1, detail }
+        let place = truncate(place.into(), PLACE_CHARS_MAX);
+        Self { kind, place, changes: 1, detail: truncate(detail.into(), DETAIL_CHARS_MAX) }
     }
 
     /// Sets the number of changes affected.
@@ -70,6 +69,14 @@ impl Fault {
     pub fn of(self, changes: usize) -> Self {
         Self { changes: u64::try_from(changes).unwrap_or(u64::MAX), ..self }
     }
+}
+
+fn truncate(mut text: String, chars_max: usize) -> String {
+    if let Some((end, _)) = text.char_indices().nth(chars_max) {
+        text.truncate(end);
+        text.push_str(" …");
+    }
+    text
 }
 
 impl Display for Fault {

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::clients::Registry;
 use super::configuration::{Configuration, SHELL};
 use super::fault::{Fault, FaultKind};
+use super::neighbors::Neighbors;
 use super::shim::Shim;
 use super::{RoundFailure, TortureError};
 use crate::client::Client;
@@ -89,6 +90,8 @@ pub(super) struct BrokerProcess {
     pub(super) registry_address: String,
     /// The time from launch until the broker was ready.
     pub(super) ready_after: Duration,
+    /// The bad neighbors of this round. They end with the process.
+    pub(super) neighbors: Option<Neighbors>,
     /// The stdout of our own broker, which prints its ready line there.
     stdout: Option<BufReader<ChildStdout>>,
     /// On Windows, which has no SIGTERM, closing this pipe stops our own broker.
@@ -151,6 +154,7 @@ impl Host {
             address,
             registry_address,
             ready_after: Duration::ZERO,
+            neighbors: None,
             stdout,
             stdin,
         })
@@ -276,6 +280,7 @@ impl BrokerProcess {
     /// Sends `SIGKILL` to the broker's process group and waits for it to exit.
     pub(super) async fn kill(mut self) {
         self.process_group.iter().for_each(ProcessGroup::kill);
+        self.neighbors = None;
         let _ = self.child.wait().await;
         // We cannot wait on the shell's children, so poll until they are gone. Give up at a deadline, because without
         // an init process they may remain as zombies.

@@ -2,8 +2,9 @@
 //!
 //! `workload` runs clients that track what was acknowledged. `host` runs the broker as a child process. `shim` is an
 //! `LD_PRELOAD` fault-injection library that simulates power loss and a full disk. `runner` drives the rounds, in
-//! configurations that `configuration` draws for our own broker. The test uses only the Kafka protocol and the schema
-//! registry's API, so it works with any Kafka-compatible broker.
+//! configurations that `configuration` draws for our own broker. `neighbors` are slow and dead clients that join some
+//! rounds. The test uses only the Kafka protocol and the schema registry's API, so it works with any Kafka-compatible
+//! broker.
 //!
 //! A `Fault` is a violation of the broker's guarantees that the test has detected, not an injected fault. `Mode`
 //! selects what is injected.
@@ -16,6 +17,8 @@ mod crashable;
 mod disk_full;
 mod fault;
 mod host;
+mod neighbor_round;
+mod neighbors;
 #[cfg(target_os = "linux")]
 mod power_loss;
 mod report;
@@ -28,6 +31,7 @@ mod workload;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use tokio::net::TcpSocket;
 use tokio::time::Instant;
 
 pub use self::clients::ClientKind;
@@ -35,6 +39,8 @@ pub(crate) use self::clients::Role;
 #[doc(hidden)]
 pub use self::crashable::CrashableServer;
 pub use self::fault::{Fault, FaultKind};
+#[doc(hidden)]
+pub use self::neighbors::{Neighbor, Neighborhood, Neighbors, Pace, Traffic};
 pub use self::report::{FoundFault, Report};
 #[doc(hidden)]
 pub use self::rng::WorkloadRng;
@@ -263,6 +269,18 @@ fn repeat_command(plan: &Plan, roles: &[Role], mode: &str, seed: u64) -> String 
         words.push(format!("--server '{}'", server.replace('\'', r"'\''")));
     }
     words.join(" ")
+}
+
+/// Gives a loopback socket the segment size of Ethernet. Linux derives the size of the peer's send buffer from it.
+#[cfg(target_os = "linux")]
+fn use_ethernet_segments(socket: &TcpSocket) -> io::Result<()> {
+    socket2::SockRef::from(socket).set_tcp_mss(1448)
+}
+
+#[cfg(not(target_os = "linux"))]
+#[expect(clippy::unnecessary_wraps, reason = "it can fail on Linux")]
+fn use_ethernet_segments(_: &TcpSocket) -> io::Result<()> {
+    Ok(())
 }
 
 /// Moves `dir` to a new directory under `parent` that is not cleaned up.

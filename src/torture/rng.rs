@@ -62,8 +62,13 @@ impl WorkloadRng {
     }
 }
 
+/// Returns a random duration of up to `within`.
+pub(super) fn random_duration(rng: &mut WorkloadRng, within: Duration) -> Duration {
+    let within_us = u64::try_from(within.as_micros()).unwrap_or(u64::MAX).max(1);
+    Duration::from_micros(rng.below(within_us))
+}
+
 /// Sleeps for a random duration of up to `within`.
 pub(super) async fn random_sleep(rng: &mut WorkloadRng, within: Duration) {
-    let within_us = u64::try_from(within.as_micros()).unwrap_or(u64::MAX).max(1);
-    tokio::time::sleep(Duration::from_micros(rng.below(within_us))).await;
+    tokio::time::sleep(random_duration(rng, within)).await;
 }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use super::backup::Backups;
-use super::configuration::{Configuration, Startup, Variation};
+use super::configuration::{Configuration, Names, Startup, Variation};
 use super::fault::{Fault, FaultKind};
 use super::host::{BrokerCommand, BrokerProcess, Host, describe_exit};
 use super::report::Report;
@@ -107,7 +107,10 @@ impl Runner {
         let shim = library.map(|library| Shim::new(library, &dir.join("machine"), &data)).transpose()?;
         let mut rng = WorkloadRng::new(seed);
         let (command, registry_port) = BrokerCommand::new(plan.server.as_deref())?;
-        let variation = if command.is_own() { Variation::draw(&mut rng) } else { Variation::default() };
+        let mut variation = if command.is_own() { Variation::draw(&mut rng) } else { Variation::default() };
+        if roles.contains(&Role::Neighbors) {
+            variation.neighbor_names = Some(if rng.one_in(4) { Names::Maximal } else { Names::Short });
+        }
         Ok(Self {
             workload: Workload::with_roles(roles, variation, &mut rng),
             backups: Backups::new(dir, &data)?,
@@ -141,13 +144,22 @@ impl Runner {
         for _ in 0..rounds {
             report.rounds += 1;
             self.rng = self.round_seeds.split();
-            let server = match running.take() {
+            let mut server = match running.take() {
                 Some(server) => server,
                 None => self.start_first(report).await?,
             };
             let next_configuration = self.draw_configuration();
             if self.host.command.is_own() {
                 report.record_features(self.configuration.features().into_iter().chain(self.variation.features()));
+            }
+            if self.variation.neighbor_names == Some(Names::Maximal) {
+                report.record_features(["maximal names"].into_iter());
+            }
+            // Under the open file limit, the neighbors would take all connections that the broker can accept.
+            let has_capacity = self.configuration.open_files_max.is_none();
+            if self.variation.neighbor_names.is_some() && has_capacity && self.rng.one_in(2) {
+                report.record_features(["bad neighbors"].into_iter());
+                self.add_neighbors(&mut server).await?;
             }
             match scenario {
                 Scenario::Backups => self.back_up(server, report).await?,

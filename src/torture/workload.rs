@@ -314,13 +314,13 @@ async fn prepare(address: &str, variation: Variation, deadline: Instant) -> Resu
     }
 }
 
-async fn connect(address: &str) -> Result<Client, Fault> {
+pub(super) async fn connect(address: &str) -> Result<Client, Fault> {
     Client::connect(address).await.map_err(|error| Fault::new(FaultKind::End, address, error.to_string()))
 }
 
 /// Handles an error during a check. Backs off after a retriable error until the deadline, and reports anything else as
 /// a violation.
-async fn wait_or_fail(error: WorkerError, location: &str, deadline: Instant) -> Result<(), Fault> {
+pub(super) async fn wait_or_fail(error: WorkerError, location: &str, deadline: Instant) -> Result<(), Fault> {
     match error {
         WorkerError::Retriable(_) if Instant::now() < deadline => {
             sleep(RETRY_BACKOFF).await;

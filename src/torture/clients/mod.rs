@@ -2,6 +2,7 @@
 //! against the acknowledgements it received.
 
 mod acknowledged;
+mod bystander;
 mod classic;
 mod consumer;
 mod members;
@@ -20,8 +21,9 @@ mod transactions;
 
 use futures_util::future::BoxFuture;
 
+pub(super) use self::bystander::{fill_backlog, produce_request, visit};
 pub(super) use self::registry::Registry;
-use super::configuration::Variation;
+use super::configuration::{Names, Variation};
 use super::fault::{Fault, FaultKind};
 use super::rng::WorkloadRng;
 use crate::client::{Client, ClientError};
@@ -162,14 +164,16 @@ pub(crate) enum Role {
     Queue,
     /// A client of the schema registry.
     Schemas,
+    /// A transactional producer and a consumer group whose names may be maximal. Also enables the bad neighbors.
+    Neighbors,
 }
 
 impl Role {
     pub(crate) fn all() -> impl Iterator<Item = Self> {
-        Self::kafka().chain([Self::Schemas])
+        Self::kafka().chain([Self::Schemas, Self::Neighbors])
     }
 
-    /// The clients that need only the Kafka protocol.
+    /// The well-behaved clients that need only the Kafka protocol.
     pub(crate) fn kafka() -> impl Iterator<Item = Self> {
         ClientKind::ALL.map(Self::Kind).into_iter().chain([Self::Consumers, Self::Classic, Self::Queue])
     }
@@ -186,6 +190,7 @@ impl Role {
             Self::Classic => "classic",
             Self::Queue => "queue",
             Self::Schemas => "schemas",
+            Self::Neighbors => "neighbors",
         }
     }
 
@@ -206,6 +211,16 @@ impl Role {
             }
             Self::Queue => vec![Box::new(queue::Queue::new(base_timestamp, rng.split()))],
             Self::Schemas => vec![Box::new(schemas::Schemas::new(variation.has_data_contracts, rng.split()))],
+            Self::Neighbors => {
+                let names = variation.neighbor_names.unwrap_or(Names::Short);
+                let topic = names.topic(NEIGHBOR_TOPIC);
+                let producer =
+                    transactions::Transactions::new(&topic, NEIGHBOR_PARTITIONS, base_timestamp, rng.split());
+                vec![
+                    Box::new(producer.with_id(&names.id("neighbor-producer"))),
+                    group(&names.id("neighbor-group"), consumer::Consumers::new("orders"), variation, rng),
+                ]
+            }
         }
     }
 }
@@ -223,6 +238,10 @@ fn group<D: members::GroupProtocol + 'static>(
 
 /// The partition count of `orders`, the topic that groups commit offsets for.
 const ORDERS_PARTITIONS: i32 = 8;
+
+/// The topic of the transactional producer in [`Role::Neighbors`].
+const NEIGHBOR_TOPIC: &str = "neighbor-topic";
+const NEIGHBOR_PARTITIONS: i32 = 2;
 
 /// Topic config overrides.
 type Configs = &'static [(&'static str, &'static str)];
@@ -257,6 +276,9 @@ pub(super) async fn prepare(broker: &mut Client, variation: Variation) -> Result
     topics::ensure(broker, table::TOPIC, variation.table_partitions, COMPACTED).await?;
     if variation.reads_offsets_topic {
         topics::ensure(broker, OFFSETS_TOPIC, 1, COMPACTED).await?;
+    }
+    if let Some(names) = variation.neighbor_names {
+        topics::ensure(broker, &names.topic(NEIGHBOR_TOPIC), NEIGHBOR_PARTITIONS, &[]).await?;
     }
     topics::find_coordinators(broker).await
 }

@@ -15,6 +15,8 @@ use crate::types::ErrorCode;
 const FETCH_BYTES_MAX: i32 = 1 << 20;
 /// The maximum decompressed size of a batch. The test clients write much smaller ones.
 const BATCH_BYTES_MAX: usize = 1 << 20;
+/// How long a fetch waits for records that are known to exist. It is shorter than the client's timeout.
+const PATIENT_WAIT_MS: i32 = 25_000;
 /// The `ListOffsets` timestamp that requests the log end offset.
 const LATEST: i64 = -1;
 
@@ -45,6 +47,7 @@ pub(super) async fn read(
     let location = format!("{topic}-{partition}");
     let mut fetched = Vec::new();
     let mut next = from;
+    let mut is_patient = false;
     loop {
         let request_partition = message!(FetchPartition {
             partition: partition,
@@ -53,6 +56,8 @@ pub(super) async fn read(
             partition_max_bytes: FETCH_BYTES_MAX,
         });
         let request = message!(FetchRequest {
+            max_wait_ms: if is_patient { PATIENT_WAIT_MS } else { 0 },
+            min_bytes: i32::from(is_patient),
             max_bytes: FETCH_BYTES_MAX,
             session_epoch: -1,
             isolation_level: i8::from(isolation == Isolation::Committed),
@@ -70,7 +75,11 @@ pub(super) async fn read(
             |error: BatchError| Fault::new(FaultKind::Strange, &location, format!("offset {next}: {error}"));
         let end = collect_records(&data, next, &mut fetched).map_err(to_violation)?;
         let has_no_more_records = end == next;
-        if has_no_more_records {
+        // A busy broker may respond without the records if the fetch does not let it wait.
+        let readable_end =
+            if isolation == Isolation::Committed { data.last_stable_offset } else { data.high_watermark };
+        is_patient = !is_patient && has_no_more_records && next < readable_end;
+        if has_no_more_records && !is_patient {
             let has_open_transaction = isolation == Isolation::Committed && next != data.last_stable_offset;
             if next != data.high_watermark || has_open_transaction {
                 let high_watermark = data.high_watermark;

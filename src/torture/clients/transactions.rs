@@ -46,7 +46,9 @@ struct OpenTransaction {
 
 /// The transactional producer.
 pub(super) struct Transactions {
-    name: String,
+    topic: String,
+    /// The group id and the transactional id.
+    id: String,
     partitions: BTreeMap<i32, Partition>,
     producer: TransactionalProducer,
     open: Option<OpenTransaction>,
@@ -62,7 +64,8 @@ impl Transactions {
     pub(super) fn new(name: &str, partition_count: i32, base_timestamp: TimestampMs, rng: WorkloadRng) -> Self {
         let partitions = (0..partition_count).map(|index| (index, Partition::default())).collect();
         Self {
-            name: name.to_owned(),
+            topic: name.to_owned(),
+            id: name.to_owned(),
             partitions,
             producer: TransactionalProducer::new(name),
             open: None,
@@ -71,6 +74,11 @@ impl Transactions {
             base_timestamp,
             rng,
         }
+    }
+
+    /// Uses `id` as the group id and the transactional id.
+    pub(super) fn with_id(self, id: &str) -> Self {
+        Self { id: id.to_owned(), producer: TransactionalProducer::new(id), ..self }
     }
 
     fn location(&self) -> String {
@@ -120,9 +128,9 @@ impl Transactions {
             let encoded = batch.build().expect("a small batch").freeze();
             message!(PartitionProduceData { index: *index, records: Some(encoded) })
         });
-        let topic = message!(TopicProduceData { name: self.name.as_str().into(), partition_data: data.collect() });
+        let topic = message!(TopicProduceData { name: self.topic.as_str().into(), partition_data: data.collect() });
         let request = message!(ProduceRequest {
-            transactional_id: Some(self.name.as_str().into()),
+            transactional_id: Some(self.id.as_str().into()),
             acks: -1,
             timeout_ms: 30_000,
             topic_data: vec![topic],
@@ -145,11 +153,13 @@ impl Transactions {
         let partitions = records.keys().map(|index| {
             message!(TxnOffsetCommitRequestPartition { partition_index: *index, committed_offset: number })
         });
-        let topic =
-            message!(TxnOffsetCommitRequestTopic { name: self.name.as_str().into(), partitions: partitions.collect() });
+        let topic = message!(TxnOffsetCommitRequestTopic {
+            name: self.topic.as_str().into(),
+            partitions: partitions.collect()
+        });
         let request = message!(TxnOffsetCommitRequest {
-            transactional_id: self.name.as_str().into(),
-            group_id: self.name.as_str().into(),
+            transactional_id: self.id.as_str().into(),
+            group_id: self.id.as_str().into(),
             producer_id: id.0,
             producer_epoch: epoch.0,
             generation_id_or_member_epoch: -1,
@@ -196,8 +206,8 @@ impl Transactions {
             return Err(Fault::new(FaultKind::Lost, self.location(), detail).of(lost).into());
         }
         for (index, partition) in &mut self.partitions {
-            let records = read(broker, &self.name, *index, partition.read_from, Isolation::Committed).await?;
-            partition.check_records(&format!("{}-{index}", self.name), &records.unwrap_or_default())?;
+            let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
+            partition.check_records(&format!("{}-{index}", self.topic), &records.unwrap_or_default())?;
         }
         Ok(())
     }
@@ -218,13 +228,13 @@ impl Transactions {
             committed.retain(|number| *number <= last);
 
             let mut expected = Partition { committed, ..*partition };
-            let location = format!("{}-{index}", self.name);
+            let location = format!("{}-{index}", self.topic);
             let offset = expected.committed.last().copied().unwrap_or(0);
             if offsets.get(index) != Some(&offset) {
                 let detail = format!("found offsets {offsets:?}, expected {offset} for this partition");
                 return Err(Fault::new(FaultKind::HalfThere, location, detail).into());
             }
-            let records = read(broker, &self.name, *index, partition.read_from, Isolation::Committed).await?;
+            let records = read(broker, &self.topic, *index, partition.read_from, Isolation::Committed).await?;
             expected.check_records(&location, &records.unwrap_or_default())?;
         }
         Ok(())
@@ -245,9 +255,9 @@ impl Transactions {
     /// Fetches the committed offset of each partition with `require_stable`, since no transaction should be open.
     async fn committed_offsets(&self, broker: &mut Client) -> Result<BTreeMap<i32, i64>, WorkerError> {
         let indexes = self.partitions.keys().copied().collect();
-        let topic = message!(OffsetFetchRequestTopics { name: self.name.as_str().into(), partition_indexes: indexes });
+        let topic = message!(OffsetFetchRequestTopics { name: self.topic.as_str().into(), partition_indexes: indexes });
         let group = message!(OffsetFetchRequestGroup {
-            group_id: self.name.as_str().into(),
+            group_id: self.id.as_str().into(),
             member_epoch: -1,
             topics: Some(vec![topic]),
         });

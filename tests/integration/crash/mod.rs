@@ -67,7 +67,7 @@ fn check_survives(mode: &str, rounds: u64, seed: u64) -> Value {
         panic!("{stderr}{report:#}\nsee {}", kept_dir.display());
     }
     assert_eq!((&report["mode"], &report["rounds"]), (&mode.into(), &rounds.into()));
-    let kinds = Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["schemas"]);
+    let kinds = Workload::of_all(&mut WorkloadRng::new(0)).answered().into_keys().chain(["schemas", "neighbors"]);
     for kind in kinds {
         assert!(report["answered"][kind].as_u64() > Some(0), "{kind} made no progress: {report:#}");
     }
@@ -77,7 +77,11 @@ fn check_survives(mode: &str, rounds: u64, seed: u64) -> Value {
 
 #[test]
 fn acknowledged_data_survives_kill() {
-    check_survives("kill", 10, 2);
+    let report = check_survives("kill", 10, 4);
+    let is_default_run = report["seed"] == 4 && report["rounds"] == 10;
+    for feature in ["bad neighbors", "maximal names"] {
+        assert!(!is_default_run || report["features"][feature].as_u64() > Some(0), "no {feature}: {report:#}");
+    }
 }
 
 #[test]
@@ -155,6 +159,24 @@ fn torture_detects_a_registry_that_loses_schemas() {
     assert_eq!(code, Some(1), "{stderr}{report:#}");
     let violation = &report["faults"][0];
     assert_eq!((&violation["kind"], &violation["place"]), (&"lost".into(), &"schemas".into()), "{report:#}");
+}
+
+/// The neighbors take all connections that this broker allows, so it closes that of the healthy client.
+#[cfg(unix)]
+#[test]
+fn torture_detects_a_server_that_lets_bad_neighbors_shut_out_a_healthy_client() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let server = format!(
+        "exec {} serve --dev --data-dir $DATA_DIR --listen 127.0.0.1:$PORT --http 127.0.0.1:0 \
+         --override max.connections.per.ip=12",
+        env!("CARGO_BIN_EXE_streamkeeper")
+    );
+    let (code, report, stderr) =
+        torture(dir.path(), 100, &["--server", &server, "--clients", "neighbors", "--seed", "1"]);
+    assert_eq!(code, Some(1), "{stderr}{report:#}");
+    assert_eq!(report["faults"][0]["kind"], "answer", "{report:#}");
+    let place = report["faults"][0]["place"].as_str().expect("a violation has a place");
+    assert!(place.starts_with("a healthy client among "), "{report:#}");
 }
 
 #[cfg(windows)]
