@@ -77,7 +77,7 @@ fn receive_all(mut connection: Connection, topic: &str, schedule: Schedule) -> V
 }
 
 /// Counts the records in the complete batches of a fetch response.
-fn count_records(response: &[u8]) -> usize {
+pub fn count_records(response: &[u8]) -> usize {
     let decoded = Response::decode(ApiKey::Fetch, 12, Bytes::copy_from_slice(response));
     let Ok((_, Response::Fetch(response))) = decoded else { panic!("not a fetch response: {decoded:?}") };
     let partition = &response.responses[0].partitions[0];

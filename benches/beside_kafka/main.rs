@@ -13,6 +13,7 @@ mod groups;
 mod idle;
 mod latency;
 mod load;
+mod neighbors;
 mod plot;
 mod produce;
 mod report;
@@ -35,7 +36,7 @@ use rounds::Bench;
 
 type Workload = (&'static str, fn(&mut Bench));
 
-const WORKLOADS: [Workload; 16] = [
+const WORKLOADS: [Workload; 17] = [
     ("restart", restarts::empty),
     ("java", clients::java),
     ("librdkafka", clients::librdkafka),
@@ -50,6 +51,7 @@ const WORKLOADS: [Workload; 16] = [
     ("heartbeats", groups::heartbeats),
     ("fetch-offsets", groups::offset_fetches),
     ("idle", idle::sessions),
+    ("neighbors", neighbors::healthy_latency),
     ("million", restarts::million_offsets),
     ("wear", produce::flash_wear),
 ];

@@ -1,7 +1,7 @@
 //! Starts, restarts and measures the broker processes under comparison, and manages their topics.
 
 use std::fs;
-use std::net::TcpListener;
+use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
@@ -51,20 +51,20 @@ pub struct Server {
     topics_created: u32,
 }
 
-fn kafka_command(subject: Subject, dir: &Path, port: u16) -> Command {
+fn kafka_command(subject: Subject, settings: &[&str], dir: &Path, port: u16) -> Command {
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/interop/kafka/start"));
     command.arg(KAFKA_VERSION).arg(dir).args(["0", "1", &port.to_string()]).env("KAFKA_JVM", JVM_OPTIONS);
-    command.args([KAFKA_DEFAULTS, SESSION_SETTINGS, RETENTION_SETTINGS, KAFKA_DELETION_SETTINGS].concat());
+    command.args([KAFKA_DEFAULTS, SESSION_SETTINGS, KAFKA_DELETION_SETTINGS].concat()).args(settings);
     if subject == Subject::KafkaWithFsync {
         command.arg("log.flush.interval.messages=1");
     }
     command
 }
 
-fn streamkeeper_command(binary: &Path, durability: Durability, dir: &Path, port: u16) -> Command {
+fn streamkeeper_command(binary: &Path, durability: Durability, settings: &[&str], dir: &Path, port: u16) -> Command {
     let mut command = Command::new(binary);
     command.args(["serve", "--http=127.0.0.1:0", &format!("--listen=127.0.0.1:{port}")]);
-    command.args(SESSION_SETTINGS.iter().chain(&RETENTION_SETTINGS).map(|setting| format!("--override={setting}")));
+    command.args(SESSION_SETTINGS.iter().chain(settings).map(|setting| format!("--override={setting}")));
     match durability {
         Durability::Default => command.arg("--data-dir").arg(dir),
         Durability::Relaxed => command.arg("--override=durability=relaxed").arg("--data-dir").arg(dir),
@@ -73,17 +73,47 @@ fn streamkeeper_command(binary: &Path, durability: Durability, dir: &Path, port:
     command
 }
 
+/// The CPU time of the process or thread that has this directory in `/proc`.
+pub fn cpu_seconds(task: &str) -> f64 {
+    let stat = fs::read_to_string(format!("/proc/{task}/stat")).expect("the task is running");
+    let user_ticks = number_at(&stat, 13);
+    let system_ticks = number_at(&stat, 14);
+    (user_ticks + system_ticks) / 100.0
+}
+
 impl Server {
     /// Starts a broker on a new data directory, and waits until it is ready.
     pub fn start(options: &Options, subject: Subject, durability: Durability) -> Self {
+        Self::launch(options, subject, durability, &RETENTION_SETTINGS, None)
+    }
+
+    /// Starts a broker without the retention check of every second, which would show in the tail latency with many
+    /// partitions. `limit_mib` is a `ulimit -d`, for Streamkeeper only.
+    pub fn start_with_default_retention(options: &Options, subject: Subject, limit_mib: Option<u32>) -> Self {
+        Self::launch(options, subject, Durability::Default, &[], limit_mib)
+    }
+
+    fn launch(
+        options: &Options,
+        subject: Subject,
+        durability: Durability,
+        settings: &[&str],
+        limit_mib: Option<u32>,
+    ) -> Self {
         let are_free = |first: &u16| (*first..first + 3).all(|port| TcpListener::bind(("127.0.0.1", port)).is_ok());
         let port = (23_000..23_998).find(are_free).expect("there are free ports");
         let data_dir = TempDir::with_prefix("beside-kafka-").expect("a temporary directory");
         let mut command = match (subject, &options.other) {
-            (Subject::Kafka | Subject::KafkaWithFsync, _) => kafka_command(subject, data_dir.path(), port),
-            (Subject::Other, Some(other)) => streamkeeper_command(other, durability, data_dir.path(), port),
-            _ => streamkeeper_command(&options.binary, durability, data_dir.path(), port),
+            (Subject::Kafka | Subject::KafkaWithFsync, _) => kafka_command(subject, settings, data_dir.path(), port),
+            (Subject::Other, Some(other)) => streamkeeper_command(other, durability, settings, data_dir.path(), port),
+            _ => streamkeeper_command(&options.binary, durability, settings, data_dir.path(), port),
         };
+        if let Some(limit_mib) = limit_mib {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", &format!("ulimit -c 0 && ulimit -d {} && exec \"$@\"", limit_mib * 1024), "sh"]);
+            shell.arg(command.get_program()).args(command.get_args());
+            command = shell;
+        }
         let child = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("the server starts");
         let address = format!("127.0.0.1:{port}");
         let mut server = Self { address, command, child, data_dir, topics_created: 0 };
@@ -156,10 +186,19 @@ impl Server {
     }
 
     pub fn cpu_seconds(&self) -> f64 {
-        let stat = self.read_proc("stat");
-        let user_ticks = number_at(&stat, 13);
-        let system_ticks = number_at(&stat, 14);
-        (user_ticks + system_ticks) / 100.0
+        cpu_seconds(&self.child.id().to_string())
+    }
+
+    /// The number of established connections on the broker's side of its listener.
+    pub fn connections(&self) -> f64 {
+        const ESTABLISHED: &str = "01";
+        let address: SocketAddr = self.address.parse().expect("an IP address and a port");
+        let port = format!(":{:04X}", address.port());
+        // Java listens on an IPv6 socket, unless the host has no IPv6.
+        let tables = ["tcp", "tcp6"].map(|name| fs::read_to_string(format!("/proc/net/{name}")).unwrap_or_default());
+        let sockets = tables.iter().flat_map(|table| table.lines());
+        let sockets = sockets.map(|line| line.split_whitespace().collect::<Vec<_>>());
+        sockets.filter(|columns| columns[1].ends_with(&port) && columns[3] == ESTABLISHED).count() as f64
     }
 
     pub fn memory_mebibytes(&self) -> f64 {
