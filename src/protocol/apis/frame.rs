@@ -15,11 +15,23 @@ const INITIAL_FRAME_CAPACITY: usize = 256;
 /// Maximum size of a frame to decode. `socket.request.max.bytes` is checked first and is usually far lower.
 const FRAME_BYTES_MAX: usize = i32::MAX as usize;
 
+/// Maximum length of a string in a request. Flexible versions can encode longer ones, but Kafka rejects those.
+const REQUEST_STRING_BYTES_MAX: usize = i16::MAX as usize;
+
 pub(in crate::protocol) fn decoder(bytes: Bytes) -> Result<Decoder, WireError> {
+    let string_bytes_max = bytes.len();
+    decoder_with(bytes, string_bytes_max)
+}
+
+pub(super) fn request_decoder(body: Bytes) -> Result<Decoder, WireError> {
+    decoder_with(body, REQUEST_STRING_BYTES_MAX)
+}
+
+fn decoder_with(bytes: Bytes, string_bytes_max: usize) -> Result<Decoder, WireError> {
     let mut limits = DecodeLimits::default();
     limits.max_frame_bytes = FRAME_BYTES_MAX;
     limits.max_bytes_bytes = bytes.len();
-    limits.max_string_bytes = bytes.len();
+    limits.max_string_bytes = string_bytes_max;
     limits.max_tag_bytes = bytes.len();
     limits.max_total_tag_bytes = bytes.len();
     limits.max_array_elements = bytes.len();

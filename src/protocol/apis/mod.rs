@@ -189,12 +189,13 @@ macro_rules! apis {
             /// [`WireError`] if the version is unsupported, the request is malformed, or it exceeds the decode budget.
             /// The budget allows 1,000,000 list elements and tagged fields across all nesting levels, and 128 MiB when
             /// decoded. It also limits string length times nested element count (`WireError::NamesTooLong`).
+            /// As in Kafka, a string of more than 32,767 bytes is malformed.
             pub fn decode(api: ApiKey, version: i16, body: Bytes) -> Result<Self, WireError> {
                 api.check_supported(version)?;
                 if body.len() > shape::ALWAYS_WITHIN_BUDGET_BYTES {
                     shape::measure(api.request_layout(version), &body)?;
                 }
-                let mut decoder = decoder(body)?;
+                let mut decoder = frame::request_decoder(body)?;
                 let version = ApiVersion::new(version);
                 Ok(match api {
                     $(ApiKey::$name => Self::$name(Box::new(messages::$request::decode(&mut decoder, version)?)),)+

@@ -255,3 +255,16 @@ fn subscriptions_and_assignments_have_the_same_budget() {
     });
     assert!(allocated.bytes_max < 100, "{allocated:?}");
 }
+
+#[test]
+fn string_above_32767_bytes_is_malformed_in_a_flexible_version() {
+    let decode = |len: usize| {
+        let request =
+            crate::protocol::message!(crate::protocol::messages::HeartbeatRequest { group_id: "g".repeat(len).into() });
+        let frame = Request::from(request).encode(4, 0, None).unwrap();
+        // The length prefix and the header take 15 bytes.
+        Request::decode(ApiKey::Heartbeat, 4, frame.slice(15..))
+    };
+    assert!(decode(32_767).is_ok());
+    assert!(matches!(decode(32_768), Err(WireError::Malformed(_))));
+}
