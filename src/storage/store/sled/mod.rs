@@ -138,8 +138,9 @@ impl SledStore {
                 }
                 Change::Delete { key } => self.delete(key, &mut edits, &mut writes),
                 Change::DeletePrefix { prefix } => {
+                    self.overflow.delete_prefix(prefix, &mut writes);
                     for key in self.keys_with_prefix(prefix, &edits)? {
-                        self.delete(&key, &mut edits, &mut writes);
+                        edits.insert(key, None);
                     }
                 }
             }
@@ -160,11 +161,10 @@ impl SledStore {
         }
     }
 
-    /// Every key with this prefix, whether in a page, in the pending edits or in an overflow entry.
+    /// Every key with this prefix, whether in a page or in the pending edits.
     fn keys_with_prefix(&self, prefix: &Bytes, edits: &Edits) -> Result<Vec<Bytes>, StoreError> {
-        let mut keys = self.overflow.keys_with_prefix(prefix);
         let edited = edits.range(prefix.clone()..).map(|(key, _)| key);
-        keys.extend(edited.take_while(|key| key.starts_with(prefix)).cloned());
+        let mut keys: Vec<Bytes> = edited.take_while(|key| key.starts_with(prefix)).cloned().collect();
         keys.extend(self.pages.keys_with_prefix(&self.dir, &self.db, prefix)?);
         Ok(keys)
     }
@@ -198,16 +198,16 @@ impl SledStore {
             for (key, value) in Page::open(&self.dir, &page)?.entries()? {
                 // Merge in the overflow entries, to keep the key order.
                 while let Some(earlier_key) = overflow_keys.next_if(|overflow_key| overflow_key[..] < *key) {
-                    let overflow_value = self.overflow.value(&self.dir, &self.db, earlier_key)?;
-                    visit(earlier_key, &overflow_value)?;
+                    let overflow_value = self.overflow.value(&self.dir, &self.db, &earlier_key)?;
+                    visit(&earlier_key, &overflow_value)?;
                 }
                 visit(key, value)?;
             }
         }
 
         for key in overflow_keys {
-            let value = self.overflow.value(&self.dir, &self.db, key)?;
-            visit(key, &value)?;
+            let value = self.overflow.value(&self.dir, &self.db, &key)?;
+            visit(&key, &value)?;
         }
         Ok(self.lsn)
     }

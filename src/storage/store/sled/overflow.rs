@@ -2,11 +2,11 @@
 //!
 //! An overflow entry is split into parts, stored in the reserved key space under `STORE | id u64 | part u32`
 //! (big-endian). The concatenated parts are `key length u32 | value length u32 | key | value`. The index of overflow
-//! entries is kept in memory.
+//! entries is kept in memory. Its keys share their common parts, because all keys of a group repeat the group id.
 
 use std::collections::BTreeMap;
-use std::ops::Bound;
 use std::path::Path;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -20,6 +20,9 @@ use super::{STORE, StoreError, Writes, call_sled, corrupt};
 const MAX_INLINE_BYTES: usize = 4096;
 const MAX_INLINE_KEY_BYTES: usize = 256;
 const PART_BYTES: usize = 4000;
+
+/// The unit in which the keys of the index are shared.
+const CHUNK_BYTES: usize = 512;
 
 const PART_KEY_BYTES: usize = 13;
 const LENGTHS_BYTES: usize = 8;
@@ -46,10 +49,31 @@ struct OverflowEntry {
     digest: Digest,
 }
 
+/// A key of the index, in chunks of `CHUNK_BYTES` and a last one that may be shorter. It sorts as its bytes do.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct ChunkedKey(Vec<Arc<[u8]>>);
+
+impl ChunkedKey {
+    fn new(key: &[u8]) -> Self {
+        Self(key.chunks(CHUNK_BYTES).map(Arc::from).collect())
+    }
+
+    fn starts_with(&self, prefix: &Self) -> bool {
+        self.0.len() >= prefix.0.len() && self.0.iter().zip(&prefix.0).all(|(chunk, start)| chunk.starts_with(start))
+    }
+
+    /// Replaces the leading chunks that `other` has too with references to those of `other`.
+    fn share_with(&mut self, other: &Self) {
+        for (chunk, shared) in self.0.iter_mut().zip(&other.0).take_while(|(chunk, shared)| *chunk == *shared) {
+            *chunk = Arc::clone(shared);
+        }
+    }
+}
+
 /// The in-memory index of overflow entries.
 #[derive(Debug, Default)]
 pub(super) struct Overflow {
-    locations: BTreeMap<Bytes, Location>,
+    locations: BTreeMap<ChunkedKey, Location>,
     next_id: u64,
     /// The combined digest of all overflow entries.
     digest: Digest,
@@ -78,7 +102,7 @@ impl Overflow {
         while let Some(first_part_key) = first_part_key_from(dir, db, overflow.next_id)? {
             let id = id_of(&first_part_key).ok_or_else(|| corrupt(dir, "an overflow part has a malformed key"))?;
             let OverflowEntry { key, part_count, digest, .. } = read(dir, db, id)?;
-            overflow.locations.insert(key, Location { id, part_count, digest });
+            overflow.insert(&key, Location { id, part_count, digest });
             overflow.next_id = id.saturating_add(1);
             overflow.digest = overflow.digest.plus(digest);
         }
@@ -91,19 +115,25 @@ impl Overflow {
     }
 
     /// The keys of all overflow entries, in order.
-    pub(super) fn keys(&self) -> impl Iterator<Item = &Bytes> {
-        self.locations.keys()
+    pub(super) fn keys(&self) -> impl Iterator<Item = Vec<u8>> {
+        self.locations.keys().map(|key| key.0.concat())
     }
 
-    pub(super) fn keys_with_prefix(&self, prefix: &[u8]) -> Vec<Bytes> {
-        let from = (Bound::Included(prefix), Bound::Unbounded);
-        let keys = self.locations.range::<[u8], _>(from).map(|(key, _)| key);
-        keys.take_while(|key| key.starts_with(prefix)).cloned().collect()
+    fn insert(&mut self, key: &[u8], location: Location) -> Option<Location> {
+        let mut key = ChunkedKey::new(key);
+        // One of its two neighbours has the longest common prefix with the key.
+        let before = self.locations.range(..&key).next_back();
+        let after = self.locations.range(&key..).next();
+        for (neighbour, _) in before.into_iter().chain(after) {
+            key.share_with(neighbour);
+        }
+        self.locations.insert(key, location)
     }
 
     /// Reads the value of an overflow entry.
     pub(super) fn value(&self, dir: &Path, db: &sled::Db, key: &[u8]) -> Result<Bytes, StoreError> {
-        let location = self.locations.get(key).ok_or_else(|| corrupt(dir, "an overflow entry is missing"))?;
+        let location =
+            self.locations.get(&ChunkedKey::new(key)).ok_or_else(|| corrupt(dir, "an overflow entry is missing"))?;
         let entry = read(dir, db, location.id)?;
         if entry.key == key { Ok(entry.value) } else { Err(corrupt(dir, "an overflow entry has the wrong key")) }
     }
@@ -128,13 +158,30 @@ impl Overflow {
             part_count += 1;
         }
 
-        let replaced = self.locations.insert(key.clone(), Location { id, part_count, digest });
+        let replaced = self.insert(key, Location { id, part_count, digest });
         assert!(replaced.is_none(), "the caller deletes the previous entry of a key first");
         self.digest = self.digest.plus(digest);
     }
 
     /// Removes the overflow entry for `key`, if there is one.
     pub(super) fn delete(&mut self, key: &[u8], writes: &mut Writes) {
+        // Most stores have no overflow entries, and every changed key comes here.
+        if !self.locations.is_empty() {
+            self.remove(&ChunkedKey::new(key), writes);
+        }
+    }
+
+    /// Removes the overflow entries whose keys start with `prefix`.
+    pub(super) fn delete_prefix(&mut self, prefix: &[u8], writes: &mut Writes) {
+        let prefix = ChunkedKey::new(prefix);
+        while let Some((key, _)) = self.locations.range(&prefix..).next()
+            && key.starts_with(&prefix)
+        {
+            self.remove(&key.clone(), writes);
+        }
+    }
+
+    fn remove(&mut self, key: &ChunkedKey, writes: &mut Writes) {
         let Some(Location { id, part_count, digest }) = self.locations.remove(key) else { return };
         self.digest = self.digest.minus(digest);
         writes.extend((0..part_count).map(|part| (part_key(id, part), None)));
@@ -175,4 +222,27 @@ fn read(dir: &Path, db: &sled::Db, id: u64) -> Result<OverflowEntry, StoreError>
     let key = bytes.slice(LENGTHS_BYTES..value_start);
     let value = bytes.slice(value_start..);
     Ok(OverflowEntry { key, value, part_count, digest })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_of_a_group_with_a_long_id_share_their_memory() {
+        let group = vec![b'g'; 32_767];
+        let mut overflow = Overflow::default();
+        let retained = allocation_counter::measure(|| {
+            for partition in (0..100u32).map(|index| index * 37 % 100) {
+                let key = [&group[..], &partition.to_be_bytes()].concat();
+                overflow.put(&key.into(), b"offset", &mut Writes::new());
+            }
+        });
+        assert!(retained.bytes_current < 10 * 32_767, "{} bytes", retained.bytes_current);
+        assert!(overflow.keys().is_sorted() && overflow.keys().count() == 100);
+
+        overflow.put(&[&group[1..], b"h"].concat().into(), b"other", &mut Writes::new());
+        overflow.delete_prefix(&group, &mut Writes::new());
+        assert_eq!(overflow.keys().map(|key| key[32_766]).collect::<Vec<_>>(), b"h");
+    }
 }

@@ -57,7 +57,7 @@ fn no_tree_node_becomes_a_blob_file() {
     drop(store);
     let mut store = SledStore::open(&data).unwrap();
     assert_eq!(load(&mut store).unwrap().1.len(), 880);
-    let keys = store.overflow.keys().cloned().collect::<Vec<_>>();
+    let keys = store.overflow.keys().map(Bytes::from).collect::<Vec<_>>();
     let deletes: Vec<_> = keys.into_iter().map(|key| Change::Delete { key }).collect();
     store.checkpoint(Lsn(9), &deletes).unwrap();
     assert_eq!(store.db.scan_prefix([STORE]).count(), 1, "no part is left behind");
