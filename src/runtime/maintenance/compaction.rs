@@ -173,12 +173,14 @@ struct Scheduler<'a> {
 impl Scheduler<'_> {
     /// Compacts logs until none is due. Fails only if the broker is stopping.
     async fn pass(&mut self) -> Result<(), Unavailable> {
+        // Only checkpointed segments can be compacted, and the next periodic checkpoint may be far off.
+        self.refresh_topics();
+        if self.needs_checkpoint() {
+            self.handle.checkpoint().await?;
+        }
+
         loop {
-            if self.topics.lsn != self.handle.image().lsn {
-                self.topics = CompactedTopics::of(self.handle);
-                let handle = self.handle;
-                self.outcomes.retain(|partition, _| current_settings(handle, *partition).is_some());
-            }
+            self.refresh_topics();
             let due = self.due_logs();
             let is_idle = due.is_empty();
             self.compact_all(due, std::convert::identity).await?;
@@ -187,6 +189,21 @@ impl Scheduler<'_> {
                 return Ok(());
             }
         }
+    }
+
+    fn refresh_topics(&mut self) {
+        let handle = self.handle;
+        if self.topics.lsn != handle.image().lsn {
+            self.topics = CompactedTopics::of(handle);
+            self.outcomes.retain(|partition, _| current_settings(handle, *partition).is_some());
+        }
+    }
+
+    fn needs_checkpoint(&self) -> bool {
+        let wall = self.handle.wall();
+        self.topics.topics.iter().any(|(topic, settings)| {
+            self.handle.logs_of(topic.id).iter().any(|log| log.needs_checkpoint_to_compact(settings, wall))
+        })
     }
 
     /// The logs to compact now, dirtiest first.

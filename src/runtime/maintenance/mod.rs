@@ -28,6 +28,8 @@ const BACKOFF_MIN: Duration = Duration::from_millis(50);
 const BACKOFF_MAX: Duration = Duration::from_secs(1);
 /// Free space is polled at this interval as well as after writes, because other processes write to the disk too.
 const DISK_POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// How often a waiting task looks for changed configs. A notification would wake it for every commit.
+const CONFIG_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A read buffer is freed after one to two such periods without use.
 const READ_BUFFER_PERIOD: Duration = Duration::from_secs(10);
 /// The pause between attempts to delete files that were in use.
@@ -68,8 +70,8 @@ impl Schedule {
         request.forced_topic
     }
 
-    /// Completes the current pass, then waits until `due`, until a pass is requested, or until free space is near the
-    /// floor.
+    /// Completes the current pass, then waits until `due`, until a pass is requested, until free space is near the
+    /// floor, or until the broker's dynamic configs change. They may have shortened the interval.
     pub(super) async fn wait_until(&mut self, handle: &Handle, due: TimestampMs) {
         if let Some(request) = self.current_request.take() {
             let _ = request.done.send(());
@@ -81,11 +83,18 @@ impl Schedule {
             tokio::time::sleep_until(backoff_end).await;
             Ok::<_, watch::error::RecvError>(())
         };
+        let configs = Arc::clone(&handle.image().broker_configs);
+        let reconfigured = async {
+            while configs == handle.image().broker_configs {
+                tokio::time::sleep(CONFIG_POLL_INTERVAL).await;
+            }
+        };
         tokio::select! {
             biased;
             Some(request) = self.requests.recv() => self.current_request = Some(request),
             () = handle.sleep_until(due) => {}
             Ok(()) = near_floor_backoff => {}
+            () = reconfigured => {}
         }
         self.pass_began = Instant::now();
     }

@@ -23,10 +23,8 @@ fn file_sizes(broker: &Broker, extension: &str) -> Vec<u64> {
     files.map(|file| file.metadata().expect("a file").len()).collect()
 }
 
-/// Compaction reads only closed segments that a checkpoint covers.
 async fn compact(broker: &Broker) {
-    broker.checkpoint_after_ms(CHECKPOINT_MS).await;
-    broker.maintain_after_ms(0).await;
+    broker.maintain_after_ms(CHECKPOINT_MS).await;
 }
 
 /// Lets ten large records be compacted, and then overwrites an eleventh, small one. Returns whether that is compacted too.
@@ -167,13 +165,24 @@ async fn compaction_removes_tombstones_after_their_retention() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn compaction_does_not_wait_for_the_periodic_checkpoint() {
+    let mut broker = Broker::start(&[COMPACT, ROLL_AT_ONCE]).await;
+    broker.produce(&[b"a", b"a"]).await;
+    broker.maintain_after_ms(10).await;
+    assert_eq!(broker.record_count().await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn compaction_runs_after_its_backoff() {
     let settings = [COMPACT, ROLL_AT_ONCE, "checkpoint.interval.ms=1000", "log.cleaner.backoff.ms=5000"];
     let mut broker = Broker::start(&settings).await;
+    broker.maintain_after_ms(0).await;
     broker.produce(&[b"a", b"a"]).await;
-    broker.maintain_after_ms(10).await;
+    broker.advance_ms(10);
+    // This append closes the first segment.
+    broker.produce(&[b"b"]).await;
     broker.checkpoint_after_ms(1000).await;
-    assert_eq!(broker.record_count().await, 2);
+    assert_eq!(broker.record_count().await, 3);
     broker.advance_ms(4000);
-    wait_for_record_count(&mut broker, 1).await;
+    wait_for_record_count(&mut broker, 2).await;
 }

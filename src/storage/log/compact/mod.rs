@@ -134,8 +134,20 @@ pub(crate) enum CompactionError {
 impl PartitionLog {
     /// Returns the dirty fraction of the cleanable bytes, from 0 to 1, or `None` if no compaction is due.
     pub(crate) fn dirty_ratio(&self, settings: &CompactionSettings, now: TimestampMs) -> Option<f64> {
+        self.dirty_ratio_below(self.checkpointed_end(), settings, now)
+    }
+
+    /// Whether a compaction is not due only because the last checkpoint does not cover enough segments.
+    pub(crate) fn needs_checkpoint_to_compact(&self, settings: &CompactionSettings, now: TimestampMs) -> bool {
+        let end = self.bounds().last_stable_offset;
+        end > self.checkpointed_end()
+            && self.dirty_ratio_below(end, settings, now).is_some()
+            && self.dirty_ratio(settings, now).is_none()
+    }
+
+    fn dirty_ratio_below(&self, end: Offset, settings: &CompactionSettings, now: TimestampMs) -> Option<f64> {
         let (clean, dirty): (Vec<_>, Vec<_>) =
-            self.cleanable(settings, now).into_iter().partition(SegmentInfo::is_compacted);
+            self.cleanable(end, settings, now).into_iter().partition(SegmentInfo::is_compacted);
         let dirty_bytes = bytes_of(&dirty);
         #[allow(clippy::cast_precision_loss, reason = "a ratio of sizes need not be exact")]
         let ratio = dirty_bytes as f64 / (dirty_bytes + bytes_of(&clean)).max(1) as f64;
@@ -154,7 +166,7 @@ impl PartitionLog {
 
     /// Plans the compaction of all cleanable segments.
     pub(crate) fn plan_compaction(&self, settings: &CompactionSettings, now: TimestampMs) -> CompactionPlan {
-        let segments = self.cleanable(settings, now);
+        let segments = self.cleanable(self.checkpointed_end(), settings, now);
         let txns = TxnTracker::new(self, &segments);
         CompactionPlan { settings: *settings, now, segments, txns, log_start: self.bounds().log_start }
     }
@@ -212,11 +224,11 @@ impl PartitionLog {
         shared.disk.volume(&shared.dir).map_or(u64::MAX, |volume| volume.usable_bytes)
     }
 
-    /// The segments that can be compacted now, oldest first.
-    fn cleanable(&self, settings: &CompactionSettings, now: TimestampMs) -> Vec<SegmentInfo> {
+    /// The segments that can be compacted if the last checkpoint ends at `checkpointed_end`, oldest first.
+    fn cleanable(&self, checkpointed_end: Offset, settings: &CompactionSettings, now: TimestampMs) -> Vec<SegmentInfo> {
         // Above the last stable offset, transactions are still undecided. Above the checkpointed offset, recovery may
         // truncate the log.
-        let end = self.bounds().last_stable_offset.min(self.checkpointed_end());
+        let end = self.bounds().last_stable_offset.min(checkpointed_end);
         let lag_ms = settings.min_compaction_lag_ms;
         let is_old_enough =
             |segment: &Segment| lag_ms <= 0 || self.last_timestamp_of(segment).0 <= now.0.saturating_sub(lag_ms);
