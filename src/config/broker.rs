@@ -487,6 +487,12 @@ impl Config {
         self.explicit.get(name).map(String::as_str)
     }
 
+    /// Makes `DescribeConfigs` report the value that is in use for a key, where an option of the server has replaced
+    /// the setting. The typed field keeps its value.
+    pub(crate) fn report_in_use(&mut self, name: &str, value: String) {
+        self.explicit.insert(name.to_owned(), value);
+    }
+
     /// All values that were explicitly set at startup, by key.
     pub(crate) fn explicit_settings(&self) -> &BTreeMap<String, String> {
         &self.explicit

@@ -48,6 +48,13 @@ impl NewTopic {
         self
     }
 
+    /// The topic as an element of `create.topics`.
+    pub(crate) fn to_text(&self) -> String {
+        let count = self.partition_count.map(|count| count.to_string()).unwrap_or_default();
+        let configs: Vec<String> = self.configs.iter().map(|(key, value)| format!("{key}={value}")).collect();
+        format!("{}:{count}:{}", self.name, configs.join(",")).trim_end_matches(':').to_owned()
+    }
+
     /// Parses a file with one topic per line. Blank lines and `#` comments are ignored. `file` is the name to use in
     /// errors.
     ///

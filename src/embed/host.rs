@@ -382,10 +382,13 @@ impl Host {
         // topic.
         let seed = self.options.seed.wrapping_add(self.start_count.fetch_add(1, Ordering::Relaxed));
         let data_dir = dir.path().to_owned();
+        let mut config = self.options.config.clone();
+        let full_path = std::path::absolute(&data_dir).unwrap_or_else(|_| data_dir.clone());
+        config.report_in_use("log.dirs", full_path.display().to_string());
         let options = Options {
             data_dir: data_dir.clone(),
             durability: dir.durability(&self.options.config),
-            config: Arc::new(self.options.config.clone()),
+            config: Arc::new(config),
             clock: self.options.clock.clone(),
             seed,
             metrics: Arc::clone(&metrics),

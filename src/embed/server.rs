@@ -333,6 +333,7 @@ impl ServerBuilder {
             http_tasks.push(listener.serve_routes(context));
         }
 
+        builder.report_options(http_address, schema_registry.as_ref().map(|(address, _)| *address));
         let options = HostOptions {
             config: builder.config,
             topics: builder.topics,
@@ -352,6 +353,21 @@ impl ServerBuilder {
             tokio::spawn(commands::run(Arc::downgrade(&host), receiver));
         }
         Ok(Server { host, addresses, http_address, schema_registry, http_tasks })
+    }
+
+    /// Reports the options that replace a setting to `DescribeConfigs`.
+    fn report_options(&mut self, http: Option<SocketAddr>, schema_registry: Option<SocketAddr>) {
+        self.config.report_in_use("http.listen", http.map(|address| address.to_string()).unwrap_or_default());
+        if let Some(address) = schema_registry {
+            self.config.report_in_use("schema.registry.listen", address.to_string());
+        }
+        if !self.topics.is_empty() {
+            let topics: Vec<String> = self.topics.values().map(NewTopic::to_text).collect();
+            self.config.report_in_use("create.topics", topics.join(";"));
+        }
+        if self.has_test_control {
+            self.config.report_in_use("test.control.enable", true.to_string());
+        }
     }
 
     fn is_under_test_control(&self) -> bool {
@@ -395,9 +411,12 @@ impl ServerBuilder {
     async fn bind_listeners(&mut self) -> Result<(Vec<KafkaListener>, Vec<String>), StartError> {
         let mut listeners = Vec::<KafkaListener>::new();
         let mut addresses = Vec::new();
+        let mut bound_texts = Vec::new();
+        let mut advertised_texts = Vec::new();
         let specs = std::iter::once(&mut self.listen).chain(&mut self.extra_listeners);
         for ListenerSpec { name, address, advertised: configured } in specs {
-            let label = format!("listener {}://{address}", name.as_deref().unwrap_or("PLAINTEXT"));
+            let scheme = name.clone().unwrap_or_else(|| "PLAINTEXT".to_owned());
+            let label = format!("listener {scheme}://{address}");
             let loaded = match name {
                 Some(name) => ListenerSecurity::new(&self.config, name),
                 None => Ok(ListenerSecurity::default()),
@@ -430,7 +449,11 @@ impl ServerBuilder {
                 }),
             });
             *address = bound.to_string();
+            bound_texts.push(format!("{scheme}://{bound}"));
+            advertised_texts.push(format!("{scheme}://{advertised_address}"));
         }
+        self.config.report_in_use("listeners", bound_texts.join(","));
+        self.config.report_in_use("advertised.listeners", advertised_texts.join(","));
         if !self.users.0.is_empty() && !listeners.iter().any(|listener| listener.security.has_scram()) {
             tracing::warn!(
                 "users are configured, but no listener uses SCRAM: set listeners=SASL_SSL://HOST:PORT and \

@@ -68,6 +68,30 @@ async fn command_line_overrides_dev_and_dev_overrides_the_file() {
     assert!(warnings[0].ends_with(warning), "{}", warnings[0]);
 }
 
+#[tokio::test]
+async fn broker_configs_show_the_options_in_use() {
+    let dir = tempfile::tempdir().expect("a temporary directory");
+    let data = dir.path().join("data");
+    let server = Launcher::on(&data)
+        .argument("--test-control")
+        .argument("--topic=orders:3")
+        .set("log.dirs", "elsewhere")
+        .start();
+    let configs = broker_configs(&server).await;
+    let listener = format!("PLAINTEXT://{}", server.bootstrap());
+    let expected = [
+        ("listeners", listener.as_str()),
+        ("advertised.listeners", &listener),
+        ("log.dirs", &data.to_string_lossy()),
+        ("http.listen", server.http()),
+        ("test.control.enable", "true"),
+        ("create.topics", "orders:3"),
+    ];
+    for (key, value) in expected {
+        assert_eq!(configs.get(key).map(String::as_str), Some(value), "{key}");
+    }
+}
+
 #[test]
 fn addresses_and_data_directory_can_be_set_in_the_file() {
     let dir = tempfile::tempdir().expect("a temporary directory");
