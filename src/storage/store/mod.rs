@@ -69,7 +69,8 @@ pub(crate) trait KvStore: Send {
     fn checkpoint(&mut self, lsn: Lsn, changes: &[Change]) -> Result<(), StoreError>;
 
     /// Reserves up to `bytes_max` of disk space for a checkpoint of `changes`. Does not modify the store, so it may be
-    /// retried after an error.
+    /// retried after an error. The reservation is not a guarantee: sled releases it whenever it truncates free segments at
+    /// the end of its file, and another process can then take the space.
     fn reserve(&mut self, _changes: &[Change], _bytes_max: u64) -> Result<(), StoreError> {
         Ok(())
     }
