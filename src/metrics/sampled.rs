@@ -6,9 +6,13 @@
 
 use std::fmt::{Display, Write};
 
+use crate::memory::process_limit;
+
 /// Maximum length of a label value. Series with a longer one are omitted, because a group id can be 32,767 bytes long
 /// and is repeated in each of its series.
 const LABEL_BYTES_MAX: usize = 1_024;
+/// The text of one family may take the process's memory limit divided by this.
+const FAMILY_DIVISOR: usize = 64;
 
 /// A gauge family whose values come from a sample.
 #[derive(Clone, Copy, Debug)]
@@ -68,6 +72,7 @@ impl Family {
 pub(crate) struct Exposition {
     text: String,
     series_max: usize,
+    family_bytes_max: usize,
     omitted: usize,
 }
 
@@ -76,19 +81,22 @@ pub(crate) struct Series<'a> {
     exposition: &'a mut Exposition,
     family: Family,
     count: usize,
+    /// The length of the text before the family's first series.
+    start: usize,
 }
 
 impl Exposition {
     /// Appends to `text`. Each family is limited to `series_max` labelled series.
     pub(crate) fn append_to(text: String, series_max: usize) -> Self {
-        Self { text, series_max, omitted: 0 }
+        let family_bytes_max = process_limit().unwrap_or(usize::MAX) / FAMILY_DIVISOR;
+        Self { text, series_max, family_bytes_max, omitted: 0 }
     }
 
     /// Writes a family's header and returns the writer for its series.
     pub(crate) fn family(&mut self, family: Family) -> Series<'_> {
         let Family { name, help, .. } = family;
         let _ = writeln!(self.text, "# HELP {name} {help}\n# TYPE {name} {}", family.kind());
-        Series { exposition: self, family, count: 0 }
+        Series { start: self.text.len(), exposition: self, family, count: 0 }
     }
 
     /// Appends the number of omitted series and returns the text.
@@ -108,7 +116,8 @@ impl Series<'_> {
     /// Writes a series, or omits it if the family is full or a label value is too long.
     pub(crate) fn add(&mut self, labels: &[&str], value: impl Display) {
         assert_eq!(labels.len(), self.family.labels.len(), "each label has a value");
-        let is_full = self.count >= self.exposition.series_max;
+        let bytes = self.exposition.text.len() - self.start;
+        let is_full = self.count >= self.exposition.series_max || bytes >= self.exposition.family_bytes_max;
         if is_full || labels.iter().any(|label| label.len() > LABEL_BYTES_MAX) {
             self.omit(1);
             return;
@@ -134,5 +143,23 @@ impl Series<'_> {
     /// Counts omitted series.
     pub(crate) fn omit(&mut self, count: usize) {
         self.exposition.omitted += count;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn family_with_long_labels_does_not_displace_the_next_one() {
+        let mut exposition = Exposition { family_bytes_max: 2_000, ..Exposition::append_to(String::new(), 100) };
+        let mut members = exposition.family(MEMBERS);
+        for _ in 0..10 {
+            members.add(&[&"g".repeat(1_000)], 1);
+        }
+        exposition.family(PARTITIONS).add(&["orders"], 6);
+        let text = exposition.finish();
+        assert!(text.contains("kafka_topic_partitions{topic=\"orders\"} 6\n"), "{text}");
+        assert!(text.ends_with("streamkeeper_metrics_omitted_series 8\n"), "{text}");
     }
 }

@@ -69,6 +69,9 @@ pub(crate) enum Unavailable {
     /// The input would grow the data while the disk is nearly full. The client should retry later.
     #[error("{0}")]
     LowDiskSpace(LowDiskSpace),
+    /// The request's changes exceed the limit on the size of a decision. The error code depends on the API.
+    #[error("the request changes too much at once; split it into smaller requests, or use shorter names")]
+    TooLarge(ErrorCode),
     /// A bug in the broker: a state machine panicked, or its reply does not belong to the input.
     #[error("internal error; see the broker log")]
     Panicked,
@@ -88,6 +91,7 @@ impl Unavailable {
         match self {
             Self::Stopping => ErrorCode::NotLeaderOrFollower,
             Self::Failed | Self::LowDiskSpace(_) => ErrorCode::KafkaStorageError,
+            Self::TooLarge(error) => error,
             Self::Panicked => ErrorCode::UnknownServerError,
         }
     }
@@ -99,6 +103,7 @@ impl Unavailable {
             Self::Failed => ErrorCode::CoordinatorNotAvailable,
             // On this code, clients back off and retry without rediscovering the coordinator.
             Self::LowDiskSpace(_) => ErrorCode::CoordinatorLoadInProgress,
+            Self::TooLarge(error) => error,
             Self::Panicked => ErrorCode::UnknownServerError,
         }
     }

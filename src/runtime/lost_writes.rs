@@ -12,9 +12,6 @@ use crate::state::transactions::{self, TimerKey};
 use crate::storage::store::{LastRun, LossMarker};
 use crate::types::Lsn;
 
-/// The number of transactional ids, each of up to 32 KiB, that one journal entry fences.
-const FENCED_PER_ENTRY: usize = 500;
-
 /// Where data that may lack acknowledged changes comes from.
 #[derive(Clone, Copy)]
 pub(super) enum DataOrigin {
@@ -91,8 +88,9 @@ impl Recovered {
             with_default(NoSubscriber::new(), || self.step(Input::Transactions(abort)))?;
         }
 
-        for ids in self.engine.transactions.hard.transactional_ids().chunks(FENCED_PER_ENTRY) {
-            self.step(Input::Transactions(transactions::Input::FenceProducers(ids.to_vec())))?;
+        let mut after = None;
+        while self.step(Input::Transactions(transactions::Input::FenceProducers { after: after.clone() }))? {
+            after = self.engine.transactions.hard.last_fenced(after.as_ref()).cloned();
         }
         Ok(open.len())
     }

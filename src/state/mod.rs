@@ -25,6 +25,8 @@
 
 pub(crate) mod access;
 pub(crate) mod coordinator;
+mod evictable;
+mod limits;
 pub(crate) mod metadata;
 pub(crate) mod partitions;
 pub(crate) mod registry;
@@ -36,6 +38,8 @@ pub(crate) mod transactions;
 use std::fmt;
 use std::sync::Arc;
 
+pub(crate) use evictable::Evictable;
+pub(crate) use limits::{Allowance, Limits, StoredSize};
 pub(crate) use replies::{Caller, CheckedResponse};
 pub use timers::Timers;
 
@@ -97,6 +101,7 @@ pub struct Env {
     pub(crate) image: Arc<MetadataImage>,
     /// The broker's configuration. The engine applies the dynamic broker configs to it.
     pub config: Arc<Config>,
+    pub(crate) limits: Limits,
 }
 
 impl Env {

@@ -51,6 +51,7 @@ fn grows_data(input: &Input) -> bool {
         // Share partition inputs are admitted because draining a share group's queue helps to free space.
         Input::Access(_)
         | Input::SharePartitions(_)
+        | Input::RemoveOrphanedShares { .. }
         | Input::DescribeShareGroupOffsets(_)
         | Input::Explain { .. }
         | Input::GroupStats { .. }
@@ -86,7 +87,7 @@ fn grows_data(input: &Input) -> bool {
             | transactions::Input::DescribeTransactions(_)
             | transactions::Input::ListTransactions(_)
             | transactions::Input::SkipProducerIds
-            | transactions::Input::FenceProducers(_)
+            | transactions::Input::FenceProducers { .. }
             | transactions::Input::Expired(_) => false,
         },
         Input::Metadata(input) => match input {
@@ -118,7 +119,7 @@ mod tests {
 
     use super::*;
     use crate::runtime::disk_space::LowDiskSpace;
-    use crate::state::Env;
+    use crate::state::{Env, Limits};
     use crate::types::{Rng, TimestampMs};
 
     #[test]
@@ -126,8 +127,15 @@ mod tests {
         let rng = Rng::from_seed(1);
         let image = Arc::default();
         let config = Arc::default();
-        let mut engine =
-            Engine::new(Env { now: TimestampMs(0), wall_ahead_ms: 0, retention_hold_end: None, rng, image, config });
+        let mut engine = Engine::new(Env {
+            now: TimestampMs(0),
+            wall_ahead_ms: 0,
+            retention_hold_end: None,
+            limits: Limits::default(),
+            rng,
+            image,
+            config,
+        });
         engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20 }));
         let topic = metadata::TopicSpec {
             name: "app-changelog".into(),

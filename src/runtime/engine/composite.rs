@@ -3,11 +3,12 @@
 
 use super::{Engine, Step, catch_panic, decide};
 use crate::protocol::messages::TxnOffsetCommitRequest;
-use crate::runtime::Reply;
+use crate::runtime::{Reply, persist};
 use crate::state::coordinator::offsets::txn_commit;
 use crate::state::partitions::{self, TxnMarker};
 use crate::state::transactions::{self, IfNotAdded, TransactionCoordinator, TxnWrite};
 use crate::state::{Decision, ReplyTo, RequestContext, StateMachine, coordinator};
+use crate::storage::journal::Item;
 use crate::types::{ErrorCode, Offset, ProducerEpoch, ProducerId, TransactionalId};
 
 /// First `TxnOffsetCommit` version that implicitly adds the group to the transaction (KIP-890).
@@ -41,8 +42,7 @@ impl Engine {
         };
 
         let decision = decide(&mut self.partitions, &mut self.env, partitions::Input::Append(append), caller, step);
-        let mut items = Vec::new();
-        self.replay_txn(&txn_records, &mut items);
+        let items = self.replay_txn(&txn_records);
         self.apply_partitions(decision.unwrap_or_else(Decision::empty), items, step);
     }
 
@@ -71,16 +71,18 @@ impl Engine {
         let decision = decide(&mut self.coordinator, &mut self.env, input, caller, step);
         let mut decision = decision.unwrap_or_else(Decision::empty);
         decision.required_lsn = decision.required_lsn.max(self.transactions.hard.lsn());
-        let mut items = Vec::new();
-        self.replay_txn(&txn_records, &mut items);
+        let mut items = self.replay_txn(&txn_records);
+        items.extend(self.coordinator_items(&decision));
         self.apply_coordinator(decision, items, step);
     }
 
     /// Applies a decision of the transaction coordinator. If a transaction ends, its markers and offsets go into the
-    /// same journal entry, so that the whole operation is atomic across a crash.
+    /// same journal entry, so that the whole operation is atomic across a crash. `items` holds the decision's own
+    /// records.
     pub(crate) fn apply_txn(
         &mut self,
         decision: Decision<TransactionCoordinator>,
+        mut items: Vec<Item>,
         caller: Option<ReplyTo>,
         step: &mut Step,
     ) {
@@ -113,9 +115,12 @@ impl Engine {
             group_records = offset_records;
         }
 
-        let mut items = Vec::new();
-        self.replay_txn(&decision.records, &mut items);
+        let lsn = self.last_lsn.next();
+        for record in &decision.records {
+            self.transactions.hard.replay(lsn, record);
+        }
         self.replay_partitions(partition_records, &mut items, step);
+        items.extend(persist::coordinator_items(lsn, &group_records));
         self.replay_coordinator(&group_records, &mut items, step);
 
         for ended_txn in &decision.effects {

@@ -13,7 +13,7 @@ use crate::state::{
     CheckedResponse, ReplyTo, RequestContext, access, coordinator, metadata, partitions, registry, share_partitions,
     transactions,
 };
-use crate::types::{GroupId, Lsn, MemberId, Offset, TopicPartition, TransactionalId};
+use crate::types::{GroupId, Lsn, MemberId, Offset, TopicId, TopicPartition, TransactionalId};
 
 /// An input to the engine: a request, an expired timer or an effect of an earlier input.
 #[derive(Debug)]
@@ -35,6 +35,8 @@ pub(crate) enum Input {
     Transactions(transactions::Input),
     /// Share partitions: the delivery state of records in share groups.
     SharePartitions(share_partitions::Input),
+    /// Removes the share state of deleted topics and groups, a step at a time.
+    RemoveOrphanedShares { after: Option<(TopicId, GroupId)> },
     /// Describes the start offsets and lag of share groups.
     DescribeShareGroupOffsets(RequestContext<DescribeShareGroupOffsetsRequest>),
     /// Archives records of a share group and, if `append` is set, writes them to its dead-letter topic.

@@ -6,6 +6,7 @@
 
 pub(super) mod admission;
 pub(super) mod composite;
+mod entry;
 pub(super) mod inputs;
 mod machines;
 pub(super) mod offsets_topic;
@@ -13,6 +14,8 @@ mod registry;
 pub(super) mod remote;
 pub(super) mod shares;
 mod successor;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -21,21 +24,22 @@ use std::sync::Arc;
 use super::disk_space::LowDiskSpace;
 use super::{Clock, Expiry, Input, Reply, Unavailable, events, persist};
 use crate::config::Config;
-use crate::state::access::AccessControl;
+use crate::state::access::{self, AccessControl};
 use crate::state::coordinator::offsets::expiry::has_expired_offsets;
 use crate::state::coordinator::{self, Coordinator};
 use crate::state::metadata::{self, ClusterMetadata};
 use crate::state::partitions::{self, PartitionStates};
 use crate::state::registry::SchemaRegistry;
-use crate::state::share_partitions::{Reset, SharePartitions};
+use crate::state::share_partitions::SharePartitions;
 use crate::state::transactions::{self, TransactionCoordinator};
 use crate::state::{Decision, Env, ReplyTo, StateMachine};
 use crate::storage::journal::{Entry, Item};
 use crate::storage::log::{AbortedTxn, Logs};
 use crate::storage::store::Key;
 use crate::types::{
-    AccessImage, GroupId, IS_CHECKED_BUILD, Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicPartition,
+    AccessImage, ErrorCode, GroupId, IS_CHECKED_BUILD, Lsn, MetadataImage, Offset, TimestampMs, TopicId, TopicPartition,
 };
+use entry::Rejection;
 use inputs::Pause;
 use successor::successor_reply;
 
@@ -74,6 +78,8 @@ pub(crate) struct Engine {
 pub(crate) struct Step {
     /// The journal entry, if hard state changed.
     pub(crate) entry: Option<Entry>,
+    /// The entries that follow `entry` if the changes exceed the journal's limit (see [`Engine::finish`]).
+    pub(crate) excess: Vec<Entry>,
     /// The replies, each to be sent once its `required_lsn` is durable.
     pub(crate) replies: Vec<OutgoingReply>,
     /// The updates to publish to log readers once the entry is durable.
@@ -227,17 +233,9 @@ impl Engine {
         let _requester = events::enter_request_span(&input);
         match input {
             Input::Coordinator(input) => self.step_coordinator(input, caller, &mut step),
-            Input::Access(input) => {
-                if let Some(decision) = decide(&mut self.access, &mut self.env, input, caller, &mut step) {
-                    self.apply_access(decision, &mut step);
-                }
-            }
+            Input::Access(input) => self.step_access(input, caller, &mut step),
             Input::Registry(input) => self.step_registry(input, caller, &mut step),
-            Input::Metadata(input) => {
-                if let Some(decision) = decide(&mut self.metadata, &mut self.env, input, caller, &mut step) {
-                    self.apply_metadata(decision, &mut step);
-                }
-            }
+            Input::Metadata(input) => self.step_metadata(input, caller, &mut step),
             Input::Partitions(input) => self.step_partitions(input, "DeleteRecords request", caller, &mut step),
             Input::Retention { to, partition, offset } => {
                 let input = partitions::Input::AdvanceLogStartOffset { to, partition, offset };
@@ -249,6 +247,7 @@ impl Engine {
                     self.apply_share_partitions(decision, Vec::new(), &mut step);
                 }
             }
+            Input::RemoveOrphanedShares { after } => self.remove_orphaned_shares(after.as_ref(), &mut step),
             Input::GroupStats { to, query } => self.group_stats(to, &query, &mut step),
             Input::DescribeShareGroupOffsets(describe) => self.describe_share_offsets(&describe, &mut step),
             Input::CompleteDeadLetters { to, letters, append } => {
@@ -281,11 +280,21 @@ impl Engine {
 
     fn step_transactions(&mut self, input: transactions::Input, caller: Option<ReplyTo>, step: &mut Step) {
         let abort_reason = events::abort_reason(&input);
+        // The other inputs write a fixed number of records, or end a transaction, whose size is limited as it grows.
+        let can_be_large = matches!(input, transactions::Input::AddPartitionsToTxn(_));
+        let rejection = Rejection::of(caller, can_be_large.then_some(ErrorCode::UnknownServerError));
         let Some(decision) = decide(&mut self.transactions, &mut self.env, input, caller, step) else { return };
+
+        let lsn = self.last_lsn.next();
+        let items = decision.records.iter().map(|record| persist::txn_item(lsn, record));
+        let Some(items) = self.encode(items, rejection, step) else {
+            self.transactions.soft.cancel_timeouts(&decision.records);
+            return;
+        };
         if let Some(reason) = abort_reason {
             events::log_transactions(&decision, reason);
         }
-        self.apply_txn(decision, caller, step);
+        self.apply_txn(decision, items, caller, step);
     }
 
     /// Expires a timer early, for tests. The expiration is the very next input, so that no request can renew the timer.
@@ -323,17 +332,21 @@ impl Engine {
         let group = Coordinator::scope(&input);
         let origin = events::groups::Origin::of(&input);
         let changes_only_by_records = input.changes_only_by_records();
+        let meter = coordinator::Meter::of(&input);
+        let rejection = Rejection::of(caller, input.error_if_too_large());
         let decision =
             catch_panic(&mut self.coordinator, &mut self.env, group.clone(), caller, step, |machine, soft, env| {
-                machine.decide(soft, env, input)
+                machine.propose(soft, env, input)
             });
         if let Some(decision) = decision {
+            let Some(items) = self.encode(self.coordinator_items(&decision), rejection, step) else { return };
+            self.coordinator.hard.accept(&mut self.coordinator.soft, &self.env, meter, &decision.records);
             step.is_inert = changes_only_by_records && decision.records.is_empty();
             if origin.is_routine(&decision.records) {
-                self.apply_coordinator(decision, Vec::new(), step);
+                self.apply_coordinator(decision, items, step);
             } else {
                 origin.log_deletions(&decision.records);
-                self.apply_and_log_group_changes(decision, group.as_ref(), step);
+                self.apply_and_log_group_changes(decision, items, group.as_ref(), step);
             }
         }
 
@@ -349,16 +362,17 @@ impl Engine {
     fn apply_and_log_group_changes(
         &mut self,
         decision: Decision<Coordinator>,
+        items: Vec<Item>,
         group: Option<&GroupId>,
         step: &mut Step,
     ) {
         let Some(group) = group else {
-            self.apply_coordinator(decision, Vec::new(), step);
+            self.apply_coordinator(decision, items, step);
             return;
         };
 
         let type_before = self.coordinator.hard.type_of(group);
-        self.apply_coordinator(decision, Vec::new(), step);
+        self.apply_coordinator(decision, items, step);
         events::groups::log_type_change(group, type_before, self.coordinator.hard.type_of(group));
         for history_entry in self.coordinator.soft.take_new_decisions(group) {
             events::groups::log_rebalance(group, history_entry);
@@ -376,12 +390,19 @@ impl Engine {
         self.finish(Vec::new(), required_lsn, vec![(to, Box::new(explanation))], Reply::Explanation, step);
     }
 
-    /// Applies a coordinator decision. `items` holds changes to other state machines that are already applied and
-    /// belong in the same journal entry.
+    /// The journal items of a coordinator decision: its records, and the start offsets that it sets.
+    fn coordinator_items<'a>(&self, decision: &'a Decision<Coordinator>) -> impl Iterator<Item = Item> + use<'a> {
+        let lsn = self.last_lsn.next();
+        let starts = shares::start_offsets(decision).map(move |record| persist::share_partition_item(lsn, &record));
+        persist::coordinator_items(lsn, &decision.records).chain(starts)
+    }
+
+    /// Applies a coordinator decision. `items` holds its [`Engine::coordinator_items`], and the changes to other state
+    /// machines that are already applied and belong in the same journal entry.
     pub(super) fn apply_coordinator(&mut self, decision: Decision<Coordinator>, mut items: Vec<Item>, step: &mut Step) {
         let wrap = if self.is_successor { successor_reply } else { Reply::response };
         self.replay_coordinator(&decision.records, &mut items, step);
-        self.update_share_partitions(&decision, &mut items);
+        self.update_share_partitions(&decision, &mut items, step);
         self.finish(items, decision.required_lsn, decision.replies, wrap, step);
 
         for effect in decision.effects {
@@ -400,33 +421,48 @@ impl Engine {
         }
     }
 
-    fn apply_access(&mut self, decision: Decision<AccessControl>, step: &mut Step) {
+    fn step_access(&mut self, input: access::Input, caller: Option<ReplyTo>, step: &mut Step) {
+        let Some(decision) = decide(&mut self.access, &mut self.env, input, caller, step) else { return };
         let lsn = self.last_lsn.next();
-        let mut items = Vec::with_capacity(decision.records.len());
+        let items = decision.records.iter().map(|record| persist::access_item(lsn, record));
+        let rejection = Rejection::of(caller, Some(ErrorCode::PolicyViolation));
+        let Some(items) = self.encode(items, rejection, step) else { return };
+
         for record in &decision.records {
             events::admin::log_access(&self.access.hard, record);
             self.access.hard.replay(lsn, record);
-            items.push(persist::access_item(lsn, record));
         }
         self.finish(items, decision.required_lsn, decision.replies, Reply::response, step);
     }
 
-    fn apply_metadata(&mut self, decision: Decision<ClusterMetadata>, step: &mut Step) {
+    fn step_metadata(&mut self, input: metadata::Input, caller: Option<ReplyTo>, step: &mut Step) {
+        // Automatic creation limits its topics itself, and its callers expect no error.
+        let is_automatic = matches!(input, metadata::Input::AutoCreateTopics { .. });
+        let rejection = Rejection::of(caller, (!is_automatic).then_some(ErrorCode::PolicyViolation));
+        if let Some(decision) = decide(&mut self.metadata, &mut self.env, input, caller, step) {
+            self.apply_metadata(decision, rejection, step);
+        }
+    }
+
+    fn apply_metadata(&mut self, decision: Decision<ClusterMetadata>, rejection: Option<Rejection>, step: &mut Step) {
         let lsn = self.last_lsn.next();
-        let mut items = Vec::with_capacity(decision.records.len());
+        let items = decision.records.iter().map(|record| persist::metadata_item(lsn, record));
+        let Some(mut items) = self.encode(items, rejection, step) else { return };
+
         // Drop this reference so that the metadata image can be updated in place instead of copied.
         self.env.image = Arc::default();
+        let mut share_removals = Vec::new();
         for record in &decision.records {
             events::admin::log_metadata(self.metadata.hard.image(), record);
             self.metadata.hard.replay(lsn, record);
-            items.push(persist::metadata_item(lsn, record));
             if let metadata::Record::Topic { topic_id, value: None } = record {
                 self.partitions.hard.remove_topic(*topic_id);
-                self.reset_share_partitions(&Reset::RemoveTopic(*topic_id), &mut items);
+                share_removals.extend(self.share_partitions.hard.topic_removals(*topic_id));
                 items.push(Item::DeletePrefix { prefix: Key::topic_prefix(*topic_id) });
                 step.log_updates.push(LogUpdate::TopicDeleted(*topic_id));
             }
         }
+        self.remove_shares(share_removals, &mut items, step);
         self.refresh_env();
         self.finish(items, decision.required_lsn, decision.replies, Reply::response, step);
 
@@ -441,7 +477,8 @@ impl Engine {
         }
     }
 
-    /// Applies a partition decision. See [`Engine::apply_coordinator`] for `items`.
+    /// Applies a partition decision. `items` holds the changes to other state machines that are already applied and
+    /// belong in the same journal entry.
     pub(super) fn apply_partitions(
         &mut self,
         decision: Decision<PartitionStates>,
@@ -452,14 +489,13 @@ impl Engine {
         self.finish(items, decision.required_lsn, decision.replies, Reply::Partitions, step);
     }
 
-    /// Replays `records` at the next LSN and adds them to `items`, the journal entry for that LSN.
+    /// Replays `records` at the next LSN. `items` is the journal entry for that LSN, and already holds them.
     pub(super) fn replay_coordinator(
         &mut self,
         records: &[coordinator::Record],
         items: &mut Vec<Item>,
         step: &mut Step,
     ) {
-        items.extend(persist::coordinator_items(self.last_lsn.next(), records));
         let consistent = self.coordinator.hard.consistent_groups(records);
         self.replay_and_publish(records, items, step);
         self.coordinator.hard.assert_still_consistent(&self.coordinator.soft, consistent);
@@ -505,13 +541,13 @@ impl Engine {
         }
     }
 
-    /// Replays transaction records at the next LSN and adds them to `items`.
-    pub(super) fn replay_txn(&mut self, records: &[transactions::Record], items: &mut Vec<Item>) {
+    /// Replays transaction records at the next LSN and returns their items.
+    pub(super) fn replay_txn(&mut self, records: &[transactions::Record]) -> Vec<Item> {
         let lsn = self.last_lsn.next();
         for record in records {
             self.transactions.hard.replay(lsn, record);
-            items.push(persist::txn_item(lsn, record));
         }
+        records.iter().map(|record| persist::txn_item(lsn, record)).collect()
     }
 
     /// Makes the latest metadata image and its dynamic broker configs available to all state machines.
@@ -526,6 +562,10 @@ impl Engine {
 
     /// Finishes a step: turns `items` into its journal entry, and adds the replies, each converted by `wrap`. The
     /// replies depend on that entry or, if `items` is empty, on `required_lsn`.
+    ///
+    /// Earlier versions stored ids of many megabytes, and removing one member of such a group can exceed the journal's
+    /// limit. Such changes take several entries. A crash may keep only the first ones, which is better than a broker
+    /// that stops at every attempt.
     pub(super) fn finish<R>(
         &mut self,
         items: Vec<Item>,
@@ -536,11 +576,14 @@ impl Engine {
     ) {
         let mut reply_lsn = required_lsn;
         if !items.is_empty() {
-            assert!(step.entry.is_none(), "a step writes at most one journal entry");
-            let lsn = self.last_lsn.next();
-            self.last_lsn = lsn;
-            reply_lsn = lsn;
-            step.entry = Some(Entry { lsn, items });
+            assert!(step.entry.is_none(), "a step finishes at most one change");
+            let mut last = step.entry.insert(Entry { lsn: self.last_lsn.next(), items });
+            while let Some(excess) = last.split_off_excess() {
+                step.excess.push(excess);
+                last = step.excess.last_mut().expect("an entry has just been added");
+            }
+            self.last_lsn = last.lsn;
+            reply_lsn = last.lsn;
         }
 
         assert!(reply_lsn <= self.last_lsn, "a reply must not depend on a future LSN");
@@ -629,44 +672,5 @@ fn to_metadata_topic(topic: coordinator::InternalTopic) -> metadata::TopicSpec {
         // 0 in a topology and -1 in `CreateTopics` both mean the broker's default.
         replication_factor: if topic.replication_factor == 0 { -1 } else { topic.replication_factor },
         configs: topic.configs.into_iter().collect(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::types::Rng;
-
-    fn engine() -> Engine {
-        let env = Env {
-            now: TimestampMs(0),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            rng: Rng::from_seed(1),
-            image: Arc::default(),
-            config: Arc::default(),
-        };
-        Engine::new(env)
-    }
-
-    #[test]
-    #[should_panic(expected = "a failed assertion")]
-    fn checked_build_does_not_catch_a_panic_without_a_caller() {
-        let mut engine = engine();
-        let fail = |_: &Coordinator, _: &mut _, _: &mut _| panic!("a failed assertion");
-        catch_panic::<_, ()>(&mut engine.coordinator, &mut engine.env, None, None, &mut Step::default(), fail);
-    }
-
-    #[test]
-    fn caught_panic_fails_its_caller_and_rebuilds_the_timers() {
-        let mut engine = engine();
-        let mut step = Step::default();
-        assert_eq!(engine.next_deadline(), None);
-        recover_from_panic(&mut engine.transactions, &mut engine.env, (), Some(ReplyTo(7)), &mut step);
-        assert!(matches!(
-            step.replies[..],
-            [OutgoingReply { to: ReplyTo(7), outcome: Err(Unavailable::Panicked), .. }]
-        ));
-        assert!(engine.next_deadline().is_some());
     }
 }

@@ -100,7 +100,7 @@ impl Engine {
         let mut required_lsn = Lsn(0);
         if gap.is_some() {
             let decision = self.metadata.hard.limit_offsets_topic_segments(&self.env);
-            self.apply_metadata(decision, step);
+            self.apply_metadata(decision, None, step);
             // The caller is about to read the log, and must see everything that has been appended.
             required_lsn = self.last_lsn;
         }

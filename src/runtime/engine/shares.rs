@@ -1,20 +1,23 @@
 //! Operations that span the share partitions and other state machines. The changes of each operation go into one
 //! journal entry.
+//!
+//! The exception is the share state of a deleted topic or group, which can be too large for that. The part that does not
+//! fit is *orphaned*, and a sweep removes it in steps. A restart resumes the sweep.
 
 use std::ops::Range;
 
 use super::{Engine, Step, catch_panic, decide};
 use crate::protocol::messages::DescribeShareGroupOffsetsRequest;
-use crate::runtime::{Reply, persist};
+use crate::runtime::{Input, Reply, persist};
 use crate::state::coordinator::{self, Coordinator, Effect};
 use crate::state::partitions::{self, PartitionStates};
-use crate::state::share_partitions::{self, DeadLetters, Reset, SharePartitions};
-use crate::state::{Decision, ReplyTo, RequestContext, StateMachine};
+use crate::state::share_partitions::{self, DeadLetters, Record, SharePartitions};
+use crate::state::{Decision, ReplyTo, RequestContext, StateMachine, StoredSize};
 use crate::storage::journal::Item;
-use crate::types::{ShareProgress, TopicPartition};
+use crate::types::{GroupId, Lsn, ShareProgress, TopicId, TopicPartition};
 
 impl Engine {
-    /// Applies a share partition decision. See [`Engine::apply_coordinator`] for `items`.
+    /// Applies a share partition decision. See [`Engine::apply_partitions`] for `items`.
     pub(crate) fn apply_share_partitions(
         &mut self,
         decision: Decision<SharePartitions>,
@@ -25,7 +28,7 @@ impl Engine {
         self.finish(items, decision.required_lsn, decision.replies, Reply::SharePartitions, step);
     }
 
-    fn replay_share_partitions(&mut self, records: &[share_partitions::Record], items: &mut Vec<Item>) {
+    fn replay_share_partitions(&mut self, records: &[Record], items: &mut Vec<Item>) {
         let lsn = self.last_lsn().next();
         for record in records {
             self.share_partitions.hard.replay(lsn, record);
@@ -33,28 +36,80 @@ impl Engine {
         }
     }
 
-    /// Applies `reset` to the share partitions and adds the resulting records to `items`.
-    pub(crate) fn reset_share_partitions(&mut self, reset: &Reset<'_>, items: &mut Vec<Item>) {
-        let records = self.share_partitions.hard.decide_reset(&mut self.share_partitions.soft, reset);
-        self.replay_share_partitions(&records, items);
-    }
+    /// Applies the changes to share partitions that a coordinator decision implies: deleted groups, and start offsets
+    /// that are set or deleted. `items` already holds the start offsets that are set.
+    pub(crate) fn update_share_partitions(
+        &mut self,
+        decision: &Decision<Coordinator>,
+        items: &mut Vec<Item>,
+        step: &mut Step,
+    ) {
+        for record in start_offsets(decision) {
+            self.reset_share_partition(&record);
+        }
 
-    /// Applies the share partition resets that a coordinator decision implies: deleted groups, and start offsets that
-    /// are set or deleted.
-    pub(crate) fn update_share_partitions(&mut self, decision: &Decision<Coordinator>, items: &mut Vec<Item>) {
+        let shares = &self.share_partitions.hard;
+        let mut removals = Vec::new();
         for record in &decision.records {
             if let coordinator::Record::GroupDeleted { group } = record {
-                self.reset_share_partitions(&Reset::RemoveGroup(group, None), items);
+                removals.extend(shares.group_removals(group));
             }
         }
         for effect in &decision.effects {
-            let reset = match effect {
-                Effect::InitializeShareState { group, starts } => Reset::StartOffsets(group, starts),
-                Effect::DeleteShareState { group, topic } => Reset::RemoveGroup(group, Some(*topic)),
-                _ => continue,
-            };
-            self.reset_share_partitions(&reset, items);
+            if let Effect::DeleteShareState { group, topic } = effect {
+                removals.push(Record::TopicRemoved { group: group.clone(), topic: *topic });
+            }
         }
+        self.remove_shares(removals, items, step);
+    }
+
+    /// Replays one step's worth of `removals` and adds them to `items`. Leaves the others to the sweep.
+    pub(super) fn remove_shares(&mut self, removals: Vec<Record>, items: &mut Vec<Item>, step: &mut Step) {
+        let mut allowance = self.env.limits.step();
+        for record in removals {
+            if allowance.is_exceeded() {
+                step.later.push(Input::RemoveOrphanedShares { after: None });
+                return;
+            }
+            allowance.spend(record.stored_bytes());
+            self.reset_share_partition(&record);
+            items.push(persist::share_partition_item(self.last_lsn.next(), &record));
+        }
+    }
+
+    fn reset_share_partition(&mut self, record: &Record) {
+        self.share_partitions.soft.drop_locks_of(record);
+        self.share_partitions.hard.replay(self.last_lsn.next(), record);
+    }
+
+    /// Runs one step of the sweep, over the orphans after `after`.
+    pub(super) fn remove_orphaned_shares(&mut self, after: Option<&(TopicId, GroupId)>, step: &mut Step) {
+        let mut allowance = self.env.limits.step();
+        let mut removals = Vec::new();
+        for (topic, group) in self.orphaned_shares(after) {
+            let record = Record::TopicRemoved { group: group.clone(), topic: *topic };
+            let has_room = allowance.spend(record.stored_bytes());
+            removals.push(record);
+            if !has_room {
+                step.later.push(Input::RemoveOrphanedShares { after: Some((*topic, group.clone())) });
+                break;
+            }
+        }
+
+        let mut items = Vec::new();
+        self.remove_shares(removals, &mut items, step);
+        self.finish(items, Lsn(0), Vec::new(), Reply::Done, step);
+    }
+
+    /// The input that resumes a sweep that a restart has interrupted.
+    pub(crate) fn interrupted_share_removal(&self) -> Option<Input> {
+        self.orphaned_shares(None).next().map(|_| Input::RemoveOrphanedShares { after: None })
+    }
+
+    fn orphaned_shares(&self, after: Option<&(TopicId, GroupId)>) -> impl Iterator<Item = &(TopicId, GroupId)> {
+        self.share_partitions.hard.topics_and_groups(after).filter(|(topic, group)| {
+            self.image().topic_by_id(*topic).is_none() || !self.coordinator.hard.has_share_state(group, *topic)
+        })
     }
 
     /// A share group's progress in each partition. A reply that includes it depends on the engine's last LSN.
@@ -133,6 +188,16 @@ impl Engine {
         decision.replies.push((to, share_partitions::Reply::Changed));
         self.apply_share_partitions(decision, items, step);
     }
+}
+
+/// The records for the start offsets that a coordinator decision sets.
+pub(super) fn start_offsets(decision: &Decision<Coordinator>) -> impl Iterator<Item = Record> {
+    let by_group = decision.effects.iter().filter_map(|effect| match effect {
+        Effect::InitializeShareState { group, starts } => Some((group, starts)),
+        _ => None,
+    });
+    by_group
+        .flat_map(|(group, starts)| starts.iter().map(|(partition, start)| Record::start(group, *partition, *start)))
 }
 
 /// A partition's offsets, from the log start offset to the log end offset.

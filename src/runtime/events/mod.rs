@@ -79,7 +79,7 @@ pub(super) fn abort_reason(input: &transactions::Input) -> Option<&'static str> 
         | transactions::Input::DescribeTransactions(_)
         | transactions::Input::ListTransactions(_)
         | transactions::Input::SkipProducerIds
-        | transactions::Input::FenceProducers(_) => None,
+        | transactions::Input::FenceProducers { .. } => None,
     }
 }
 

@@ -7,13 +7,15 @@
 pub(crate) mod dump;
 #[cfg(test)]
 mod golden;
+mod size;
 pub(crate) mod text;
 mod versions;
 
 use std::sync::Arc;
 
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 
+pub(crate) use self::size::stored_bytes;
 use crate::state::coordinator::group_records;
 use crate::state::{access, coordinator, metadata, partitions, registry, share_partitions, transactions};
 use crate::storage::journal::{Item, MultiPut};
@@ -151,6 +153,10 @@ pub(crate) fn partition_item(lsn: Lsn, record: partitions::Record) -> Item {
 
 /// The journal item for a producer id or transaction record.
 pub(crate) fn txn_item(lsn: Lsn, record: &transactions::Record) -> Item {
+    txn_change(lsn, record)
+}
+
+fn txn_change<F: Form>(lsn: Lsn, record: &transactions::Record) -> F {
     use transactions::Record as R;
     match record {
         R::ProducerIds { value } => item(lsn, &Key::ProducerIds, Some(value)),
@@ -158,27 +164,54 @@ pub(crate) fn txn_item(lsn: Lsn, record: &transactions::Record) -> Item {
         R::Partition { producer_id, partition } => {
             item(lsn, &Key::TransactionPartition(*producer_id, *partition), Some(&()))
         }
-        R::NoPartitions { producer_id } => Item::DeletePrefix { prefix: Key::transaction_prefix(*producer_id) },
+        R::NoPartitions { producer_id } => F::prefix_deletion(Key::transaction_prefix(*producer_id)),
     }
 }
 
 /// The journal item for a share partition record.
 pub(crate) fn share_partition_item(lsn: Lsn, record: &share_partitions::Record) -> Item {
+    share_partition_change(lsn, record)
+}
+
+fn share_partition_change<F: Form>(lsn: Lsn, record: &share_partitions::Record) -> F {
     use share_partitions::Record as R;
     match record {
         R::SharePartition { group, partition, value } => {
             item(lsn, &Key::SharePartition(group.clone(), *partition), Some(value))
         }
-        R::TopicRemoved { group, topic } => Item::DeletePrefix { prefix: Key::share_prefix(group, *topic) },
+        R::TopicRemoved { group, topic } => F::prefix_deletion(Key::share_prefix(group, *topic)),
     }
 }
 
-fn item<T: Versioned>(lsn: Lsn, key: &Key, value: Option<&T>) -> Item {
+/// The journal item for a single coordinator record.
+pub(super) fn coordinator_item(lsn: Lsn, record: &coordinator::Record) -> Item {
+    coordinator_change(lsn, record)
+}
+
+/// What a record is converted to: its journal item, or only that item's size.
+trait Form {
+    /// A put, or a deletion if there is no value. `buffer` holds the encoded key.
+    fn change<T: Versioned>(buffer: BytesMut, record_type: u8, lsn: Lsn, value: Option<&T>) -> Self;
+
+    fn prefix_deletion(prefix: Bytes) -> Self;
+}
+
+impl Form for Item {
+    fn change<T: Versioned>(mut buffer: BytesMut, record_type: u8, lsn: Lsn, value: Option<&T>) -> Self {
+        let Some(value) = value else { return Self::Delete { key: buffer.freeze() } };
+        let (key, value) = envelope::encode_after_key(&mut buffer, record_type, T::VERSION, lsn, value);
+        Self::Put { key, value }
+    }
+
+    fn prefix_deletion(prefix: Bytes) -> Self {
+        Self::DeletePrefix { prefix }
+    }
+}
+
+fn item<T: Versioned, F: Form>(lsn: Lsn, key: &Key, value: Option<&T>) -> F {
     let mut buffer = BytesMut::with_capacity(TYPICAL_ITEM_BYTES);
     key.encode_to(&mut buffer);
-    let Some(value) = value else { return Item::Delete { key: buffer.freeze() } };
-    let (key, value) = envelope::encode_after_key(&mut buffer, key.record_type(), T::VERSION, lsn, value);
-    Item::Put { key, value }
+    F::change(buffer, key.record_type(), lsn, value)
 }
 
 /// An error decoding a stored key and value into a record.
@@ -306,8 +339,7 @@ impl StoredValue<'_> {
 
 macro_rules! persist_group_records {
     ($($group_type:ident $name:ident = $type:literal, { $($part:ident: $part_type:ty)? }, $value:ident;)+) => {
-        /// The journal item for a single coordinator record.
-        pub(super) fn coordinator_item(lsn: Lsn, record: &coordinator::Record) -> Item {
+        fn coordinator_change<F: Form>(lsn: Lsn, record: &coordinator::Record) -> F {
             use coordinator::Record as R;
             match record {
                 R::OffsetCommit { group, topic, partition, value } => {
@@ -317,7 +349,7 @@ macro_rules! persist_group_records {
                     let key = Key::PendingOffset(group.clone(), topic.clone(), *partition, *producer_id);
                     item(lsn, &key, value.as_ref())
                 }
-                R::GroupDeleted { group } => Item::DeletePrefix { prefix: Key::group_prefix(group) },
+                R::GroupDeleted { group } => F::prefix_deletion(Key::group_prefix(group)),
                 $(R::$name { group, $($part,)? value } => {
                     const KIND: Kind = Kind::of_type($type);
                     let parts: &[&str] = &[$(&**$part)?];

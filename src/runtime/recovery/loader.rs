@@ -24,7 +24,7 @@ use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
 use crate::runtime::segment_settings::{SegmentSettingsCache, segment_settings};
 use crate::runtime::space_wait::SpaceWait;
 use crate::runtime::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
-use crate::state::{Env, metadata, partitions};
+use crate::state::{Env, Limits, metadata, partitions};
 use crate::storage::disk::{DescriptorBudget, Disk, RetryingDisk};
 use crate::storage::journal::{
     self, Entry, Item, Journal, JournalError, MISSING_BATCH, Reference, ReferenceError, ReferencedBatches, TornTail,
@@ -76,15 +76,20 @@ impl Recovered {
     /// Processes an input before the committer runs, and journals its entry. Returns whether anything changed.
     pub(in crate::runtime) fn step(&mut self, input: Input) -> Result<bool, OpenError> {
         let step = self.engine.step(input, None);
-        let Some(entry) = step.entry else { return Ok(false) };
-        for item in &entry.items {
+        let entries: Vec<_> = step.entry.into_iter().chain(step.excess).collect();
+        if entries.is_empty() {
+            return Ok(false);
+        }
+        for item in entries.iter().flat_map(|entry| &entry.items) {
             if let Item::Append { partition, base_offset, batch } = item {
                 let settings = segment_settings(self.engine.image(), &self.engine.env.config, partition.topic_id);
                 self.log_writer.append(*partition, Offset(*base_offset), batch, &settings, self.engine.now())?;
             }
         }
-        self.dirty.track(&entry);
-        self.journal.write(&[entry])?;
+        for entry in &entries {
+            self.dirty.track(entry);
+        }
+        self.journal.write(&entries)?;
         for update in step.log_updates {
             update.publish(&self.logs);
         }
@@ -143,6 +148,7 @@ pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Re
         now: options.clock.now(),
         wall_ahead_ms: 0,
         retention_hold_end: None,
+        limits: Limits::default(),
         rng,
         image: Arc::default(),
         config: Arc::clone(&options.config),

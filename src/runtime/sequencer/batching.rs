@@ -113,7 +113,11 @@ impl Batcher {
             is_catching_up: false,
             became_nearly_full: false,
             callers: BTreeMap::new(),
-            later: interrupted_deletions.map(Input::Coordinator).into_iter().collect(),
+            later: interrupted_deletions
+                .map(Input::Coordinator)
+                .into_iter()
+                .chain(engine.interrupted_share_removal())
+                .collect(),
             assignments: Vec::new(),
             dirty_since: if dirty.is_empty() { None } else { Some(engine.now()) },
             postponable_ms: policy.postponable_ms,
@@ -370,7 +374,7 @@ impl Batcher {
             self.metrics.record_time_to_stable(stabilized.group_type.name(), stabilized.after_ms);
         }
 
-        if let Some(entry) = step.entry {
+        for entry in step.entry.into_iter().chain(step.excess) {
             if self.has_store {
                 self.dirty.track(&entry);
                 self.dirty_since.get_or_insert(self.engine.now());

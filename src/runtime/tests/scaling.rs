@@ -20,7 +20,7 @@ use crate::protocol::messages::{
 };
 use crate::runtime::Input;
 use crate::runtime::engine::Engine;
-use crate::state::{Env, ReplyTo, access, metadata};
+use crate::state::{Env, Limits, ReplyTo, access, metadata};
 use crate::types::{Rng, TimestampMs};
 
 const TO: ReplyTo = ReplyTo(1);
@@ -39,6 +39,7 @@ fn assert_cost_is_flat(requests: &[Request<'_>]) {
         now: TimestampMs(0),
         wall_ahead_ms: 0,
         retention_hold_end: None,
+        limits: Limits::default(),
         rng,
         image: Arc::default(),
         config,

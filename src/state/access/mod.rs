@@ -28,8 +28,7 @@ use id_map::IdMap;
 
 /// Maximum number of records that one request may write, as in Kafka.
 const CHANGES_PER_REQUEST_MAX: usize = 10_000;
-/// Maximum length of a resource, principal, host or client name. This limit and `CHANGES_PER_REQUEST_MAX` ensure that
-/// a request fits in one journal entry.
+/// Maximum length of a resource, principal, host or client name.
 const NAME_BYTES_MAX: usize = 1024;
 
 /// The hard state.

@@ -1,11 +1,31 @@
-//! Enforces `max.groups`. The limit only blocks new groups and does not affect existing ones.
+//! Limits the number of groups, and the members of a group with long ids. The limits block only new groups and members.
 
-use super::{Coordinator, Input};
+use super::{Coordinator, GroupError, Input, Record};
 use crate::protocol::any_of;
-use crate::state::{Decision, Env};
-use crate::types::ErrorCode;
+use crate::state::{Decision, Env, StoredSize};
+use crate::types::{ErrorCode, GroupId};
 
-/// Returns an error response if the request could create a group beyond the limit.
+/// A change to a whole group writes up to three keys per member. One key per member may take a decision divided by this.
+const MEMBER_KEYS_DIVISOR: usize = 4;
+
+/// Rejects a new member of a consumer, share or streams group that has `member_count` members, if a change to all members
+/// might no longer fit in a decision. The group could then never rebalance. Every member's keys repeat the group id.
+pub(super) fn check_room(
+    env: &Env,
+    group_id: &GroupId,
+    member_id: &str,
+    member_count: usize,
+) -> Result<(), GroupError> {
+    let key = Record::ConsumerGroupMemberMetadata { group: group_id.clone(), member: member_id.into(), value: None };
+    let member_count_max = (env.limits.decision_bytes / MEMBER_KEYS_DIVISOR / key.stored_bytes()).max(1);
+    if member_count < member_count_max {
+        return Ok(());
+    }
+    let text = format!("A group with ids of this length can have at most {member_count_max} members.");
+    Err(GroupError::new(ErrorCode::GroupMaxSizeReached, text))
+}
+
+/// Returns an error response if the request could create a group beyond `max.groups`.
 pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input) -> Option<Decision<Coordinator>> {
     let max = env.config.max_groups;
     if coordinator.groups.len() < usize::try_from(max).unwrap_or(0) {

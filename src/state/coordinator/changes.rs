@@ -17,12 +17,6 @@ impl Coordinator {
 impl Soft {
     /// The entries added to the group's history since the last call.
     pub(crate) fn take_new_decisions(&mut self, group_id: &str) -> impl Iterator<Item = &HistoryEntry> {
-        let histories = [
-            self.classic.history_mut(group_id),
-            self.consumers.get_mut(group_id).map(|group| &mut group.history),
-            self.shares.get_mut(group_id).map(|group| &mut group.history),
-            self.streams.get_mut(group_id).map(|group| &mut group.history),
-        ];
-        histories.into_iter().flatten().flat_map(History::take_new)
+        self.histories_mut(group_id).flat_map(History::take_new)
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::{Assignment, AssignmentTask, Coordinator, Effect, GroupKind, Input, Record, Soft, TimerKey};
 use crate::config::Config;
 use crate::protocol::Response;
-use crate::state::{Decision, Env, ReplyTo, RequestContext, StateMachine};
+use crate::state::{Decision, Env, Limits, ReplyTo, RequestContext, StateMachine};
 use crate::types::{Authorizer, GroupId, Lsn, MetadataImage, Rng, TimestampMs, TopicId, TopicImage, TopicName};
 
 /// A coordinator with its environment and store.
@@ -60,6 +60,7 @@ impl Harness {
                 now: TimestampMs(1_000_000_000),
                 wall_ahead_ms: 0,
                 retention_hold_end: None,
+                limits: Limits::default(),
                 rng: Rng::from_seed(1),
                 image: Arc::new(MetadataImage::default()),
                 config: Arc::new(config),

@@ -31,7 +31,7 @@ pub(crate) struct Meters {
 
 /// The counter that an input may increment.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Meter {
+pub(crate) enum Meter {
     ClassicRebalances,
     ConsumerRebalances,
     ShareRebalances,
@@ -44,7 +44,7 @@ pub(super) enum Meter {
 impl Meter {
     /// The counter for this input, if any.
     #[allow(clippy::unnested_or_patterns, reason = "`any_of!` expands to an or-pattern")]
-    pub(super) fn of(input: &Input) -> Option<Self> {
+    pub(crate) fn of(input: &Input) -> Option<Self> {
         match input {
             Input::ConsumerGroupHeartbeat(context) => {
                 Self::ConsumerRebalances.unless_leaving(context.request.member_epoch)

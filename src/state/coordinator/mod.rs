@@ -20,6 +20,7 @@ mod invariants;
 mod list;
 pub(crate) mod members;
 mod meters;
+mod notes;
 pub(crate) mod offsets;
 pub(crate) mod offsets_topic;
 mod records;
@@ -45,9 +46,10 @@ pub(crate) use consumer::ConsumerGroupState;
 pub(crate) use counts::GroupCounts;
 pub(crate) use describe::{Describe, DescribeRequest};
 pub(crate) use error::GroupError;
+use error::check_fits;
 pub(crate) use explain::GroupExplanation;
 pub(crate) use group::{Group, GroupKind, GroupLabel, GroupType};
-pub(crate) use meters::Meters;
+pub(crate) use meters::{Meter, Meters};
 pub(crate) use records::{OffsetCommitValue, Record, group_records, values};
 pub(crate) use share::ShareGroupState;
 pub(crate) use streams::StreamsGroupState;
@@ -61,7 +63,7 @@ use crate::protocol::messages::{
     StreamsGroupHeartbeatRequest, StreamsGroupInitializeRequest, StreamsGroupTopologyDescriptionUpdateRequest,
     SyncGroupRequest, TxnOffsetCommitRequest,
 };
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine, Timers};
+use crate::state::{CheckedResponse, Decision, Env, Evictable, ReplyTo, RequestContext, StateMachine, Timers};
 use crate::types::{ErrorCode, GroupId, Lsn, MemberId, TimestampMs, TopicId, TopicName, TopicPartition};
 
 /// The hard state of all groups and their committed offsets.
@@ -90,6 +92,12 @@ impl Coordinator {
     /// The number of groups of all types.
     pub(crate) fn group_count(&self) -> usize {
         self.groups.len()
+    }
+
+    /// Whether the group is a share group that has initialized partitions of the topic.
+    pub(crate) fn has_share_state(&self, group_id: &str, topic: TopicId) -> bool {
+        let kind = self.groups.get(group_id).map(|group| &group.kind);
+        matches!(kind, Some(GroupKind::Share(group)) if group.has_initialized(topic))
     }
 
     /// The LSN that must be durable before a response about this group is sent.
@@ -137,6 +145,10 @@ pub(crate) struct Soft {
     shares: BTreeMap<GroupId, share::SoftGroup>,
     expiry_cursor: Option<offsets::expiry::Cursor>,
     drained_groups: offsets::DrainedGroups,
+    /// The groups that have [`notes`].
+    notes: Evictable<GroupId>,
+    /// The streams members that have reported task offsets.
+    task_offsets: Evictable<(GroupId, MemberId)>,
     meters: Meters,
     unstable: unstable::UnstableGroups,
 }
@@ -288,6 +300,19 @@ impl Input {
         Self::Describe(R::wrap(context))
     }
 
+    /// The error for a request whose decision is too large. It is `None` if the input may change soft state, which
+    /// cannot be undone. Such an input is checked before it does.
+    pub(crate) fn error_if_too_large(&self) -> Option<ErrorCode> {
+        match self {
+            // Kafka returns this error when the records exceed its batch size.
+            Self::OffsetCommit(_) | Self::OffsetDelete(_) | Self::DeleteGroups(_) => {
+                Some(ErrorCode::UnknownServerError)
+            }
+            Self::AlterShareGroupOffsets(_) => Some(ErrorCode::InvalidRequest),
+            _ => None,
+        }
+    }
+
     /// Whether this input cannot change a group's state or a counter without writing a record. Only frequent inputs are
     /// listed.
     pub(crate) fn changes_only_by_records(&self) -> bool {
@@ -346,38 +371,9 @@ impl StateMachine for Coordinator {
     type Scope = Option<GroupId>;
 
     fn decide(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
-        if let Some(rejection) = capacity::reject_if_full(self, env, &input) {
-            return rejection;
-        }
-
-        let meter = meters::Meter::of(&input);
-        let trigger = members::history::Trigger::of(&input);
-        let is_retention_scan = matches!(input, Input::Expired(TimerKey::OffsetRetention));
-        let mut decision = self.dispatch(soft, env, input);
-
-        if let Some(trigger) = trigger {
-            consumer::history::record_decision(self, soft, env.now, trigger, &decision.records);
-            streams::history::record_decision(self, soft, env.now, trigger, &decision.records);
-        }
-        if let Some(meter) = meter {
-            soft.meters.count(meter, &decision.records);
-        }
-
-        for record in &decision.records {
-            if let Record::GroupDeleted { group } = record {
-                streams::timers::clear_group(soft, group);
-                soft.consumers.remove(group);
-                soft.shares.remove(group);
-                classic::groups::unload(soft, group);
-            }
-        }
-        convert::replace_empty_group(self, soft, &mut decision.records);
-        convert::downgrade(self, soft, env, &mut decision.records);
-        self.assert_valid_changes(&decision.records);
-        // The retention scan itself deletes the groups that it drains, so those groups need no tracking.
-        if !is_retention_scan {
-            soft.drained_groups.observe(self, &decision.records);
-        }
+        let meter = Meter::of(&input);
+        let decision = self.propose(soft, env, input);
+        self.accept(soft, env, meter, &decision.records);
         decision
     }
 
@@ -448,6 +444,57 @@ impl StateMachine for Coordinator {
 }
 
 impl Coordinator {
+    /// The first part of `decide`. The decision for an input with an [`Input::error_if_too_large`] may still be dropped.
+    pub(crate) fn propose(&self, soft: &mut Soft, env: &mut Env, input: Input) -> Decision<Self> {
+        if let Some(rejection) = capacity::reject_if_full(self, env, &input) {
+            return rejection;
+        }
+
+        let trigger = members::history::Trigger::of(&input);
+        let noted_group = if input.adds_notes_without_records() { Self::scope(&input) } else { None };
+        let mut decision = self.dispatch(soft, env, input);
+        if let Some(trigger) = trigger {
+            consumer::history::record_decision(self, soft, env.now, trigger, &decision.records);
+            streams::history::record_decision(self, soft, env.now, trigger, &decision.records);
+        }
+        convert::replace_empty_group(self, soft, &mut decision.records);
+        convert::downgrade(self, soft, env, &mut decision.records);
+        self.assert_valid_changes(&decision.records);
+
+        let changed_group = decision.records.first().filter(|record| record.group_type().is_some()).map(Record::group);
+        if let Some(group_id) = changed_group.or(noted_group.as_ref()) {
+            soft.account_notes(env, group_id);
+        }
+        decision
+    }
+
+    /// The second part of `decide`: updates the soft state for records that are about to be replayed.
+    pub(crate) fn accept(&self, soft: &mut Soft, env: &Env, meter: Option<Meter>, records: &[Record]) {
+        if let Some(meter) = meter {
+            soft.meters.count(meter, records);
+        }
+        for record in records {
+            match record {
+                Record::GroupDeleted { group } => {
+                    streams::timers::clear_group(soft, group);
+                    soft.consumers.remove(group);
+                    soft.shares.remove(group);
+                    soft.notes.remove(group);
+                    classic::groups::unload(soft, group);
+                }
+                // A member has left, or has inherited the offsets of the static member that it replaces.
+                Record::StreamsGroupMemberMetadata { group, member, .. } => {
+                    streams::account_task_offsets(soft, env, group, member);
+                }
+                _ => {}
+            }
+        }
+        // The retention scan itself deletes the groups that it drains, so those groups need no tracking.
+        if !matches!(meter, Some(Meter::OffsetExpirations)) {
+            soft.drained_groups.observe(self, env, records);
+        }
+    }
+
     /// Replays records of one LSN, in order.
     pub(crate) fn replay_all(&mut self, lsn: Lsn, mut records: &[Record]) {
         while let Some((record, rest)) = records.split_first() {
@@ -525,7 +572,7 @@ impl Coordinator {
             }
             Input::OffsetFetch(context) => offsets::fetch::decide(self, env, &context),
             Input::OffsetDelete(context) => offsets::delete::decide(self, soft, env, &context),
-            Input::TopicsDeleted { topics, after } => offsets::topic_deletion::decide(self, topics, after),
+            Input::TopicsDeleted { topics, after } => offsets::topic_deletion::decide(self, env, topics, after),
         }
     }
 

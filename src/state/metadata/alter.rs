@@ -6,12 +6,10 @@
 use std::collections::BTreeSet;
 
 use super::configs::{
-    APPEND, Configs, DELETE, SET, SUBTRACT, appended, check_lengths, record_bytes, resource, subtracted,
-    unknown_resource_type,
+    APPEND, Configs, DELETE, SET, SUBTRACT, appended, check_lengths, resource, subtracted, unknown_resource_type,
 };
 use super::{
-    ClusterMetadata, ConfigValue, DECISION_BYTES_MAX, ITEMS_PER_REQUEST_MAX, MetadataError, Record, STRING_BYTES_MAX,
-    TopicValue, names,
+    ClusterMetadata, ConfigValue, ITEMS_PER_REQUEST_MAX, MetadataError, Record, STRING_BYTES_MAX, TopicValue, names,
 };
 use crate::config::{Config, GroupConfig, Kind, TopicConfig};
 use crate::protocol::message;
@@ -57,7 +55,6 @@ impl ClusterMetadata {
         let keys = resources.iter().map(|resource| (resource.resource_type, &*resource.resource_name));
         let duplicates = names::duplicates(keys);
         let mut records = Vec::new();
-        let mut bytes = 0usize;
         let mut outcomes = Vec::with_capacity(resources.len());
         for resource in resources {
             let outcome = if duplicates.contains(&(resource.resource_type, &*resource.resource_name)) {
@@ -65,18 +62,7 @@ impl ClusterMetadata {
             } else {
                 self.alter_resource(resource, config)
             };
-            match outcome {
-                Ok(Some(record)) => {
-                    bytes = bytes.saturating_add(bytes_of(&record));
-                    records.push(record);
-                    outcomes.push(Ok(()));
-                }
-                Ok(None) => outcomes.push(Ok(())),
-                Err(error) => outcomes.push(Err(error)),
-            }
-            if bytes > DECISION_BYTES_MAX {
-                return reject_all(resources.len());
-            }
+            outcomes.push(outcome.map(|record| records.extend(record)));
         }
         (outcomes, records)
     }
@@ -164,7 +150,7 @@ impl ClusterMetadata {
     }
 }
 
-/// Rejects every resource, because the request has too many resources or its records are too large.
+/// Rejects every resource, because the request has too many resources.
 fn reject_all(resource_count: usize) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
     let outcomes = (0..resource_count).map(|index| Err(MetadataError::too_many_items(index))).collect();
     (outcomes, Vec::new())
@@ -255,16 +241,6 @@ fn apply_changes(
         }
     }
     Ok(altered)
-}
-
-fn bytes_of(record: &Record) -> usize {
-    match record {
-        Record::Topic { value: Some(value), .. } => record_bytes(&value.name, &value.configs),
-        Record::GroupConfig { group, value: Some(value) } => record_bytes(group, &value.configs),
-        Record::BrokerConfig { value: Some(value), .. } => record_bytes("", &value.configs),
-        Record::GroupConfig { group, value: None } => group.len(),
-        Record::Cluster { .. } | Record::Topic { .. } | Record::BrokerConfig { .. } => 0,
-    }
 }
 
 /// The broker collects no client telemetry, so creating a subscription is an error.

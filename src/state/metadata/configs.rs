@@ -24,11 +24,6 @@ pub(super) const DELETE: i8 = 1;
 pub(super) const APPEND: i8 = 2;
 pub(super) const SUBTRACT: i8 = 3;
 
-/// The estimated journal size of a record, without its name and configs.
-const RECORD_OVERHEAD_BYTES: usize = 128;
-/// The estimated journal size of a config, without its name and value.
-const CONFIG_OVERHEAD_BYTES: usize = 16;
-
 pub(super) fn unknown_resource_type(resource_type: i8) -> MetadataError {
     MetadataError::invalid_request(format!("Unknown resource type {resource_type}"))
 }
@@ -42,12 +37,6 @@ pub(super) fn check_lengths(configs: &Configs) -> Result<(), MetadataError> {
         }
     }
     Ok(())
-}
-
-/// Estimates the journal size of a record with these configs.
-pub(super) fn record_bytes(name: &str, configs: &Configs) -> usize {
-    let config_sizes = configs.iter().map(|(name, value)| name.len() + value.len() + CONFIG_OVERHEAD_BYTES);
-    config_sizes.fold(name.len() + RECORD_OVERHEAD_BYTES, usize::saturating_add)
 }
 
 /// Appends the elements of `additions` that `list` does not contain yet.

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeSet;
 
-use super::configs::{Configs, check_lengths, record_bytes};
+use super::configs::{Configs, check_lengths};
 use super::describe::{self, ConfigEntry};
 use super::replay::CollisionIndex;
 use super::{
-    ClusterMetadata, DECISION_BYTES_MAX, Effect, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX,
-    Record, TopicSpec, TopicValue, names,
+    ClusterMetadata, Effect, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record, TopicSpec,
+    TopicValue, names,
 };
 use crate::config::{Config, TopicConfig};
 use crate::protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
@@ -150,7 +150,6 @@ struct CreationBatch<'a> {
     /// The number of partitions in the cluster, including those of this batch.
     total_partitions: i64,
     partitions_created: i64,
-    bytes: usize,
 }
 
 impl<'a> CreationBatch<'a> {
@@ -163,7 +162,6 @@ impl<'a> CreationBatch<'a> {
             ids: BTreeSet::new(),
             total_partitions: metadata.total_partitions,
             partitions_created: 0,
-            bytes: 0,
         }
     }
 
@@ -176,7 +174,6 @@ impl<'a> CreationBatch<'a> {
 
         let image = &self.metadata.image;
         let configs = requested_configs(topic)?;
-        self.reserve_bytes(&topic.name, &configs)?;
         check_configs(image, &env.config, &configs)?;
 
         let partition_count = if topic.assignments.is_empty() {
@@ -204,7 +201,6 @@ impl<'a> CreationBatch<'a> {
 
         self.check_name(&spec.name)?;
         let configs: Configs = spec.configs.iter().cloned().collect();
-        self.reserve_bytes(&spec.name, &configs)?;
         check_configs(&self.metadata.image, &env.config, &configs)?;
         check_enough_brokers(spec.replication_factor, &env.config)?;
         let count = if spec.partition_count == 0 { DEFAULT_PARTITION_COUNT } else { spec.partition_count };
@@ -224,13 +220,6 @@ impl<'a> CreationBatch<'a> {
             return Err(MetadataError::new(ErrorCode::InvalidTopicException, message));
         }
         Ok(())
-    }
-
-    /// Adds a topic's record size to the batch's total. Once the total exceeds `DECISION_BYTES_MAX`, this topic and all
-    /// later ones are rejected.
-    fn reserve_bytes(&mut self, name: &str, configs: &Configs) -> Result<(), MetadataError> {
-        self.bytes = self.bytes.saturating_add(record_bytes(name, configs));
-        if self.bytes > DECISION_BYTES_MAX { Err(MetadataError::too_large()) } else { Ok(()) }
     }
 
     fn add(

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::configs::record_bytes;
 use super::create::{check_assigned_brokers, check_max_partitions};
 use super::{
-    ClusterMetadata, DECISION_BYTES_MAX, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record,
-    TopicValue, names,
+    ClusterMetadata, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record, TopicValue, names,
 };
 use crate::config::Config;
 use crate::protocol::message;
@@ -33,7 +31,6 @@ impl ClusterMetadata {
         let mut reported_duplicates = BTreeSet::new();
         let limit_error = self.check_additional_partition_limit(request).err();
         let mut total = self.total_partitions;
-        let mut bytes = 0usize;
         let mut records = Vec::new();
         let mut results = Vec::new();
         for topic in &request.topics {
@@ -47,15 +44,7 @@ impl ClusterMetadata {
             } else if let Some(error) = &limit_error {
                 Err(error.clone())
             } else {
-                // The new topic record repeats all of the topic's configs.
-                if let Some(topic_image) = self.image.topic(&topic.name) {
-                    bytes = bytes.saturating_add(record_bytes(&topic_image.name, &topic_image.configs));
-                }
-                if bytes > DECISION_BYTES_MAX {
-                    Err(MetadataError::too_large())
-                } else {
-                    self.add_partitions(topic, &mut total, &env.config)
-                }
+                self.add_partitions(topic, &mut total, &env.config)
             };
             results.push(topic_result(topic, outcome.as_ref().err()));
             if let Ok(record) = outcome {

@@ -27,7 +27,7 @@ impl MetadataError {
         Self::new(ErrorCode::InvalidRequest, message)
     }
 
-    /// The error for records that do not fit in one journal entry.
+    /// The error for a request with too many items.
     pub(crate) fn too_large() -> Self {
         Self::new(ErrorCode::PolicyViolation, "Unable to perform excessively large batch operation.")
     }

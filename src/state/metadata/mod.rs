@@ -51,9 +51,6 @@ const PARTITIONS_PER_REQUEST_MAX: i64 = 10_000;
 /// for long. `DescribeConfigs` applies the same limit to resources other than topics.
 const ITEMS_PER_REQUEST_MAX: usize = 10_000;
 
-/// Maximum total size of one decision's records, which must fit in a journal entry.
-const DECISION_BYTES_MAX: usize = 8 * 1024 * 1024;
-
 /// Maximum length of a config name, config value or group name: the longest string that every API version can encode.
 const STRING_BYTES_MAX: usize = 32_767;
 

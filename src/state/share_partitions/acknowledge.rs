@@ -7,12 +7,8 @@ use super::locks::Lock;
 use super::window::{RecordState, SharePartitionValue, StateRange, count};
 use super::{Meters, Record, SessionId, SharePartitions, Soft, group_config};
 use crate::config::GroupConfig;
-use crate::state::{Decision, Env};
+use crate::state::{Allowance, Decision, Env, StoredSize};
 use crate::types::{ErrorCode, GroupId, TimestampMs, TopicPartition};
-
-/// Maximum number of runs that one request may write, which keeps its journal entry far below the maximum size. Once
-/// the limit is exceeded, the request's remaining partitions are rejected.
-const RUNS_WRITTEN_MAX: usize = 2_000_000;
 
 /// How a member acknowledges records, as in Kafka's `AcknowledgeType`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,17 +44,14 @@ pub(super) struct Acknowledger<'a> {
     session: &'a SessionId,
     config: GroupConfig,
     now: TimestampMs,
-    runs_written: usize,
+    /// Once it is exceeded, the request's remaining partitions are rejected.
+    allowance: Allowance,
 }
 
 impl Soft {
-    pub(super) fn acknowledger<'a>(
-        &'a mut self,
-        session: &'a SessionId,
-        config: GroupConfig,
-        now: TimestampMs,
-    ) -> Acknowledger<'a> {
-        Acknowledger { soft: self, session, config, now, runs_written: 0 }
+    pub(super) fn acknowledger<'a>(&'a mut self, session: &'a SessionId, env: &Env) -> Acknowledger<'a> {
+        let config = group_config(env, &session.group);
+        Acknowledger { soft: self, session, config, now: env.now, allowance: env.limits.decision() }
     }
 }
 
@@ -111,9 +104,9 @@ impl Acknowledger<'_> {
                 }
             });
         }
-        // The record rewrites all stored runs. Each change can split a run into three, which adds at most two runs.
-        self.runs_written += stored.runs.len() + 2 * changes.len();
-        Ok(self.soft.transition(group, partition, stored, &changes))
+        let record = self.soft.transition(group, partition, stored, &changes);
+        self.allowance.spend(record.as_ref().map_or(0, Record::stored_bytes));
+        Ok(record)
     }
 
     fn check(
@@ -123,7 +116,7 @@ impl Acknowledger<'_> {
         acknowledgements: &[Acknowledgement],
     ) -> Result<(), AcknowledgeError> {
         let reject = |code, reason| Err(AcknowledgeError::new(code, reason));
-        if self.runs_written > RUNS_WRITTEN_MAX {
+        if self.allowance.is_exceeded() {
             return reject(
                 ErrorCode::RequestTimedOut,
                 "The request has too many acknowledgements. Send this partition's acknowledgements again.",

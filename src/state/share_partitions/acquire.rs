@@ -10,7 +10,7 @@ use super::sessions::ParkedFetch;
 use super::window::{NO_START_OFFSET, RecordState, SharePartitionValue, StateRange, count, overlap};
 use super::{Reply, SessionId, SharePartitions, Soft, group_config};
 use crate::config::GroupConfig;
-use crate::state::{Decision, Env, ReplyTo};
+use crate::state::{Decision, Env, ReplyTo, StoredSize};
 use crate::types::{Lsn, TopicPartition};
 
 /// Maximum number of records by which a fetch may exceed `share.partition.max.record.locks` in order to acquire a whole
@@ -145,10 +145,11 @@ impl SharePartitions {
         let expires_at = env.now.plus_ms(config.share_record_lock_duration_ms.into());
         let mut decision = Decision { required_lsn: self.reset_lsn, ..Decision::empty() };
         let initial_max_records = limits.max_records;
+        let mut allowance = env.limits.decision();
         let mut per_partition = Vec::with_capacity(batches.len());
         for (partition, partition_batches) in batches {
             let started = self.stored(group, *partition).filter(|stored| stored.value.start_offset != NO_START_OFFSET);
-            let Some(stored) = started else {
+            let Some(stored) = started.filter(|_| !allowance.is_exceeded()) else {
                 per_partition.push(Vec::new());
                 continue;
             };
@@ -177,7 +178,10 @@ impl SharePartitions {
                 }
             }
             soft.change_locks(group, *partition, |locks| locks.acquire(new_locks));
-            decision.records.extend(soft.transition(group, *partition, &stored.value, &skipped));
+            if let Some(record) = soft.transition(group, *partition, &stored.value, &skipped) {
+                allowance.spend(record.stored_bytes());
+                decision.records.push(record);
+            }
             per_partition.push(acquired);
         }
         decision.replies.push((to, Reply::Acquired(Some(per_partition))));

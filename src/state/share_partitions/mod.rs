@@ -23,7 +23,7 @@ mod window;
 mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
+use std::ops::{Bound, Range};
 
 pub(crate) use acknowledge::{AcknowledgeError, AcknowledgeType, Acknowledgement};
 pub(crate) use acquire::{AcquireLimits, AcquiredRecords, Available, FetchedBatch};
@@ -35,7 +35,7 @@ pub(crate) use window::Run;
 pub(crate) use window::{NO_START_OFFSET, RecordState, SharePartitionValue};
 
 use crate::config::GroupConfig;
-use crate::state::{Decision, Env, ReplyTo, StateMachine};
+use crate::state::{Decision, Env, ReplyTo, StateMachine, StoredSize};
 use crate::types::{ErrorCode, GroupId, Lsn, TimestampMs, TopicId, TopicPartition};
 
 /// The hard state of all share partitions.
@@ -67,6 +67,13 @@ pub(crate) enum Record {
     TopicRemoved { group: GroupId, topic: TopicId },
 }
 
+impl Record {
+    /// Replaces a share partition's state with a start offset.
+    pub(crate) fn start(group: &GroupId, partition: TopicPartition, start_offset: i64) -> Self {
+        Self::SharePartition { group: group.clone(), partition, value: SharePartitionValue::starting_at(start_offset) }
+    }
+}
+
 /// Inputs to the share partition state machine.
 #[derive(Debug)]
 pub(crate) enum Input {
@@ -81,7 +88,8 @@ pub(crate) enum Input {
         max_records: i64,
         may_wait: bool,
     },
-    /// Sets the start offset of share partitions that do not have one yet.
+    /// Sets the start offset of share partitions that do not have one yet. Those that do not fit in the decision are
+    /// left for the next attempt.
     InitStartOffsets { to: ReplyTo, group: GroupId, starts: Vec<(TopicPartition, i64)> },
     /// Acquires the available records of these batches for a member.
     Acquire {
@@ -113,17 +121,6 @@ pub(crate) enum Reply {
     Changed,
 }
 
-/// A change to share partitions that another state machine has decided.
-#[derive(Debug)]
-pub(crate) enum Reset<'a> {
-    /// Resets a group's start offsets.
-    StartOffsets(&'a GroupId, &'a [(TopicPartition, i64)]),
-    /// Removes a group's state for one topic, or for all topics.
-    RemoveGroup(&'a GroupId, Option<TopicId>),
-    /// Removes every group's state for a deleted topic.
-    RemoveTopic(TopicId),
-}
-
 impl StateMachine for SharePartitions {
     type Input = Input;
     type Record = Record;
@@ -138,9 +135,8 @@ impl StateMachine for SharePartitions {
             Input::FindAvailable { to, session, logs, max_records, may_wait } => {
                 self.find_available(soft, env, (to, &session), &logs, max_records, may_wait)
             }
-            Input::InitStartOffsets { to, group, mut starts } => {
-                starts.retain(|(partition, _)| self.needs_start_offset(&group, *partition));
-                let records = self.decide_reset(soft, &Reset::StartOffsets(&group, &starts));
+            Input::InitStartOffsets { to, group, starts } => {
+                let records = self.missing_start_offsets(env, &group, starts);
                 Decision { records, ..Decision::reply(to, Reply::Changed, self.reset_lsn) }
             }
             Input::Acquire { to, session, batches, limits } => {
@@ -161,6 +157,8 @@ impl StateMachine for SharePartitions {
         self.lsn = self.lsn.max(lsn);
         match record {
             Record::SharePartition { group, partition, value } => {
+                // The indexes share one copy of the id, although each loaded record has its own.
+                let group = &self.groups.get_key_value(group).map_or(group, |(stored, _)| stored).clone();
                 if value.runs.iter().any(|run| run.state.is_dead_letter()) {
                     self.dead_letters.insert((group.clone(), *partition));
                 } else {
@@ -232,43 +230,41 @@ impl StateMachine for SharePartitions {
 }
 
 impl SharePartitions {
-    /// Returns the records that carry out `reset`. They must go into the same journal entry as the decision that caused
-    /// the reset.
-    pub(crate) fn decide_reset(&self, soft: &mut Soft, reset: &Reset<'_>) -> Vec<Record> {
-        let mut records = Vec::new();
-        match *reset {
-            Reset::StartOffsets(group, starts) => {
-                for (partition, start) in starts.iter().copied() {
-                    soft.drop_locks(group, partition);
-                    let value = SharePartitionValue::starting_at(start);
-                    records.push(Record::SharePartition { group: group.clone(), partition, value });
-                }
-            }
-            Reset::RemoveGroup(group, topic) => self.remove_group_state(soft, group, topic, &mut records),
-            Reset::RemoveTopic(topic) => {
-                let from_topic = self.by_topic.range((topic, GroupId::default())..);
-                for (_, group) in from_topic.take_while(|(topic_id, _)| *topic_id == topic) {
-                    self.remove_group_state(soft, group, Some(topic), &mut records);
-                }
-            }
-        }
-        records
+    /// The records that remove every group's state for a topic.
+    pub(crate) fn topic_removals(&self, topic: TopicId) -> impl Iterator<Item = Record> {
+        let from_topic = self.by_topic.range((topic, GroupId::default())..);
+        let of_topic = from_topic.take_while(move |(topic_id, _)| *topic_id == topic);
+        of_topic.map(move |(_, group)| Record::TopicRemoved { group: group.clone(), topic })
     }
 
-    fn remove_group_state(&self, soft: &mut Soft, group: &GroupId, topic: Option<TopicId>, records: &mut Vec<Record>) {
-        let Some(stored) = self.groups.get(group) else { return };
-        let partitions = match topic {
-            Some(id) => stored.range(partitions_of(id)),
-            None => stored.range(..),
-        };
-        for (partition, _) in partitions {
-            soft.drop_locks(group, *partition);
-            // One record removes all partitions of a topic.
-            let record = Record::TopicRemoved { group: group.clone(), topic: partition.topic_id };
-            if records.last() != Some(&record) {
+    /// The records that remove all of a group's state.
+    pub(crate) fn group_removals(&self, group: &GroupId) -> impl Iterator<Item = Record> {
+        let partitions = self.groups.get(group).into_iter().flat_map(BTreeMap::keys);
+        let mut topics: Vec<TopicId> = partitions.map(|partition| partition.topic_id).collect();
+        topics.dedup();
+        topics.into_iter().map(|topic| Record::TopicRemoved { group: group.clone(), topic })
+    }
+
+    /// Each topic with each group that has state for it, in order and starting after `after`.
+    pub(crate) fn topics_and_groups(
+        &self,
+        after: Option<&(TopicId, GroupId)>,
+    ) -> impl Iterator<Item = &(TopicId, GroupId)> + use<'_> {
+        self.by_topic
+            .range::<(TopicId, GroupId), _>((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+    }
+
+    fn missing_start_offsets(&self, env: &Env, group: &GroupId, starts: Vec<(TopicPartition, i64)>) -> Vec<Record> {
+        let mut allowance = env.limits.decision();
+        let mut records = Vec::new();
+        for (partition, start) in starts {
+            if self.needs_start_offset(group, partition) && !allowance.is_exceeded() {
+                let record = Record::start(group, partition, start);
+                allowance.spend(record.stored_bytes());
                 records.push(record);
             }
         }
+        records
     }
 
     fn stored(&self, group: &str, partition: TopicPartition) -> Option<&StoredPartition> {

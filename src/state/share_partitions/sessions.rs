@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::acknowledge::{AcknowledgeError, Acknowledgement};
-use super::{Reply, SharePartitions, Soft, group_config};
+use super::{Reply, SharePartitions, Soft};
 use crate::state::{Decision, Env, ReplyTo};
 use crate::types::access::{Operation, ResourceType};
 use crate::types::{Authorizer, ErrorCode, GroupId, Lsn, MemberId, MetadataImage, TimestampMs, TopicPartition};
@@ -17,6 +17,8 @@ pub(crate) const CLOSE_EPOCH: i32 = -1;
 /// Maximum number of nonexistent partitions that a session keeps. Any further nonexistent partitions get an error once
 /// and are then dropped from the session.
 const UNKNOWN_PARTITIONS_MAX: usize = 1_000;
+/// The memory that a partition takes in a session.
+const PARTITION_BYTES: usize = 40;
 
 /// Identifies a share session.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -113,8 +115,14 @@ impl SharePartitions {
             session.limit_unknown_partitions(&env.image);
         }
 
+        let has_resized = request.epoch == OPEN_EPOCH || !update.added.is_empty() || !request.forgotten.is_empty();
+        if has_resized {
+            let bytes = 2 * (id.group.len() + id.member.len()) + session.partitions.len() * PARTITION_BYTES;
+            soft.session_sizes.set(id.clone(), bytes);
+        }
+
         let mut decision = Decision { required_lsn: self.reset_lsn.max(env.image.lsn), ..Decision::empty() };
-        let mut acknowledger = soft.acknowledger(id, group_config(env, &id.group), env.now);
+        let mut acknowledger = soft.acknowledger(id, env);
         for (partition, acknowledgements) in request.acknowledgements {
             let outcome = acknowledgements.and_then(|acknowledgements| {
                 let stored = authorized_state(partition).map_err(|code| AcknowledgeError { code, reason: None })?;
@@ -128,6 +136,10 @@ impl SharePartitions {
 
         if request.epoch == CLOSE_EPOCH {
             soft.close_session(id, env.now);
+        }
+        // The member of an evicted session gets `SHARE_SESSION_NOT_FOUND`, and opens another one.
+        while let Some(evicted) = soft.session_sizes.pop_excess(env.limits.soft_bytes) {
+            soft.close_session(&evicted, env.now);
         }
         decision.replies.push((to, Reply::Begun(Ok(update))));
         decision
@@ -194,6 +206,7 @@ impl Soft {
 
     fn remove_session(&mut self, id: &SessionId) {
         let Some(session) = self.sessions.remove(id) else { return };
+        self.session_sizes.remove(id);
         if let Some(parked) = session.parked {
             self.woken.push(parked.to);
         }

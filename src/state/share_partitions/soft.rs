@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use super::locks::Locks;
 use super::sessions::{Session, SessionId};
 use super::window::{SharePartitionValue, StateRange};
-use super::{Record, Reply};
-use crate::state::{ReplyTo, Timers};
+use super::{Record, Reply, partitions_of};
+use crate::state::{Evictable, ReplyTo, Timers};
 use crate::types::{GroupId, TopicPartition};
 
 /// In-memory state that is lost on restart.
 #[derive(Debug, Default)]
 pub(crate) struct Soft {
     pub(super) sessions: BTreeMap<SessionId, Session>,
+    pub(super) session_sizes: Evictable<SessionId>,
     /// The acquisition locks of each group. Partitions without locks have no entry.
     locks: BTreeMap<GroupId, BTreeMap<TopicPartition, Locks>>,
     /// The earliest lock expiry of each share partition.
@@ -72,7 +73,10 @@ impl Soft {
         partition: TopicPartition,
         change: impl FnOnce(&mut Locks) -> T,
     ) -> T {
-        let partitions = self.locks.entry(group.clone()).or_default();
+        let entry = self.locks.entry(group.clone());
+        // The timers share this copy of the id, instead of keeping one from each request.
+        let group = &entry.key().clone();
+        let partitions = entry.or_default();
         let locks = partitions.entry(partition).or_insert_with(Locks::empty);
         let before = locks.record_count();
         let result = change(locks);
@@ -92,6 +96,20 @@ impl Soft {
 
     pub(super) fn drop_locks(&mut self, group: &GroupId, partition: TopicPartition) {
         self.change_locks(group, partition, |locks| *locks = Locks::empty());
+    }
+
+    /// Drops the locks of the share partitions whose state `record` replaces or removes.
+    pub(crate) fn drop_locks_of(&mut self, record: &Record) {
+        match record {
+            Record::SharePartition { group, partition, .. } => self.drop_locks(group, *partition),
+            Record::TopicRemoved { group, topic } => {
+                let Some(locked) = self.locks.get(group) else { return };
+                let partitions: Vec<_> = locked.range(partitions_of(*topic)).map(|(partition, _)| *partition).collect();
+                for partition in partitions {
+                    self.drop_locks(group, partition);
+                }
+            }
+        }
     }
 
     /// Unlocks the offsets in `changes`, wakes the affected parked requests, and returns the journal record with the

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::AcknowledgeType::{Accept, Reject, Release, Renew};
 use super::*;
 use crate::config::Config;
+use crate::state::Limits;
 use crate::types::{MetadataImage, Rng, TopicImage};
 
 const P0: TopicPartition = TopicPartition { topic_id: TopicId::from_bytes([1; 16]), partition: 0 };
@@ -43,6 +44,7 @@ impl Queue {
             now: TimestampMs(0),
             wall_ahead_ms: 0,
             retention_hold_end: None,
+            limits: Limits::default(),
             rng: Rng::from_seed(1),
             image: image.into(),
             config: config.into(),
@@ -52,13 +54,13 @@ impl Queue {
         let (hard, soft, epochs) = Default::default();
         let mut queue =
             Self { hard, soft, env, log: log.collect(), epochs, is_strict: false, woken: 0, required_lsn: Lsn(0) };
-        queue.reset(&Reset::StartOffsets(&"g".into(), &[(P0, 0)]));
+        queue.reset(Record::start(&"g".into(), P0, 0));
         queue
     }
 
-    fn reset(&mut self, reset: &Reset<'_>) {
-        let records = self.hard.decide_reset(&mut self.soft, reset);
-        self.apply(Decision { records, ..Decision::empty() });
+    fn reset(&mut self, record: Record) {
+        self.soft.drop_locks_of(&record);
+        self.apply(Decision { records: vec![record], ..Decision::empty() });
     }
 
     fn apply(&mut self, decision: Decision<SharePartitions>) -> Option<Reply> {
@@ -243,7 +245,7 @@ fn records_deleted_by_retention_and_skipped_batches_are_marked_done() {
     assert_eq!(queue.acknowledge('a', &[(0..5, Release)]), Ok(()));
     queue.acknowledge('b', &[(5..10, Accept)]).unwrap();
     assert_eq!((queue.progress().start_offset, queue.soft.meters().in_flight), (Some(15), 5));
-    queue.reset(&Reset::RemoveTopic(P0.topic_id));
+    queue.reset(Record::TopicRemoved { group: "g".into(), topic: P0.topic_id });
     assert_eq!((queue.hard.groups.len(), queue.soft.meters().in_flight, queue.soft.timers.len()), (0, 0, 0));
 }
 

@@ -26,9 +26,9 @@ use crate::types::{ErrorCode, MetadataImage, ProducerEpoch, ProducerId, TopicId,
 pub(super) const OFFSETS_TOPIC_ID: TopicId = TopicId::ZERO;
 /// The default of Kafka's `offsets.topic.num.partitions`.
 const OFFSETS_PARTITIONS: i32 = 50;
-/// Maximum number of partitions that one request may add across all its transactions, so that they fit one journal
-/// entry.
-const ADDED_PARTITIONS_MAX: usize = 500_000;
+/// Maximum number of partitions in a transaction. Ending a transaction cannot be rejected or split, so its markers must
+/// fit in one journal entry.
+const PARTITIONS_MAX: usize = 250_000;
 /// The first `AddPartitionsToTxn` version that batches transactions. Only brokers send these versions.
 const FIRST_BATCHED_VERSION: i16 = 4;
 /// The first version of `AddPartitionsToTxn`, `AddOffsetsToTxn` and `EndTxn` that supports `PRODUCER_FENCED`.
@@ -76,6 +76,7 @@ impl TransactionCoordinator {
             return Ok(Vec::new());
         }
         match write.if_not_added {
+            IfNotAdded::Add if !self.has_room(txn, 1) => Err(ErrorCode::UnknownServerError),
             IfNotAdded::Add => Ok(self.partition_records(soft, env, &write.transactional_id, txn, [partition])),
             IfNotAdded::Reject(error) => Err(error),
         }
@@ -156,7 +157,8 @@ impl TransactionCoordinator {
             });
         }
 
-        if records.len().saturating_add(partitions.len()) > ADDED_PARTITIONS_MAX {
+        partitions.retain(|partition| !self.contains_partition(txn, *partition));
+        if !self.has_room(txn, partitions.len()) {
             return topic_results(&request.topics, |_, _| ErrorCode::UnknownServerError);
         }
         records.extend(self.partition_records(soft, env, &id, txn, partitions));
@@ -204,6 +206,10 @@ impl TransactionCoordinator {
             return Err(fenced_code);
         }
         Ok(txn)
+    }
+
+    fn has_room(&self, txn: &TransactionalIdValue, new_count: usize) -> bool {
+        self.partitions.get(&txn.producer.id).map_or(0, BTreeSet::len) + new_count <= PARTITIONS_MAX
     }
 
     fn contains_partition(&self, txn: &TransactionalIdValue, partition: TopicPartition) -> bool {

@@ -1,11 +1,14 @@
 //! `InitProducerId`: assigns a producer id and epoch, and fences any earlier producer with the same transactional id.
 
+use std::collections::btree_map::Range;
+use std::ops::Bound;
+
 use super::end::Ending;
 use super::records::{Producer, Record, State, TransactionalIdValue};
 use super::{Soft, TimerKey, TransactionCoordinator};
 use crate::protocol::message;
 use crate::protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
-use crate::state::{Decision, Env, RequestContext};
+use crate::state::{Decision, Env, RequestContext, StoredSize};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TransactionalId};
 
 /// At this epoch a producer gets a new id instead of an epoch bump, as in Kafka.
@@ -117,21 +120,36 @@ impl TransactionCoordinator {
         Ok(Assignment { producer, previous: request_producer })
     }
 
-    /// Fences the producers of these transactional ids by setting the highest epoch. The next `InitProducerId` then
+    /// Fences the producers of the ids after `after` by setting the highest epoch. The next `InitProducerId` then
     /// allocates a new producer id.
     ///
     /// A single bump would not be enough. Lost changes may have bumped the epoch any number of times, so a running
     /// producer could already have the bumped epoch.
-    pub(super) fn fence_producers(&self, ids: Vec<TransactionalId>) -> Decision<Self> {
+    pub(super) fn fence_producers(&self, env: &Env, after: Option<&TransactionalId>) -> Decision<Self> {
+        let mut allowance = env.limits.step();
         let mut decision = Decision::empty();
-        for id in ids {
-            let Some(txn) = self.transactions.get(&id) else { continue };
+        for (id, txn) in self.ids_after(after).filter(|(_, txn)| !is_fenced(txn)) {
             assert!(txn.state != State::Ongoing, "open transactions are aborted first");
             let producer = Producer { epoch: FENCING_EPOCH, ..txn.producer };
             let value = TransactionalIdValue { producer, previous: None, ..*txn };
-            decision.records.push(Record::TransactionalId { id, value: Some(value) });
+            let record = Record::TransactionalId { id: id.clone(), value: Some(value) };
+            let has_room = allowance.spend(record.stored_bytes());
+            decision.records.push(record);
+            if !has_room {
+                break;
+            }
         }
         decision
+    }
+
+    /// The end of the run of fenced ids that follows `after`. The next step of fencing starts there.
+    pub(crate) fn last_fenced(&self, after: Option<&TransactionalId>) -> Option<&TransactionalId> {
+        self.ids_after(after).take_while(|(_, txn)| is_fenced(txn)).last().map(|(id, _)| id)
+    }
+
+    fn ids_after(&self, after: Option<&TransactionalId>) -> Range<'_, TransactionalId, TransactionalIdValue> {
+        self.transactions
+            .range::<TransactionalId, _>((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
     }
 
     /// Bumps the epoch, or allocates a new producer id if the epoch is exhausted.
@@ -151,6 +169,10 @@ impl TransactionCoordinator {
         let id = self.producer_ids.allocate(&mut soft.next_producer_id, records)?;
         Ok(Producer { id, epoch: ProducerEpoch(0) })
     }
+}
+
+fn is_fenced(txn: &TransactionalIdValue) -> bool {
+    txn.producer.epoch == FENCING_EPOCH && txn.previous.is_none()
 }
 
 /// Whether the request retries an epoch bump whose response was lost. If a transaction is open, the producer has

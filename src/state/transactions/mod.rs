@@ -67,9 +67,11 @@ pub(crate) enum Input {
     ListTransactions(RequestContext<ListTransactionsRequest>),
     /// Skips the producer ids that lost changes may have allocated.
     SkipProducerIds,
-    /// Fences all producers of these transactional ids, including producers whose initialization was lost. The ids
-    /// must have no open transaction.
-    FenceProducers(Vec<TransactionalId>),
+    /// Fences all producers of the transactional ids after `after`, including producers whose initialization was lost.
+    /// Stops when a step is full, and skips ids that are fenced already. No transaction may be open.
+    FenceProducers {
+        after: Option<TransactionalId>,
+    },
     /// A timer has expired.
     Expired(TimerKey),
 }
@@ -83,6 +85,15 @@ impl Soft {
         was_armed.then_some(Input::Expired(key))
     }
 
+    /// Cancels the timeouts of the transactions that `records` would have started, because their decision is rejected.
+    pub(crate) fn cancel_timeouts(&mut self, records: &[Record]) {
+        for record in records {
+            if let Record::TransactionalId { id, .. } = record {
+                self.timers.cancel(&TimerKey::TransactionTimeout(id.clone()));
+            }
+        }
+    }
+
     /// Ensures that all producer ids allocated from here on are at least `below`.
     pub(crate) fn skip_producer_ids(&mut self, below: ProducerId) {
         self.next_producer_id = self.next_producer_id.max(below);
@@ -93,10 +104,6 @@ impl TransactionCoordinator {
     /// The LSN of the latest change. Every response about a transaction depends on it.
     pub(crate) fn lsn(&self) -> Lsn {
         self.lsn
-    }
-
-    pub(crate) fn transactional_ids(&self) -> Vec<TransactionalId> {
-        self.transactions.keys().cloned().collect()
     }
 
     /// The transactional ids that have an open transaction.
@@ -127,7 +134,7 @@ impl StateMachine for TransactionCoordinator {
                 let record = self.producer_ids.skip(&mut soft.next_producer_id, env.wall());
                 Decision { records: vec![record], ..Decision::empty() }
             }
-            Input::FenceProducers(ids) => self.fence_producers(ids),
+            Input::FenceProducers { after } => self.fence_producers(env, after.as_ref()),
             Input::Expired(TimerKey::TransactionTimeout(id)) => self.abort_timed_out(soft, env, &id),
             Input::Expired(TimerKey::IdExpiration) => self.expire_ids(soft, env),
         };

@@ -4,7 +4,7 @@ use std::ops::Bound;
 
 use super::records::{Record, State};
 use super::{Soft, TransactionCoordinator};
-use crate::state::{Decision, Env};
+use crate::state::{Decision, Env, StoredSize};
 use crate::types::TransactionalId;
 
 /// Maximum number of transactional ids that the expiration scan checks per step.
@@ -41,13 +41,19 @@ impl TransactionCoordinator {
         let from = soft.expiry_cursor.take().map_or(Bound::Unbounded, Bound::Excluded);
         let mut rest = self.transactions.range((from, Bound::Unbounded));
         let mut decision = Decision::empty();
+        let mut allowance = env.limits.step();
         let mut last = None;
         for (id, txn) in rest.by_ref().take(IDS_PER_STEP) {
             let idle_ms = env.wall().0.saturating_sub(txn.updated.0);
             if txn.state != State::Ongoing && idle_ms >= expiration_ms {
-                decision.records.push(Record::TransactionalId { id: id.clone(), value: None });
+                let record = Record::TransactionalId { id: id.clone(), value: None };
+                allowance.spend(record.stored_bytes());
+                decision.records.push(record);
             }
             last = Some(id);
+            if allowance.is_exceeded() {
+                break;
+            }
         }
 
         if rest.next().is_some() {

@@ -253,6 +253,20 @@ fn encode_length(len: usize) -> [u8; 4] {
 
 /// The encoded size of an entry.
 pub(super) fn entry_bytes(entry: &Entry) -> usize {
+    entry.items.iter().map(item_bytes).fold(MIN_ENTRY_BYTES, usize::saturating_add)
+}
+
+/// The number of leading items that fit in one entry. A first item that is too large counts too.
+pub(super) fn fitting_count(items: &[Item]) -> usize {
+    let mut bytes = MIN_ENTRY_BYTES;
+    let exceeds = |item| {
+        bytes += item_bytes(item);
+        bytes > MAX_ENTRY_BYTES
+    };
+    items.iter().position(exceeds).map_or(items.len(), |index| index.max(1))
+}
+
+fn item_bytes(item: &Item) -> usize {
     const KIND: usize = 1;
     const LENGTH: usize = 4;
     const TYPE_AND_VERSION: usize = 3;
@@ -260,15 +274,14 @@ pub(super) fn entry_bytes(entry: &Entry) -> usize {
     const OFFSET: usize = 8;
     const POSITION: usize = 4;
     let sized = |bytes: &[u8]| LENGTH + bytes.len();
-    let items = entry.items.iter().map(|item| match item {
+    match item {
         Item::Put { key, value } => KIND + sized(key) + sized(value),
         Item::MultiPut(put) => KIND + sized(&put.prefix) + TYPE_AND_VERSION + sized(put.encoded_values()),
         Item::Delete { key } => KIND + sized(key),
         Item::DeletePrefix { prefix } => KIND + sized(prefix),
         Item::Append { batch, .. } => KIND + PARTITION + OFFSET + sized(batch),
         Item::Reference(reference) => KIND + PARTITION + OFFSET + POSITION + reference.header.len(),
-    });
-    items.fold(MIN_ENTRY_BYTES, usize::saturating_add)
+    }
 }
 
 /// Extracts the payload from a frame read from disk. Returns `None` if a block tag or the checksum is wrong.

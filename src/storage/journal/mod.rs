@@ -72,6 +72,15 @@ impl Entry {
     pub(crate) fn payload_bytes(&self) -> usize {
         frame::entry_bytes(self)
     }
+
+    /// If the entry exceeds the journal's limit, moves the items that do not fit to an entry with the next LSN.
+    pub(crate) fn split_off_excess(&mut self) -> Option<Self> {
+        let count = frame::fitting_count(&self.items);
+        if count == self.items.len() {
+            return None;
+        }
+        Some(Self { lsn: self.lsn.next(), items: self.items.split_off(count) })
+    }
 }
 
 /// The size on disk of a frame whose entries take `payload_bytes`.

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 /// Each of these must be hit by at least one run.
-pub(super) const COVERAGE_POINTS: [&str; 50] = [
+pub(super) const COVERAGE_POINTS: [&str; 52] = [
     "a batch is retried",
     "a checkpoint completes",
     "a crash interrupts a checkpoint",
@@ -16,6 +16,8 @@ pub(super) const COVERAGE_POINTS: [&str; 50] = [
     "a copy is loaded with journal entries after its checkpoint",
     "a crash loses a topology change that was not acknowledged",
     "a decision is not durable at a crash",
+    "a decision is too large",
+    "a group with a long id is full",
     "a full disk stops the broker",
     "a join is rejected because the group's topology is fixed",
     "a member commits offsets",

@@ -72,7 +72,7 @@ impl World {
             for checker in &mut self.streams_checkers {
                 checker.on_restart(loaded.engine(), &mut self.ctx);
             }
-            loaded.begin_leader_epoch()
+            loaded.with_limits(self.limits).begin_leader_epoch()
         });
         match loaded {
             Ok(loaded) => {

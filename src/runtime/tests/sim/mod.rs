@@ -5,7 +5,7 @@
 //!
 //! - **Workload** (`workload.rs`): model producers with and without transactions, offset committers, up to 20 group
 //!   members and an admin client. Streams applications are redeployed with other topologies and zones
-//!   (`application.rs`).
+//!   (`application.rs`). Some runs have a bad neighbour (`neighbour.rs`) and small size limits.
 //! - **Fault injection** (`fault_profile.rs`, `faults.rs`, `world.rs`): crashes, power losses, I/O errors, a full disk,
 //!   process pauses, and delayed, lost or duplicated messages.
 //! - **Invariant checker** (`invariants.rs`): after every step, no task has two owners and no epoch has decreased.
@@ -30,6 +30,7 @@ mod faults;
 mod forced_expiry;
 mod invariants;
 mod member;
+mod neighbour;
 pub(super) mod node;
 mod offset_committer;
 mod offset_oracle;
@@ -89,6 +90,7 @@ fn run(seed: u64, verbose: bool) -> Outcome {
     let faults_stopped_at = world.ctx.now;
     while !world.has_converged() {
         world.step();
+        world.ctx.have_clients_finished |= world.have_clients_finished();
         assert!(world.ctx.now - faults_stopped_at <= CONVERGENCE_MS_MAX, "the run did not converge in time");
     }
     world.verify_logs(true);
@@ -120,6 +122,7 @@ fn world(seed: u64, verbose: bool) -> World {
         groups_to_reset: BTreeSet::new(),
         applications: BTreeMap::new(),
         faults_stopped: false,
+        have_clients_finished: false,
     };
     let workload = Workload::random(&mut ctx, &config);
     World::new(seed, ctx, profile, config, workload, verbose)

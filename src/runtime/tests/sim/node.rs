@@ -243,6 +243,11 @@ impl Loaded {
         &self.recovered.engine
     }
 
+    pub(super) fn with_limits(mut self, limits: crate::state::Limits) -> Self {
+        self.recovered.engine.env.limits = limits;
+        self
+    }
+
     /// Bumps the leader epoch, as a broker does before serving.
     pub(super) fn begin_leader_epoch(mut self) -> Result<Self, OpenError> {
         self.recovered.prepare_to_serve(&mut self.options)?;

@@ -6,12 +6,14 @@ use super::application::{Application, BROKER_UPDATES, Deployer};
 use super::classic_member::ClassicMember;
 use super::consumer_member::ConsumerMember;
 use super::member::{Member, MemberProtocol};
+use super::neighbour::Neighbour;
 use super::offset_committer::OffsetCommitter;
 use super::producer::Producer;
 use super::share_member;
 use super::streams_member::StreamsMember;
 use super::txn_producer::TxnProducer;
 use crate::config::Config;
+use crate::state::Limits;
 
 /// Maximum number of members across all groups.
 const MEMBERS_MAX: u64 = 20;
@@ -32,6 +34,7 @@ pub(super) struct Workload {
     pub(super) others: Vec<Box<dyn Actor>>,
     /// The shortest time for which faults are injected. Deployments need more time than the rest.
     pub(super) length_ms_min: i64,
+    pub(super) limits: Limits,
 }
 
 impl Workload {
@@ -69,8 +72,14 @@ impl Workload {
         if ctx.is_one_in(3) {
             others.extend(share_member::group(ctx));
         }
+        let mut limits = Limits::default();
+        if ctx.is_one_in(4) {
+            let neighbour = Neighbour::new(ctx);
+            limits = neighbour.limits();
+            others.push(Box::new(neighbour));
+        }
         let length_ms_min = if has_deployments { 12_000 } else { 3_000 };
-        Self { groups: groups.iter().map(ToString::to_string).collect(), members, others, length_ms_min }
+        Self { groups: groups.iter().map(ToString::to_string).collect(), members, others, length_ms_min, limits }
     }
 }
 

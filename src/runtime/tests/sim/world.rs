@@ -15,7 +15,8 @@ use super::recovery::assert_same;
 use super::streams_invariants::StreamsChecker;
 use super::workload::Workload;
 use crate::config::Config;
-use crate::runtime::{Reply, Unavailable};
+use crate::runtime::{Reply, Unavailable, persist};
+use crate::state::Limits;
 use crate::types::Rng;
 
 /// The clients' request timeout.
@@ -66,6 +67,7 @@ pub(super) struct World {
     pub(super) checker: InvariantChecker,
     pub(super) streams_checkers: Vec<StreamsChecker>,
     pub(super) length_ms_min: i64,
+    pub(super) limits: Limits,
     queue: BTreeMap<(i64, u64), Event>,
     last_id: u64,
     steps: u64,
@@ -84,7 +86,7 @@ impl World {
         workload: Workload,
         verbose: bool,
     ) -> Self {
-        let Workload { groups, members, others, length_ms_min } = workload;
+        let Workload { groups, members, others, length_ms_min, limits } = workload;
         let mut rng = Rng::from_seed(!seed);
         let recovery_check_interval = 32 << rng.below(5);
         let mut world = Self {
@@ -101,6 +103,7 @@ impl World {
             checker: InvariantChecker::new(groups, ctx.session_timeout_ms),
             streams_checkers: ctx.applications.keys().map(|group| StreamsChecker::new(group)).collect(),
             length_ms_min,
+            limits,
             ctx,
             queue: BTreeMap::new(),
             last_id: 0,
@@ -263,6 +266,10 @@ impl World {
         }
         let replies = node.take_replies();
         let entries = node.take_entries();
+        for entry in &entries {
+            let bytes: usize = entry.items.iter().map(persist::stored_bytes).sum();
+            assert!(bytes <= 2 * self.limits.decision_bytes, "entry {} has {bytes} bytes", entry.lsn);
+        }
         let mut has_changed_topology = false;
         if !entries.is_empty() {
             for checker in &mut self.streams_checkers {
@@ -282,6 +289,9 @@ impl World {
         for (caller, outcome) in replies {
             if matches!(outcome, Err(Unavailable::LowDiskSpace(_))) {
                 self.ctx.coverage.hit("a request is rejected for low disk space");
+            }
+            if matches!(outcome, Err(Unavailable::TooLarge(_))) {
+                self.ctx.coverage.hit("a decision is too large");
             }
             if !self.chance_percent(self.profile.loss_percent) {
                 let delay = self.delay();
@@ -309,14 +319,19 @@ impl World {
         }
     }
 
+    /// Whether all clients have finished and their groups are stable.
+    pub(super) fn have_clients_finished(&self) -> bool {
+        let Some(node) = &self.node else { return false };
+        self.others.iter().all(|actor| actor.is_finished()) && self.checker.has_converged(node.engine(), &self.members)
+    }
+
     /// Whether all clients have finished and the broker has no work left.
     pub(super) fn has_converged(&self) -> bool {
         let Some(node) = &self.node else { return false };
-        self.others.iter().all(|actor| actor.is_finished())
-            && node.is_idle()
+        node.is_idle()
             && node.has_replied_to_all()
             && node.is_checkpointed()
-            && self.checker.has_converged(node.engine(), &self.members)
+            && self.have_clients_finished()
             && self.streams_checkers.iter().all(|checker| checker.has_converged(&self.ctx))
             && self.ctx.oracle.is_all_stable(&node.logs, &self.ctx.image)
     }

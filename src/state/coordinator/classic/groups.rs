@@ -8,7 +8,7 @@ use super::update::GroupUpdate;
 use super::{ClassicGroup, ClassicGroupState, rebalance};
 use crate::state::coordinator::members::history::History;
 use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
-use crate::state::{CheckedResponse, Decision, Env, ReplyTo};
+use crate::state::{CheckedResponse, Decision, Env, Evictable, ReplyTo};
 use crate::types::{ErrorCode, GroupId, MemberId};
 
 /// The classic groups that have members or pending members. Any other classic group is empty and fully described by its
@@ -18,6 +18,8 @@ pub(crate) struct LiveGroups {
     groups: BTreeMap<GroupId, LiveGroup>,
     /// The decision histories of groups that are no longer in `groups`.
     histories: BTreeMap<GroupId, History>,
+    /// The pending members, and the members that are not in their group's record yet.
+    unstored: Evictable<(GroupId, MemberId)>,
     /// The number of live groups in each state.
     by_state: BTreeMap<ClassicGroupState, usize>,
 }
@@ -26,6 +28,15 @@ impl LiveGroups {
     /// Returns the group if it has members or pending members.
     pub(crate) fn get(&self, group_id: &str) -> Option<&LiveGroup> {
         self.groups.get(group_id)
+    }
+
+    /// Like [`LiveGroups::get`]. Also returns the stored id, which timers share instead of copying a request's.
+    pub(super) fn get_with_id(&self, group_id: &str) -> Option<(&GroupId, &LiveGroup)> {
+        self.groups.get_key_value(group_id)
+    }
+
+    pub(in crate::state::coordinator) fn drop_idle_history(&mut self, group_id: &str) {
+        self.histories.remove(group_id);
     }
 
     /// Returns a group's recent decisions.
@@ -82,13 +93,16 @@ pub(super) fn decide(
     let stored = coordinator.classic_group(group_id).and_then(|group| group.metadata.as_ref());
     let Soft { classic, timers, .. } = soft;
     let wall = env.wall();
-    let group = classic.groups.entry(group_id.clone()).or_insert_with(|| {
+    let entry = classic.groups.entry(group_id.clone());
+    // Timers share this copy of the id.
+    let group_id = &entry.key().clone();
+    let group = entry.or_insert_with(|| {
         let mut group = LiveGroup::from_record(stored, wall);
         group.history = classic.histories.remove(group_id).unwrap_or_default();
         group
     });
 
-    let mut update = GroupUpdate { group_id, group, timers, env, record: None };
+    let mut update = GroupUpdate { group_id, group, timers, unstored: &mut classic.unstored, env, record: None };
     change(&mut update);
     update.assert_can_progress();
 
@@ -146,6 +160,7 @@ pub(in crate::state::coordinator) fn unload(soft: &mut Soft, group_id: &GroupId)
     soft.classic.count_transition(group.counted_state, None);
     for member_id in group.members().keys().chain(&group.pending_members) {
         soft.timers.cancel(&TimerKey::Session(group_id.clone(), member_id.clone()));
+        soft.classic.unstored.remove(&(group_id.clone(), member_id.clone()));
     }
     soft.timers.cancel(&TimerKey::ClassicJoin(group_id.clone()));
     soft.timers.cancel(&TimerKey::ClassicSync(group_id.clone()));

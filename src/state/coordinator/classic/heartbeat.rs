@@ -7,7 +7,7 @@ use crate::protocol::message;
 use crate::protocol::messages::{HeartbeatRequest, HeartbeatResponse};
 use crate::state::coordinator::{Coordinator, Soft, TimerKey};
 use crate::state::{Decision, Env, RequestContext};
-use crate::types::{ErrorCode, GroupId, MemberId};
+use crate::types::ErrorCode;
 
 /// Handles a `Heartbeat` request.
 pub(in crate::state::coordinator) fn decide(
@@ -50,12 +50,12 @@ pub(in crate::state::coordinator) fn on_offset_commit(soft: &mut Soft, env: &Env
 }
 
 fn renew_session(soft: &mut Soft, env: &Env, group_id: &str, member_id: &str) {
-    let Some(group) = soft.classic.get(group_id) else { return };
-    let Some(member) = group.members().get(member_id) else { return };
+    let Some((group_id, group)) = soft.classic.get_with_id(group_id) else { return };
+    let Some((member_id, member)) = group.members().get_key_value(member_id) else { return };
     // A new member's first join has a separate timeout, which heartbeats do not extend.
     if member.is_new {
         return;
     }
     let deadline = env.now.plus_ms(i64::from(member.metadata.session_timeout));
-    soft.timers.set(TimerKey::Session(GroupId::from(group_id), MemberId::from(member_id)), deadline);
+    soft.timers.set(TimerKey::Session(group_id.clone(), member_id.clone()), deadline);
 }

@@ -19,11 +19,6 @@ use crate::types::{ErrorCode, GroupId, InstanceId, MemberId};
 const SKIP_ASSIGNMENT_SINCE: i16 = 9;
 /// A new member is removed if its first join does not complete within this time.
 const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 300_000;
-/// The maximum number of pending members in a group.
-const PENDING_MEMBERS_MAX: usize = 10_000;
-/// The maximum total size of a group's protocol metadata. The group's assignments have a separate limit of the same
-/// size. Both limits exist because the whole group is stored in one record.
-pub(super) const GROUP_BYTES_MAX: usize = 32 << 20;
 /// The maximum length of the client id prefix in a generated member id, so that the id fits in a response.
 const CLIENT_ID_CHARS_MAX: usize = 1_000;
 
@@ -103,8 +98,11 @@ impl GroupUpdate<'_> {
         }
     }
 
-    /// Whether this join keeps the group within `group.max.size` and `GROUP_BYTES_MAX`. During the join phase, only
-    /// members that have already joined count toward `group.max.size`, so an oversized group shrinks to that size.
+    /// Whether this join keeps the group within `group.max.size`. During the join phase, only members that have
+    /// already joined count toward `group.max.size`, so an oversized group shrinks to that size.
+    ///
+    /// The members are stored only when the rebalance ends, all in one record. Their metadata may therefore take half of
+    /// a decision, which leaves the other half for the assignments.
     fn has_capacity_for(&self, member_id: &str, context: &RequestContext<JoinGroupRequest>) -> bool {
         let size_max = usize::try_from(self.env.config.group_max_size).unwrap_or(usize::MAX);
         let member = self.group.members().get(member_id);
@@ -116,11 +114,13 @@ impl GroupUpdate<'_> {
             CompletingRebalance | Stable => member.is_some() || self.group.members().len() < size_max,
         };
 
-        let protocol_sizes =
-            context.request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len());
+        let request = &context.request;
+        let protocol_sizes = request.protocols.iter().map(|protocol| protocol.name.len() + protocol.metadata.len());
+        let instance_id = request.group_instance_id.as_deref();
+        let bytes = live::metadata_bytes(&context.client_id, instance_id, protocol_sizes);
         // A member that rejoins replaces its own metadata.
-        let other_members_bytes = self.group.protocol_bytes() - member.map_or(0, live::Member::protocol_bytes);
-        is_within_size && other_members_bytes.saturating_add(protocol_sizes.sum()) <= GROUP_BYTES_MAX
+        let other_members_bytes = self.group.metadata_bytes() - member.map_or(0, live::Member::metadata_bytes);
+        is_within_size && other_members_bytes + bytes <= self.env.limits.decision_bytes / 2
     }
 
     fn join_as_new_member(&mut self, context: &RequestContext<JoinGroupRequest>, caller: Caller<JoinGroupRequest>) {
@@ -138,12 +138,10 @@ impl GroupUpdate<'_> {
         if context.version < MEMBER_ID_REQUIRED_SINCE {
             return self.add_member(context, caller, &member_id);
         }
-        if self.group.pending_members.len() >= PENDING_MEMBERS_MAX {
-            return self.group.reject_join(caller, "", ErrorCode::CoordinatorLoadInProgress);
-        }
         self.arm_session(&member_id, i64::from(context.request.session_timeout_ms));
         self.group.reject_join(caller, &member_id, ErrorCode::MemberIdRequired);
-        self.group.pending_members.insert(member_id);
+        self.group.pending_members.insert(member_id.clone());
+        self.account_unstored(&member_id);
     }
 
     fn join_as_known_member(&mut self, context: &RequestContext<JoinGroupRequest>, caller: Caller<JoinGroupRequest>) {
@@ -218,6 +216,7 @@ impl GroupUpdate<'_> {
         self.group.insert(live::new_member(metadata, caller));
         self.arm_session(member_id, NEW_MEMBER_JOIN_TIMEOUT_MS);
         self.rebalance();
+        self.account_unstored(member_id);
     }
 
     /// Updates a member's protocols and timeouts, and parks its request until the join phase completes.
@@ -232,6 +231,9 @@ impl GroupUpdate<'_> {
             metadata.rebalance_timeout = rebalance_timeout_ms(context);
             metadata.session_timeout = context.request.session_timeout_ms;
         });
+        if self.unstored.contains(&(self.group_id.clone(), member_id.clone())) {
+            self.account_unstored(member_id);
+        }
         if let Some(previous_caller) = self.group.park_join(member_id, caller) {
             // The client has abandoned its earlier request, or it would not have sent a new one.
             self.group.reject_join(previous_caller, member_id, ErrorCode::RebalanceInProgress);

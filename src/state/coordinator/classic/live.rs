@@ -57,9 +57,22 @@ impl Member {
         self.protocol_names().collect()
     }
 
-    pub(super) fn protocol_bytes(&self) -> usize {
-        self.metadata.supported_protocols.iter().map(|(name, bytes)| name.len() + bytes.len()).sum()
+    pub(super) fn metadata_bytes(&self) -> usize {
+        let metadata = &self.metadata;
+        let protocol_sizes = metadata.supported_protocols.iter().map(|(name, bytes)| name.len() + bytes.len());
+        metadata_bytes(&metadata.client_id, metadata.group_instance_id.as_deref(), protocol_sizes)
     }
+}
+
+/// The memory that a member takes without its assignment. Its member id starts with its instance id or its client id.
+pub(super) fn metadata_bytes(
+    client_id: &str,
+    instance_id: Option<&str>,
+    protocol_sizes: impl Iterator<Item = usize>,
+) -> usize {
+    let id_bytes = client_id.len() + instance_id.map_or(0, str::len);
+    let protocol_bytes: usize = protocol_sizes.map(|bytes| bytes + size_of::<(String, Vec<u8>)>()).sum();
+    size_of::<Member>() + 2 * id_bytes + protocol_bytes
 }
 
 /// The soft state of a classic group that has members or pending members.
@@ -89,7 +102,7 @@ pub(crate) struct LiveGroup {
     protocol_member_counts: BTreeMap<String, usize>,
     /// The number of members awaiting a join response.
     awaiting_join_count: usize,
-    protocol_bytes: usize,
+    metadata_bytes: usize,
     /// The member ids that were returned with `MEMBER_ID_REQUIRED` and have not joined yet (KIP-394).
     pub(super) pending_members: BTreeSet<MemberId>,
     /// The topics that the members subscribe to in this generation.
@@ -121,7 +134,7 @@ impl LiveGroup {
             static_members: BTreeMap::new(),
             protocol_member_counts: BTreeMap::new(),
             awaiting_join_count: 0,
-            protocol_bytes: 0,
+            metadata_bytes: 0,
             pending_members: BTreeSet::new(),
             subscription: Subscription::default(),
             outbox: Vec::new(),
@@ -251,9 +264,9 @@ impl LiveGroup {
         self.members.values().map(|member| i64::from(member.metadata.rebalance_timeout)).max().unwrap_or(0)
     }
 
-    /// The total size of all members' protocol names and metadata.
-    pub(super) fn protocol_bytes(&self) -> usize {
-        self.protocol_bytes
+    /// The memory that the members take without their assignments.
+    pub(super) fn metadata_bytes(&self) -> usize {
+        self.metadata_bytes
     }
 
     pub(super) fn awaiting_join_count(&self) -> usize {
@@ -277,7 +290,7 @@ impl LiveGroup {
             self.static_members.insert(instance_id.clone(), member_id.clone());
         }
         self.awaiting_join_count += usize::from(member.is_awaiting_join());
-        self.protocol_bytes += member.protocol_bytes();
+        self.metadata_bytes += member.metadata_bytes();
         self.members.insert(member_id, member);
     }
 
@@ -295,7 +308,7 @@ impl LiveGroup {
             self.static_members.remove(instance_id);
         }
         self.awaiting_join_count -= usize::from(member.is_awaiting_join());
-        self.protocol_bytes -= member.protocol_bytes();
+        self.metadata_bytes -= member.metadata_bytes();
         if self.is_leader(member_id) {
             self.leader = self.members.keys().next().cloned();
         }

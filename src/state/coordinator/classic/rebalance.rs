@@ -131,6 +131,7 @@ impl GroupUpdate<'_> {
         self.record = Some(self.group.to_record());
         self.record_assignment();
         for member_id in self.member_ids() {
+            self.release_unstored(&member_id);
             if let Some(caller) = self.group.take_sync(&member_id) {
                 let response = sync_response(self.group, &member_id);
                 self.group.outbox.push(caller.reply(response));
@@ -170,6 +171,7 @@ impl GroupUpdate<'_> {
     pub(in crate::state::coordinator) fn on_session_timeout(&mut self, member_id: &MemberId) {
         let was_pending = self.group.pending_members.remove(member_id);
         if was_pending {
+            self.release_unstored(member_id);
             return self.maybe_complete_join();
         }
         let Some(member) = self.group.members().get(member_id) else { return };

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use super::ClassicGroupState::{CompletingRebalance, Dead, Empty, PreparingRebalance, Stable};
 use super::groups;
-use super::join::GROUP_BYTES_MAX;
 use super::live::LiveGroup;
 use super::responses::{sync_error, sync_response};
 use super::update::GroupUpdate;
 use crate::protocol::messages::SyncGroupRequest;
 use crate::state::coordinator::members::classic_requests::has_protocol;
-use crate::state::coordinator::{Coordinator, Soft};
+use crate::state::coordinator::{Coordinator, Record, Soft};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, MemberId};
 
@@ -79,14 +78,14 @@ impl GroupUpdate<'_> {
     fn assign(&mut self, request: &SyncGroupRequest) {
         let assignments = request.assignments.iter().map(|entry| (&*entry.member_id, &entry.assignment));
         let by_member: BTreeMap<_, _> = assignments.collect();
-        let total_bytes: usize = by_member.values().map(|bytes| bytes.len()).sum();
-        if total_bytes > GROUP_BYTES_MAX {
+        self.group
+            .set_assignments(|member_id| by_member.get(member_id).map(|bytes| bytes.to_vec()).unwrap_or_default());
+        let record = Record::GroupMetadata { group: self.group_id.clone(), value: Some(self.group.to_record()) };
+        if !self.env.limits.fits(&[record]) {
             // Kafka returns the same error when the group's record is too large.
             self.reset_assignments(ErrorCode::UnknownServerError);
             return self.rebalance();
         }
-        self.group
-            .set_assignments(|member_id| by_member.get(member_id).map(|bytes| bytes.to_vec()).unwrap_or_default());
         self.propagate_assignments();
     }
 }

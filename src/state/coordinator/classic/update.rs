@@ -1,18 +1,22 @@
 //! An update of one classic group, with access to the group's timers and history.
 
 use super::ClassicGroupState;
-use super::live::LiveGroup;
+use super::live::{LiveGroup, Member};
 use super::records::GroupMetadataValue;
 use crate::state::coordinator::TimerKey;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
-use crate::state::{Env, Timers};
+use crate::state::{Env, Evictable, Timers};
 use crate::types::{GroupId, MemberId};
+
+/// The memory of a live group without its members.
+const LIVE_GROUP_BYTES: usize = 4096;
 
 /// An update of one group in progress. The join, sync, leave and timeout logic is implemented as methods on this type.
 pub(super) struct GroupUpdate<'a> {
     pub(super) group_id: &'a GroupId,
     pub(super) group: &'a mut LiveGroup,
     pub(super) timers: &'a mut Timers<TimerKey>,
+    pub(super) unstored: &'a mut Evictable<(GroupId, MemberId)>,
     pub(super) env: &'a mut Env,
     /// The group's new record, if this update must write one.
     pub(super) record: Option<GroupMetadataValue>,
@@ -31,6 +35,25 @@ impl GroupUpdate<'_> {
 
     pub(super) fn cancel_session(&mut self, member_id: &MemberId) {
         self.timers.cancel(&TimerKey::Session(self.group_id.clone(), member_id.clone()));
+        self.release_unstored(member_id);
+    }
+
+    /// Accounts for a member that exists only in memory. If all such members exceed a decision's size, the sessions of
+    /// some of them expire now. A client that is still running then joins again.
+    pub(super) fn account_unstored(&mut self, member_id: &MemberId) {
+        let metadata_bytes = self.group.members().get(member_id).map_or(0, Member::metadata_bytes);
+        // A member that is alone also keeps its group in memory.
+        let is_alone = self.group.members().len() + self.group.pending_members.len() == 1;
+        let bytes = member_id.len() + metadata_bytes + if is_alone { LIVE_GROUP_BYTES } else { 0 };
+        self.unstored.set((self.group_id.clone(), member_id.clone()), bytes);
+        while let Some((group_id, member_id)) = self.unstored.pop_excess(self.env.limits.decision_bytes) {
+            self.timers.set(TimerKey::Session(group_id, member_id), self.env.now);
+        }
+    }
+
+    /// Stops accounting for a member that has been stored or removed.
+    pub(super) fn release_unstored(&mut self, member_id: &MemberId) {
+        self.unstored.remove(&(self.group_id.clone(), member_id.clone()));
     }
 
     /// Adds the cause of a rebalance to the history that `explain` shows.

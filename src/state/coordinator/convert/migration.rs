@@ -100,6 +100,9 @@ fn to_consumer_group(soft: &Soft, env: &Env, group_id: &GroupId) -> Result<(Cons
         let member_epoch = live_group.generation_of(&member.member_id).max(FIRST_EPOCH);
         records.extend(reconciled_member_records(group_id, &member.member_id, metadata, &assigned, member_epoch));
     }
+    if !env.limits.fits(&records) {
+        return Err("the group is too large to convert");
+    }
     let mut group = ConsumerGroup::default();
     for record in &records {
         group.apply(record);
@@ -172,8 +175,8 @@ fn protocol_metadata<'a>(member: &'a MemberMetadata, protocol: &str) -> Option<&
 }
 
 /// Downgrades a consumer group to a classic group if only classic members remain after `records`, the migration policy
-/// allows it and the members fit in `group.max.size`. In that case, `records` is replaced by the records of the
-/// downgrade.
+/// allows it and the members fit in `group.max.size` and in one decision. In that case, `records` is replaced by the
+/// records of the downgrade.
 ///
 /// The members keep their partitions and can continue to commit. They must rejoin, unless the only change is that a
 /// static member of a stable group switched its protocol.
@@ -218,10 +221,14 @@ pub(in crate::state::coordinator) fn downgrade(
         members,
     };
 
-    *records = group.tombstones(&group_id);
+    let mut downgrade = group.tombstones(&group_id);
+    downgrade.push(Record::GroupMetadata { group: group_id.clone(), value: Some(value.clone()) });
+    if !env.limits.fits(&downgrade) {
+        return;
+    }
+    *records = downgrade;
     consumer::timers::clear_group(soft, &group_id, group);
     classic::groups::load_downgraded(coordinator, soft, env, &group_id, &value, member_epochs);
-    records.push(Record::GroupMetadata { group: group_id, value: Some(value) });
 }
 
 fn to_classic_member(member: ClassicMember<'_>) -> MemberMetadata {

@@ -127,6 +127,31 @@ impl Trigger {
     }
 }
 
+impl Cause {
+    /// The member id or the setting that the cause names, if any.
+    fn text(&self) -> &str {
+        match self {
+            Self::Joined(member_id)
+            | Self::StaticRejoined(member_id)
+            | Self::Changed(member_id)
+            | Self::Left(member_id)
+            | Self::LeftTemporarily(member_id)
+            | Self::SessionTimedOut(member_id)
+            | Self::RevocationTimedOut(member_id)
+            | Self::MissedRebalance(member_id)
+            | Self::LeaderRejoined(member_id) => member_id,
+            Self::ConfigChanged(name) => name,
+            Self::TopologyInitialized
+            | Self::TopologyChanged
+            | Self::TopicsChanged
+            | Self::TopicsReady
+            | Self::TopicsNotReady
+            | Self::InitialDelayOver
+            | Self::AssignmentDue => "",
+        }
+    }
+}
+
 impl History {
     /// Appends an entry, and drops the oldest one if the history is full.
     pub(in crate::state::coordinator) fn push(&mut self, entry: HistoryEntry) {
@@ -135,6 +160,14 @@ impl History {
         }
         self.decisions.push_back(entry);
         self.new_count = self.decisions.len().min(self.new_count + 1);
+    }
+
+    /// The memory that the history takes.
+    pub(in crate::state::coordinator) fn bytes(&self) -> usize {
+        let causes = self.decisions.iter().flat_map(|entry| &entry.causes);
+        let cause_bytes: usize = causes.map(|cause| size_of::<Cause>() + cause.text().len()).sum();
+        let rejection_bytes = self.rejected_join.as_ref().map_or(0, |join| join.member_id.len() + join.reason.len());
+        self.decisions.capacity() * size_of::<HistoryEntry>() + cause_bytes + rejection_bytes
     }
 
     /// The entries added since the last call.

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use super::entry_size;
 use super::group_rules;
 use super::topic_lookup::{TopicLookup, check_partition};
 use crate::protocol::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
@@ -20,7 +19,8 @@ use crate::types::{ErrorCode, GroupId, TopicImage, TopicName};
 /// The `retention_time_ms` value that means "use the broker's retention".
 const NO_RETENTION_TIME_MS: i64 = -1;
 
-/// Maximum metadata length in bytes. Older `OffsetFetch` versions cannot encode a longer string.
+/// Maximum metadata length in bytes. Older `OffsetFetch` versions cannot encode a longer string, and the
+/// requests of an embedded coordinator bypass the decoder, which would reject it.
 const METADATA_BYTES_MAX: usize = i16::MAX as usize;
 
 /// Handles an `OffsetCommit` request.
@@ -51,18 +51,7 @@ pub(crate) fn decide(
         partition,
         value: Some(value),
     });
-    let records: Vec<Record> = records.collect();
-    if entry_size::is_too_large(&records) {
-        let response = error_response(&context.request, ErrorCode::UnknownServerError);
-        return Decision::respond(context, response, required_lsn);
-    }
-    Decision { records, ..Decision::respond(context, response, required_lsn) }
-}
-
-/// Builds a response with `code` for every partition in the request.
-pub(crate) fn error_response(request: &OffsetCommitRequest, code: ErrorCode) -> OffsetCommitResponse {
-    let topics = request.topics.iter().map(|topic| topic_response(topic, |_| code));
-    message!(OffsetCommitResponse { topics: topics.collect() })
+    Decision { records: records.collect(), ..Decision::respond(context, response, required_lsn) }
 }
 
 /// An offset commit and the metadata image to resolve its topics in. Also used for `TxnOffsetCommit`.
@@ -218,7 +207,7 @@ fn topic_response(
 
 /// Whether `metadata` exceeds `METADATA_BYTES_MAX` or `offset.metadata.max.bytes` (`units_max`). Despite that setting's
 /// name, Kafka applies it to the Java string length, in UTF-16 code units.
-fn is_metadata_too_large(metadata: &str, units_max: i32) -> bool {
+pub(super) fn is_metadata_too_large(metadata: &str, units_max: i32) -> bool {
     let units_max = usize::try_from(units_max).unwrap_or(0);
     metadata.len() > METADATA_BYTES_MAX || metadata.encode_utf16().count() > units_max
 }

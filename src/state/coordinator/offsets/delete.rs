@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::group_rules;
 use super::topic_lookup::{TopicLookup, check_partition};
-use super::{entry_size, group_rules};
 use crate::protocol::message;
 use crate::protocol::messages::offset_delete_request::OffsetDeleteRequestTopic;
 use crate::protocol::messages::offset_delete_response::{OffsetDeleteResponsePartition, OffsetDeleteResponseTopic};
@@ -51,9 +51,6 @@ pub(crate) fn decide(
         // Also delete pending transactional offsets, so that committing their transaction cannot restore the offset.
         records.extend(group.pending.tombstones(&group_id, &topic, partition));
         records.push(Record::OffsetCommit { group: group_id.clone(), topic, partition, value: None });
-    }
-    if entry_size::is_too_large(&records) {
-        return Decision::respond(context, error_response(ErrorCode::UnknownServerError), required_lsn);
     }
     Decision { records, ..Decision::respond(context, message!(OffsetDeleteResponse { topics: topics }), required_lsn) }
 }

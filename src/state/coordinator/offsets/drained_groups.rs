@@ -3,21 +3,17 @@
 //! Kafka keeps such a group until the next offset expiration check, so it can still be listed and deleted. We do the
 //! same, but only in memory, so a restart drops the group sooner.
 
-use std::collections::BTreeSet;
-
 use super::step::Step;
 use crate::state::coordinator::{Coordinator, Group, GroupLabel, Record};
+use crate::state::{Env, Evictable};
 use crate::types::GroupId;
-
-/// Maximum number of group ids tracked.
-const GROUPS_MAX: usize = 10_000;
 
 /// The ids of drained groups (soft state).
 #[derive(Debug, Default)]
 pub(crate) struct DrainedGroups {
     /// The simple groups that may be drained: those that have had an offset deleted, and those whose pending offsets
     /// may be aborted. A group in this set is drained if it is absent from the hard state.
-    ids: BTreeSet<GroupId>,
+    ids: Evictable<GroupId>,
     /// The empty simple group returned for every id.
     empty_group: Group,
 }
@@ -31,16 +27,16 @@ impl DrainedGroups {
     /// Iterates over the tracked groups that no longer exist in the hard state.
     pub(crate) fn iter<'a>(&'a self, coordinator: &'a Coordinator) -> impl Iterator<Item = (&'a GroupId, &'a Group)> {
         let is_drained = move |id: &&GroupId| !coordinator.groups.contains_key(*id);
-        self.ids.iter().filter(is_drained).map(move |id| (id, &self.empty_group))
+        self.ids.keys().filter(is_drained).map(move |id| (id, &self.empty_group))
     }
 
     /// Tracks the groups that `records` may drain, now or when a transaction ends, and drops explicitly deleted groups.
-    pub(crate) fn observe(&mut self, coordinator: &Coordinator, records: &[Record]) {
+    pub(crate) fn observe(&mut self, coordinator: &Coordinator, env: &Env, records: &[Record]) {
         for record in records {
             match record {
                 Record::OffsetCommit { group, value: None, .. }
                 | Record::PendingOffset { group, value: Some(_), .. } => {
-                    self.track(coordinator, group);
+                    self.track(coordinator, env, group);
                 }
                 Record::GroupDeleted { group } => {
                     self.ids.remove(group);
@@ -50,10 +46,11 @@ impl DrainedGroups {
         }
     }
 
-    fn track(&mut self, coordinator: &Coordinator, group: &GroupId) {
+    fn track(&mut self, coordinator: &Coordinator, env: &Env, group: &GroupId) {
         let is_simple = matches!(coordinator.label_of(group), None | Some(GroupLabel::Simple));
-        if is_simple && self.ids.len() < GROUPS_MAX {
-            self.ids.insert(group.clone());
+        if is_simple && !self.ids.contains(group) {
+            self.ids.set(group.clone(), group.len());
+            while self.ids.pop_excess(env.limits.soft_bytes).is_some() {}
         }
     }
 
@@ -62,7 +59,8 @@ impl DrainedGroups {
     /// tombstone.
     pub(super) fn expire(&mut self, coordinator: &Coordinator, step: &mut Step) {
         while !step.is_exhausted() {
-            let Some(id) = self.ids.pop_first() else { break };
+            let Some(id) = self.ids.keys().next().cloned() else { break };
+            self.ids.remove(&id);
             if !coordinator.groups.contains_key(&id) {
                 step.remove_group(id);
             }

@@ -46,7 +46,7 @@ pub(crate) fn decide(coordinator: &Coordinator, soft: &mut Soft, env: &Env) -> D
         Some(Cursor { group, before: Some(_) }) => Bound::Included(group),
     };
 
-    let mut step = Step::new();
+    let mut step = Step::new(env);
     soft.drained_groups.expire(coordinator, &mut step);
     let mut cursor = start.clone();
     for (id, group) in coordinator.groups.range::<GroupId, _>((from, Bound::Unbounded)) {
@@ -74,7 +74,7 @@ pub(crate) fn has_expired_offsets(coordinator: &Coordinator, soft: &Soft, env: &
     for (id, group) in &coordinator.groups {
         let mut before = None;
         loop {
-            let mut step = Step::new();
+            let mut step = Step::new(env);
             before = sweep.sweep_group(id, group, soft.classic.get(id), before.as_ref(), &mut step);
             if matches!(step.records.first(), Some(Record::OffsetCommit { .. })) {
                 return true;
@@ -136,7 +136,7 @@ impl<'a> Sweep<'a> {
         let removed_count = step.records.len() - initial_record_count;
         let has_no_offsets_left = removed_count == group.offsets.len() && group.pending.is_empty();
         if has_no_offsets_left && group_rules::is_removable(group, live) {
-            step.records.push(Record::GroupDeleted { group: id.clone() });
+            step.remove_group(id.clone());
         }
         None
     }

@@ -6,7 +6,6 @@
 pub(crate) mod commit;
 pub(crate) mod delete;
 mod drained_groups;
-mod entry_size;
 pub(crate) mod expiry;
 pub(crate) mod fetch;
 mod group_rules;

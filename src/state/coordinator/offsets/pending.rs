@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::entry_size;
+use crate::state::Limits;
 use crate::state::coordinator::{Coordinator, Group, OffsetCommitValue, Record};
 use crate::types::{GroupId, Lsn, MetadataImage, ProducerId, TopicImage, TopicName};
 
@@ -71,7 +71,7 @@ impl OpenTransactions {
     ) {
         let key = (topic.clone(), partition);
         let previous = if let Some(value) = value {
-            self.add_offset(producer_id, group, entry_size::offset_bytes(group, topic, Some(value)));
+            self.add_offset(producer_id, group, completion_bytes(group, topic, value));
             let new = Pending { lsn, value: value.clone() };
             pending.0.entry(key).or_default().insert(producer_id, new)
         } else {
@@ -83,7 +83,7 @@ impl OpenTransactions {
             removed
         };
         if let Some(old) = previous {
-            self.remove_offset(producer_id, group, entry_size::offset_bytes(group, topic, Some(&old.value)));
+            self.remove_offset(producer_id, group, completion_bytes(group, topic, &old.value));
         }
     }
 
@@ -91,7 +91,7 @@ impl OpenTransactions {
     pub(crate) fn on_group_deleted(&mut self, group: &GroupId, pending: &PendingOffsets) {
         for ((topic, _), by_producer) in &pending.0 {
             for (producer_id, pending) in by_producer {
-                self.remove_offset(*producer_id, group, entry_size::offset_bytes(group, topic, Some(&pending.value)));
+                self.remove_offset(*producer_id, group, completion_bytes(group, topic, &pending.value));
             }
         }
     }
@@ -116,11 +116,24 @@ impl OpenTransactions {
         }
     }
 
-    /// Whether the transaction can add `records` and still complete in one journal entry, counting all its groups.
-    pub(super) fn has_capacity(&self, producer_id: ProducerId, records: &[Record]) -> bool {
-        let pending_bytes = self.0.get(&producer_id).map_or(0, |transaction| transaction.bytes);
-        pending_bytes.saturating_add(entry_size::bytes_of(records)) <= entry_size::ENTRY_BYTES_MAX
+    /// Whether the transaction can add `records`, counting all its groups. Ending a transaction cannot be rejected or
+    /// split, so its offsets are limited as they arrive. They get half of a decision, and the markers get the rest.
+    pub(super) fn has_capacity(&self, limits: Limits, producer_id: ProducerId, records: &[Record]) -> bool {
+        let mut bytes = self.0.get(&producer_id).map_or(0, |transaction| transaction.bytes);
+        for record in records {
+            if let Record::PendingOffset { group, topic, value: Some(value), .. } = record {
+                bytes += completion_bytes(group, topic, value);
+            }
+        }
+        records.is_empty() || bytes <= limits.decision_bytes / 2
     }
+}
+
+/// What a pending offset adds to the end of its transaction: the committed offset, and its own tombstone.
+fn completion_bytes(group: &GroupId, topic: &TopicName, value: &OffsetCommitValue) -> usize {
+    /// The size of both records without their strings.
+    const FIXED_BYTES: usize = 256;
+    2 * (group.len() + topic.len()) + value.metadata.len() + FIXED_BYTES
 }
 
 impl Coordinator {

@@ -6,18 +6,19 @@
 use std::collections::BTreeSet;
 
 use super::step::Step;
-use crate::state::Decision;
 use crate::state::coordinator::{Coordinator, Effect, Input};
+use crate::state::{Decision, Env};
 use crate::types::{GroupId, MetadataImage, TopicId, TopicName};
 
 /// Runs one step of the sweep, starting at the last entry of `topics` and the first group after `after`. If work
 /// remains, the decision has an effect that schedules the next step.
 pub(crate) fn decide(
     coordinator: &Coordinator,
+    env: &Env,
     mut topics: Vec<(TopicId, TopicName)>,
     mut after: Option<GroupId>,
 ) -> Decision<Coordinator> {
-    let mut step = Step::new();
+    let mut step = Step::new(env);
     while let Some(topic @ (_, name)) = topics.last() {
         for id in coordinator.offset_index.groups_of(name, after.as_ref()) {
             let is_finished = sweep_group(coordinator, id, topic, &mut step);

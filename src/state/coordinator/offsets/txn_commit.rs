@@ -52,7 +52,7 @@ pub(crate) fn decide(
         value: Some(value),
     });
     let mut records: Vec<_> = records.collect();
-    if !coordinator.open_transactions.has_capacity(producer_id, &records) {
+    if !coordinator.open_transactions.has_capacity(env.limits, producer_id, &records) {
         records.clear();
         let (rejection, _) = commit.evaluate(Some(ErrorCode::InvalidCommitOffsetSize));
         response = rejection;

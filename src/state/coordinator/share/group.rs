@@ -12,7 +12,7 @@ use crate::state::coordinator::Record;
 use crate::state::coordinator::members::epochs::FIRST_EPOCH;
 use crate::state::coordinator::members::replay::put;
 use crate::state::coordinator::members::topics::metadata_hash;
-use crate::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicImage, TopicName};
+use crate::types::{GroupId, MemberId, MetadataImage, TimestampMs, TopicId, TopicImage, TopicName};
 
 /// The state of a share group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -86,6 +86,10 @@ impl ShareGroup {
 
     pub(in crate::state::coordinator) fn member_ids(&self) -> impl Iterator<Item = &MemberId> {
         self.members.keys()
+    }
+
+    pub(in crate::state::coordinator) fn has_initialized(&self, topic: TopicId) -> bool {
+        !self.initialized.of_key(&topic).is_empty()
     }
 
     pub(crate) fn state(&self) -> ShareGroupState {

@@ -6,7 +6,7 @@ use super::records::{
     ShareGroupCurrentMemberAssignmentValue, ShareGroupMemberMetadataValue, ShareGroupMetadataValue,
     ShareGroupTargetAssignmentMemberValue, ShareGroupTargetAssignmentMetadataValue,
 };
-use super::{Partitions, ShareGroup, SoftGroup, assignor, find, find_existing, leave, offsets};
+use super::{HashCheck, Partitions, ShareGroup, assignor, find, find_existing, leave, offsets};
 use crate::protocol::member_epoch::{JOIN_EPOCH, LEAVE_EPOCH};
 use crate::protocol::messages::share_group_heartbeat_response::{Assignment, TopicPartitions};
 use crate::protocol::messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
@@ -17,7 +17,7 @@ use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity, check_fits};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, MemberId, TopicName};
 
@@ -34,6 +34,7 @@ pub(in crate::state::coordinator) fn decide(
     let response = match handle(coordinator, soft, env, context, &mut decision) {
         Ok(response) => response,
         Err(error) => {
+            decision = Decision { required_lsn, ..Decision::empty() };
             if request.member_epoch == JOIN_EPOCH
                 && let Some(group) = soft.shares.get_mut(&*request.group_id)
             {
@@ -83,11 +84,23 @@ fn handle(
         epochs::accept_or_fence(GroupType::Share.name(), request.member_epoch, stored_epochs, owns_only_assigned)?;
 
     let config = group_config(env, group_id);
+    let stored_metadata = group.members.get(member_id);
+    if stored_metadata.is_none() {
+        capacity::check_room(env, group_id, member_id, group.members.len())?;
+    }
+    let metadata = &updated_metadata(stored_metadata, context);
+    let hash_check = soft.shares.get(group_id).map(|soft| soft.hash_check).unwrap_or_default();
+    let mut heartbeat =
+        Heartbeat { env, group, group_id, member_id, metadata, decision, hash_check, history_entry: None };
+    let next = heartbeat.run(current, config.share_assignment_interval_ms);
+    check_fits(env, &heartbeat.decision.records)?;
+
     timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, config.share_session_timeout_ms);
-    let metadata = &updated_metadata(group.members.get(member_id), context);
-    let mut heartbeat = Heartbeat { env, group, group_id, member_id, metadata, decision };
     let soft_group = soft.shares.entry(group_id.clone()).or_default();
-    let next = heartbeat.run(soft_group, current, config.share_assignment_interval_ms);
+    soft_group.hash_check = heartbeat.hash_check;
+    if let Some(entry) = heartbeat.history_entry {
+        soft_group.history.push(entry);
+    }
 
     let latest_assignment = next.as_ref().unwrap_or(current);
     let includes_assignment = request.subscribed_topic_names.is_some()
@@ -165,13 +178,15 @@ struct Heartbeat<'a> {
     /// The member's metadata after the heartbeat.
     metadata: &'a ShareGroupMemberMetadataValue,
     decision: &'a mut Decision<Coordinator>,
+    /// The changes to the soft state, which are applied only if the decision fits.
+    hash_check: HashCheck,
+    history_entry: Option<HistoryEntry>,
 }
 
 impl<'a> Heartbeat<'a> {
     /// Runs all steps. Returns the member's new current assignment, if one was written.
     fn run(
         &mut self,
-        soft: &mut SoftGroup,
         current: &ShareGroupCurrentMemberAssignmentValue,
         interval_ms: i32,
     ) -> Option<ShareGroupCurrentMemberAssignmentValue> {
@@ -179,12 +194,12 @@ impl<'a> Heartbeat<'a> {
         let group = self.group;
         let member_cause = self.write_member();
         let subscription_changed = member_cause.is_some();
-        let (epoch, cause) = self.write_epoch(soft, member_cause);
+        let (epoch, cause) = self.write_epoch(member_cause);
         let assigns_target = epoch > group.target.assignment_epoch
             && is_interval_over(group.target.assignment_timestamp, interval_ms, env.wall());
         if cause.is_some() || assigns_target {
             let causes = vec![cause.unwrap_or(Cause::AssignmentDue)];
-            soft.history.push(HistoryEntry { at: env.now, epoch, causes, is_assigned: assigns_target });
+            self.history_entry = Some(HistoryEntry { at: env.now, epoch, causes, is_assigned: assigns_target });
         }
 
         let is_outdated = subscription_changed || current.member_epoch != group.target.assignment_epoch;
@@ -234,10 +249,10 @@ impl<'a> Heartbeat<'a> {
     ///
     /// As in Kafka, newly initialized partitions are assigned by the next heartbeat, which bumps the epoch again. That
     /// bump is skipped if an assignment is already pending.
-    fn write_epoch(&mut self, soft: &mut SoftGroup, member_cause: Option<Cause>) -> (i32, Option<Cause>) {
+    fn write_epoch(&mut self, member_cause: Option<Cause>) -> (i32, Option<Cause>) {
         let image = &self.env.image;
         let stored = self.group.metadata;
-        if member_cause.is_none() && soft.verified_at == Some((image.topics_version, stored.epoch)) {
+        if member_cause.is_none() && self.hash_check.verified_at == Some((image.topics_version, stored.epoch)) {
             return (stored.epoch, None);
         }
 
@@ -245,7 +260,7 @@ impl<'a> Heartbeat<'a> {
         let metadata_hash = self.group.hash_of(&topics);
         let hash_changed = metadata_hash != stored.metadata_hash;
         // Whether the only change to the hash is that the previous heartbeat initialized partitions.
-        let was_just_initialized = soft.initialized_at == Some((metadata_hash, stored.epoch));
+        let was_just_initialized = self.hash_check.initialized_at == Some((metadata_hash, stored.epoch));
         let is_already_due = was_just_initialized && stored.epoch > self.group.target.assignment_epoch;
         let cause = match member_cause {
             None if hash_changed && !is_already_due => Some(Cause::TopicsChanged),
@@ -257,14 +272,14 @@ impl<'a> Heartbeat<'a> {
             self.decision.records.push(Record::ShareGroupMetadata { group: self.group_id.clone(), value });
         }
 
-        let starts = offsets::initial_start_offsets(self.group, self.group_id, &topics);
+        let starts = offsets::initial_start_offsets(self.env, self.group, self.group_id, &topics);
         if starts.is_empty() {
-            soft.verified_at = Some((image.topics_version, epoch));
-            soft.initialized_at = None;
+            self.hash_check.verified_at = Some((image.topics_version, epoch));
+            self.hash_check.initialized_at = None;
         } else {
             let next_hash = ShareGroup::hash_with_initialized(metadata_hash, starts.len());
-            soft.verified_at = None;
-            soft.initialized_at = Some((next_hash, epoch));
+            self.hash_check.verified_at = None;
+            self.hash_check.initialized_at = Some((next_hash, epoch));
         }
         offsets::initialize(self.group, self.group_id, image, starts, self.decision);
         (epoch, cause)

@@ -33,13 +33,19 @@ pub(crate) type Partitions = PartitionSet<TopicId>;
 /// A share group's soft state.
 #[derive(Debug, Default)]
 pub(super) struct SoftGroup {
+    hash_check: HashCheck,
+    pub(super) history: History,
+}
+
+/// The result of the last check of a group's metadata hash.
+#[derive(Clone, Copy, Debug, Default)]
+struct HashCheck {
     /// The topics version and group epoch at which the group's metadata hash was last found to be up to date. `None` if
     /// the last check initialized partitions, which changes the hash.
     verified_at: Option<(u64, i32)>,
     /// Set if the last hash check initialized partitions. Holds the hash that includes those partitions, and the group
     /// epoch of that check.
     initialized_at: Option<(i64, i32)>,
-    pub(super) history: History,
 }
 
 /// Looks up a share group. Returns `None` if the id is unused, and an error if it belongs to another type. A share

@@ -14,30 +14,33 @@ use crate::protocol::messages::{
 };
 use crate::protocol::{ErrorMessages, message, wire_uuid};
 use crate::state::coordinator::{Coordinator, Effect, GroupError, Record, Soft};
-use crate::state::{Decision, Env, RequestContext};
+use crate::state::{Decision, Env, RequestContext, StoredSize};
 use crate::types::{ErrorCode, GroupId, MetadataImage, TopicId, TopicImage, TopicPartition};
 
 /// The special start offset that makes a share partition apply `share.auto.offset.reset`.
 const AUTO_OFFSET_RESET: i64 = -1;
-/// The maximum journal size of the start offsets of one request. Each start offset is stored with the group id.
-const START_OFFSETS_BYTES_MAX: usize = 32 << 20;
-/// An upper bound on the journal size of one start offset, excluding the group id.
-const START_OFFSET_BYTES: usize = 96;
 /// The message that Kafka's tools print for a nonexistent topic or partition.
 const UNKNOWN_PARTITION_MESSAGE: &str = "This server does not host this topic-partition.";
 
 type StartOffsets = Vec<(TopicPartition, i64)>;
 
-/// The maximum number of start offsets per request for a group with this id.
-fn start_offsets_max(group_id: &str) -> usize {
-    (START_OFFSETS_BYTES_MAX / (2 * group_id.len() + START_OFFSET_BYTES)).max(1)
+/// The number of start offsets after which a heartbeat initializes no further topic. Each is stored with the group id,
+/// like the record measured here. The last topic can double the number, and the heartbeat has other records too.
+fn start_offsets_max(env: &Env, group_id: &GroupId) -> usize {
+    let record = Record::ShareGroupMetadata { group: group_id.clone(), value: Some(ShareGroup::default().metadata) };
+    (env.limits.decision_bytes / 4 / record.stored_bytes()).max(1)
 }
 
 /// The start offsets of the partitions that the group has not initialized yet. Once [`start_offsets_max`] is reached,
 /// further topics are left to later heartbeats. Partitions added to an already initialized topic start at 0, so that
 /// no record is missed.
-pub(super) fn initial_start_offsets(group: &ShareGroup, group_id: &str, topics: &[&TopicImage]) -> StartOffsets {
-    let limit = start_offsets_max(group_id);
+pub(super) fn initial_start_offsets(
+    env: &Env,
+    group: &ShareGroup,
+    group_id: &GroupId,
+    topics: &[&TopicImage],
+) -> StartOffsets {
+    let limit = start_offsets_max(env, group_id);
     let mut starts = StartOffsets::new();
     for topic in topics {
         let initialized = group.initialized.of_key(&topic.id);
@@ -146,9 +149,6 @@ fn store_start_offsets(
     let new_group = ShareGroup::default();
     let group = existing_group.unwrap_or(&new_group);
     check_empty(group)?;
-    if starts.len() > start_offsets_max(&group_id) {
-        return Err(GroupError::invalid_request("Too many partitions: alter them in several requests."));
-    }
 
     if existing_group.is_none() {
         decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });

@@ -25,8 +25,8 @@ use crate::types::{GroupId, MemberId, TimestampMs};
 /// The longest time for which a response is held. If the broker's initial rebalance delay is longer, no response is
 /// held.
 const HOLD_MS_MAX: i64 = 500;
-/// The maximum number of held joins in all groups. Further joins get their response immediately.
-const HELD_JOINS_MAX: usize = 1_000;
+/// The memory of a held join without its ids.
+const HELD_JOIN_BYTES: usize = 2048;
 
 /// Handles a join whose sender can wait for the response.
 pub(in crate::state::coordinator) fn join(
@@ -49,7 +49,10 @@ pub(in crate::state::coordinator) fn join(
     };
 
     decision.required_lsn = heartbeat::required_lsn(coordinator, env, &group_id);
-    match hold_deadline(soft, env, &group_id) {
+    // If held joins like this one would exceed the limit, it gets its response immediately.
+    let bytes = HELD_JOIN_BYTES + 2 * (group_id.len() + member_id.len()) + context.client_id.len();
+    let has_room = soft.held_joins.0.len() < env.limits.soft_bytes / bytes;
+    match hold_deadline(soft, env, &group_id).filter(|_| has_room) {
         Some(deadline) => {
             soft.timers.set(TimerKey::StreamsHeldJoin(group_id.clone(), member_id.clone()), deadline);
             soft.held_joins.0.insert((group_id, member_id), HeldJoin::new(context, response));
@@ -73,7 +76,7 @@ fn is_unanswered(coordinator: &Coordinator, soft: &Soft, group_id: &GroupId, mem
 fn hold_deadline(soft: &Soft, env: &Env, group_id: &GroupId) -> Option<TimestampMs> {
     let deadline = soft.timers.deadline(&TimerKey::StreamsInitialRebalance(group_id.clone()))?;
     // Check the delay again, because the group's config can override the broker's delay with a longer one.
-    if deadline > env.now.plus_ms(HOLD_MS_MAX) || soft.held_joins.0.len() >= HELD_JOINS_MAX {
+    if deadline > env.now.plus_ms(HOLD_MS_MAX) {
         return None;
     }
     Some(deadline)

@@ -47,5 +47,6 @@ pub(crate) mod tests;
 
 pub(crate) use group::StreamsGroup;
 pub(crate) use soft::SoftGroup;
+pub(super) use soft::account_task_offsets;
 pub(crate) use state::StreamsGroupState;
 pub(crate) use topology::{all_topic_names, required_topics};

@@ -61,6 +61,10 @@ pub(in crate::state::coordinator) fn on_computed(
     let targets = target::add_missing_members(targets, group.members.keys());
     let target = target::with_epoch(targets, epoch, env.wall());
     let records = target::records(group_id, &target, |member_id| group.target_of(member_id));
+    if !env.limits.fits(&records) {
+        soft_group.offload.record_failure(epoch, "its assignment is too large to store".to_owned(), env.now);
+        return Decision::empty();
+    }
     Decision { records, ..Decision::empty() }
 }
 

@@ -95,8 +95,8 @@ pub(in crate::state::coordinator) fn initial_delay_expired(
     Decision { records: first_assignment(group, soft_group, env, group_id).unwrap_or_default(), ..Decision::empty() }
 }
 
-/// Returns the records of the first assignment, or `None` if none is due, the configured topology is not cached, or the
-/// computation must be offloaded. In the last two cases the next heartbeat handles the assignment.
+/// Returns the records of the first assignment, or `None` if none is due. Also leaves the assignment to the next heartbeat
+/// if the configured topology is not cached, the computation must be offloaded, or the records are too large.
 fn first_assignment(
     group: &StreamsGroup,
     soft: Option<&SoftGroup>,
@@ -112,5 +112,6 @@ fn first_assignment(
     let config = config::effective(env, group_id, group);
     let candidates = target::candidates(group, soft);
     let Ok(Some(target)) = target::build(&candidates, configured, metadata, &config, env.wall()) else { return None };
-    Some(target::records(group_id, &target, |member_id| group.target_of(member_id)))
+    let records = target::records(group_id, &target, |member_id| group.target_of(member_id));
+    env.limits.fits(&records).then_some(records)
 }

@@ -268,17 +268,6 @@ fn names_and_values_too_long_for_old_versions_are_rejected() {
 }
 
 #[test]
-fn request_exceeding_journal_entry_limit_is_rejected_entirely() {
-    let mut fixture = Fixture::new();
-    let long = "t".repeat(32_000);
-    let resources =
-        (0..300).map(|n| resource(GROUP, &format!("g{n}"), &[set("errors.deadletterqueue.topic.name", &long)]));
-    let results = fixture.alter(resources.collect());
-    assert!(results.iter().all(|(code, _)| *code == 44));
-    assert!(fixture.image().group_configs.is_empty());
-}
-
-#[test]
 fn request_with_too_many_resources_is_rejected_with_one_message() {
     let mut fixture = Fixture::new();
     let results = fixture.alter(vec![resource(GROUP, "g", &[]); 10_001]);

@@ -219,15 +219,9 @@ fn max_partitions_is_enforced() {
 }
 
 #[test]
-fn topics_exceeding_journal_entry_limit_are_rejected() {
+fn config_value_that_old_versions_cannot_encode_is_rejected() {
     let mut fixture = Fixture::new();
     let key = "leader.replication.throttled.replicas";
-    let long = format!("{}:1", "0".repeat(32_000));
-    let responses = fixture.create((0..300).map(|n| new_topic(&format!("t{n}"), 1, &[(key, &long)])).collect());
-    let rejected: Vec<&CreatableTopicResult> = responses.iter().filter(|response| response.error_code == 44).collect();
-    assert_eq!(rejected[0].error_message.as_deref(), Some("Unable to perform excessively large batch operation."));
-    assert_eq!(fixture.image().topics.len(), 300 - rejected.len());
-    assert!((200..300).contains(&fixture.image().topics.len()), "about 8 MiB of topics should fit");
     let longer = format!("{}:1", "0".repeat(33_000));
     let (code, text) = create_one(&mut fixture, new_topic("long", 1, &[(key, &longer)]));
     assert_eq!(code, 40, "the value is too long for old versions: {text}");

@@ -17,6 +17,7 @@ use crate::protocol::messages::create_topics_request::{CreatableTopic, Creatable
 use crate::protocol::messages::create_topics_response::CreatableTopicResult;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::protocol::{Response, message};
+use crate::state::Limits;
 use crate::types::{Authorizer, Rng};
 
 const TOPIC: i8 = 2;
@@ -48,6 +49,7 @@ impl Fixture {
             now: TimestampMs(1_000),
             wall_ahead_ms: 0,
             retention_hold_end: None,
+            limits: Limits::default(),
             rng: Rng::from_seed(11),
             image: Arc::default(),
             config: Arc::new(config),

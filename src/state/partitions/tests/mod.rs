@@ -10,6 +10,7 @@ use bytes::BytesMut;
 use super::*;
 use crate::config::Config;
 use crate::protocol::batch::{BatchBuilder, BatchHeader, NewRecord, add_to_sequence};
+use crate::state::Limits;
 use crate::state::partitions::records::ProducerBatch;
 use crate::types::{MetadataImage, ProducerEpoch, Rng, TopicImage, TopicName};
 
@@ -49,6 +50,7 @@ impl Fixture {
             now: TimestampMs(1_700_000_000_000),
             wall_ahead_ms: 0,
             retention_hold_end: None,
+            limits: Limits::default(),
             rng: Rng::from_seed(1),
             image: Arc::new(image()),
             config: Arc::new(Config::default()),

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use super::*;
 use crate::config::Config;
 use crate::protocol::{Response, message};
+use crate::state::Limits;
 use crate::types::{Authorizer, ErrorCode, MetadataImage, ProducerEpoch, Rng, TopicId, TopicImage, TopicName};
 
 const WORDS: TopicId = TopicId::from_bytes([1; 16]);
@@ -40,6 +41,7 @@ impl Fixture {
             now: TimestampMs(1_000_000),
             wall_ahead_ms: 0,
             retention_hold_end: None,
+            limits: Limits::default(),
             rng: Rng::from_seed(1),
             image: Arc::new(image),
             config: Arc::new(Config::default()),

@@ -81,8 +81,7 @@ pub(crate) fn encode_after_key<T: Serialize>(
     value: &T,
 ) -> (Bytes, Bytes) {
     let key_len = out.len();
-    let payload_bytes = codec().serialized_size(value).expect("a record has a known length");
-    let payload_bytes = usize::try_from(payload_bytes).expect("a record fits in memory");
+    let payload_bytes = payload_bytes(value);
     put_header(out, record_type, version, lsn, payload_bytes);
     let start = out.len();
     out.resize(start + payload_bytes, 0);
@@ -91,6 +90,16 @@ pub(crate) fn encode_after_key<T: Serialize>(
     let crc = crc32c::crc32c(out);
     out.extend_from_slice(&crc.to_be_bytes());
     (out.split_to(key_len).freeze(), out.split().freeze())
+}
+
+/// The length of a value once it is encoded.
+pub(crate) fn encoded_bytes<T: Serialize>(value: &T) -> usize {
+    HEADER_BYTES + payload_bytes(value) + CRC_BYTES
+}
+
+fn payload_bytes<T: Serialize>(value: &T) -> usize {
+    let bytes = codec().serialized_size(value).expect("a record has a known length");
+    usize::try_from(bytes).expect("a record fits in memory")
 }
 
 /// Appends a value's payload to `out`. [`wrap`] can complete it later.

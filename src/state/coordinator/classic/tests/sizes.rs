@@ -87,6 +87,7 @@ fn only_joined_members_count_toward_max_size_during_a_rebalance() {
 #[test]
 fn join_that_exceeds_the_metadata_size_limit_is_rejected() {
     let mut harness = Harness::new(config(&MAX_SIZE_TWO));
+    harness.env.limits.decision_bytes = 64 << 20;
     let mut join = |megabytes: usize| {
         let protocol =
             message!(JoinGroupRequestProtocol { name: "range".into(), metadata: vec![0; megabytes << 20].into() });
@@ -112,6 +113,7 @@ fn join_that_exceeds_the_metadata_size_limit_is_rejected() {
 #[test]
 fn rejoining_member_is_counted_once_against_the_metadata_size_limit() {
     let mut harness = Harness::new(config(&MAX_SIZE_TWO));
+    harness.env.limits.decision_bytes = 64 << 20;
     let mut join = |member_id: &str| {
         let protocol = message!(JoinGroupRequestProtocol { name: "range".into(), metadata: vec![0; 20 << 20].into() });
         let request = message!(JoinGroupRequest {

@@ -19,7 +19,7 @@ use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity, check_fits};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, base64};
 
@@ -104,8 +104,15 @@ pub(super) fn update_member(
         group_id,
     };
     let plan = plan::build(&view, request)?;
-    let response = response::from_plan(&plan, &view.config, request);
     let records = records::from_plan(&view.group_id, &plan);
+    if !records.is_empty() {
+        let members = &view.group.members;
+        if plan.member.replaces.is_none() && !members.contains_key(&plan.member.member_id) {
+            capacity::check_room(env, &view.group_id, &plan.member.member_id, members.len())?;
+        }
+        check_fits(env, &records)?;
+    }
+    let response = response::from_plan(&plan, &view.config, request);
     let HeartbeatView { config, group_id, .. } = view;
     apply::update_soft_state(soft, env, &config, &group_id, &plan);
     Ok((response, records))

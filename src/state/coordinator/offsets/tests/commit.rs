@@ -4,11 +4,11 @@ use expect_test::expect;
 
 use crate::protocol::messages::OffsetCommitRequest;
 use crate::protocol::wire_uuid;
-use crate::state::coordinator::offsets::commit;
+use crate::state::coordinator::offsets::commit::is_metadata_too_large;
 use crate::state::coordinator::offsets::testing::{
     Fixture, commit_by_id, commit_request, fetch_request, show_commit, show_fetch, topic_id_of,
 };
-use crate::types::{ErrorCode, Lsn, TimestampMs, TopicId};
+use crate::types::{Lsn, TimestampMs, TopicId};
 
 fn set_metadata(request: &mut OffsetCommitRequest, texts: &[Option<&str>]) {
     let partitions = request.topics.iter_mut().flat_map(|topic| &mut topic.partitions);
@@ -204,12 +204,8 @@ fn metadata_is_limited_in_utf16_units_per_partition() {
 
 #[test]
 fn metadata_too_long_for_old_fetch_versions_is_rejected_regardless_of_limit() {
-    let mut fixture = Fixture::new(&[("in", 2)]);
-    fixture.set_config("offset.metadata.max.bytes", "1000000");
-    let mut request = commit_request("g", &[("in", 0, 1), ("in", 1, 1)]);
-    let text = "x".repeat(32_768);
-    set_metadata(&mut request, &[Some(&text), Some(&text[1..])]);
-    assert_eq!(show_commit(&fixture.commit(9, request)), "in 0 OFFSET_METADATA_TOO_LARGE\nin 1 NONE\n");
+    assert!(is_metadata_too_large(&"x".repeat(32_768), 1_000_000));
+    assert!(!is_metadata_too_large(&"x".repeat(32_767), 1_000_000));
 }
 
 #[test]
@@ -259,16 +255,6 @@ fn duplicate_partition_gets_two_results_and_one_record() {
 }
 
 #[test]
-fn commit_exceeding_journal_entry_limit_is_rejected() {
-    let mut fixture = Fixture::new(&[("in", 400)]);
-    let group = "g".repeat(30_000);
-    let offsets: Vec<(&str, i32, i64)> = (0..400).map(|partition| ("in", partition, 1)).collect();
-    let response = fixture.commit(9, commit_request(&group, &offsets));
-    assert!(show_commit(&response).lines().all(|line| line.ends_with("UNKNOWN_SERVER_ERROR")));
-    assert_eq!(fixture.last_result.records, []);
-}
-
-#[test]
 fn required_lsn_covers_group_and_metadata_image() {
     let mut fixture = Fixture::new(&[("in", 1)]);
     fixture.commit_ok("other", &[("in", 0, 1)]);
@@ -283,16 +269,4 @@ fn required_lsn_covers_group_and_metadata_image() {
     std::sync::Arc::make_mut(&mut fixture.harness.env.image).lsn = Lsn(40);
     fixture.commit(9, commit_request("g", &[("missing", 0, 1)]));
     assert_eq!(fixture.last_result.required_lsn, Lsn(40));
-}
-
-#[test]
-fn error_response_sets_error_on_every_partition() {
-    let request = commit_request("g", &[("in", 0, 5), ("in", 1, 5), ("missing", 0, 5)]);
-    let response = commit::error_response(&request, ErrorCode::CoordinatorLoadInProgress);
-    expect![[r"
-        in 0 COORDINATOR_LOAD_IN_PROGRESS
-        in 1 COORDINATOR_LOAD_IN_PROGRESS
-        missing 0 COORDINATOR_LOAD_IN_PROGRESS
-    "]]
-    .assert_eq(&show_commit(&response));
 }

@@ -94,8 +94,11 @@ fn number_of_drained_groups_is_bounded() {
         partition: 0,
         value: None,
     };
-    drained_groups.observe(&coordinator, &(0..10_001).map(tombstone).collect::<Vec<_>>());
-    assert_eq!(drained_groups.iter(&coordinator).count(), 10_000);
+    let mut env = Fixture::new(&[]).harness.env;
+    env.limits.soft_bytes = 52_000;
+    drained_groups.observe(&coordinator, &env, &(1_000..2_000).map(tombstone).collect::<Vec<_>>());
+    assert_eq!(drained_groups.iter(&coordinator).count(), 100);
+    assert!(drained_groups.get("g1999").is_some());
 }
 
 #[test]
@@ -105,18 +108,4 @@ fn offset_committed_before_topic_was_recreated_can_be_deleted() {
     fixture.recreate_topic("in", 1);
     fixture.delete(delete_request("g", &[("in", 0)]));
     assert!(!fixture.has_group("g"));
-}
-
-#[test]
-fn deletion_exceeding_journal_entry_limit_is_rejected() {
-    let mut fixture = Fixture::new(&[("in", 400)]);
-    let group = "g".repeat(30_000);
-    for partition in 0..400 {
-        fixture.preload(&group, "in", partition);
-    }
-    let partitions: Vec<(&str, i32)> = (0..400).map(|partition| ("in", partition)).collect();
-    assert_eq!(show_delete(&fixture.delete(delete_request(&group, &partitions))), "UNKNOWN_SERVER_ERROR\n");
-    assert_eq!(fixture.coordinator().offset_count(), 400);
-    assert!(show_delete(&fixture.delete(delete_request(&group, &partitions[..200]))).starts_with("in 0 NONE\n"));
-    assert_eq!(fixture.coordinator().offset_count(), 200);
 }

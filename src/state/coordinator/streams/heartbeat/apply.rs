@@ -7,7 +7,7 @@ use super::plan::HeartbeatPlan;
 use crate::config::GroupConfig;
 use crate::protocol::messages::StreamsGroupHeartbeatRequest;
 use crate::state::coordinator::streams::reconcile::MemberState;
-use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup};
+use crate::state::coordinator::streams::soft::{CachedTopology, SoftGroup, account_task_offsets};
 use crate::state::coordinator::{Effect, Soft, TimerKey, members};
 use crate::state::{Env, RequestContext, Timers};
 use crate::types::GroupId;
@@ -52,6 +52,9 @@ pub(super) fn update_soft_state(
     members::timers::arm(&mut soft.timers, session, env.now, config.streams_session_timeout_ms);
 
     let effect = group.creations.request(group_id, &plan.configured.missing_internal, &context.authorizer, env.now);
+    if plan.offsets.offsets.is_some() || plan.offsets.end_offsets.is_some() {
+        account_task_offsets(soft, env, group_id, member_id);
+    }
     effect.into_iter().collect()
 }
 

@@ -24,7 +24,7 @@ use super::{StreamsGroup, config, history, leave, offload, timers, topology_desc
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, capacity, check_fits};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{Authorizer, GroupId, Lsn};
 
@@ -158,6 +158,11 @@ fn update_member(
     };
     let mut plan = plan::build(&view, context, offered)?;
     let HeartbeatView { config, group_id, .. } = view;
+    let planned_records = records::from_plan(&group_id, &plan);
+    if plan.is_join && plan.member.replaces.is_none() && !group.members.contains_key(&plan.member.member_id) {
+        capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
+    }
+    check_fits(env, &planned_records)?;
 
     let mut records = match &update {
         Some(update) => update.apply(stored, soft, &group_id),
@@ -175,7 +180,7 @@ fn update_member(
             soft_group.description_backoff.try_attempt(plan.topology_epoch, env.now);
     }
     soft_group.settled = unchanged::settled(&plan, config, env);
-    records.extend(records::from_plan(&group_id, &plan));
+    records.extend(planned_records);
     Ok((response, Decision { records, effects, ..Decision::empty() }))
 }
 

@@ -24,8 +24,9 @@ use super::history::History;
 use super::internal_topics::TopicCreations;
 use super::records::StreamsGroupTopologyValue;
 use super::tasks::TaskSet;
-use crate::state::coordinator::GroupError;
-use crate::types::{MemberId, MetadataImage};
+use crate::state::Env;
+use crate::state::coordinator::{GroupError, Soft};
+use crate::types::{GroupId, MemberId, MetadataImage};
 
 /// A streams group's soft state.
 #[derive(Debug, Default)]
@@ -68,6 +69,46 @@ impl SoftGroup {
         let previous = std::mem::take(self);
         self.creations = previous.creations;
         self.history = History { rejected_join: None, ..previous.history };
+    }
+
+    /// The memory that the attempts to change the topology take.
+    pub(in crate::state::coordinator) fn topology_note_bytes(&self) -> usize {
+        self.topology_changes.bytes() + self.waiting_joins.bytes()
+    }
+
+    /// Forgets the attempts to change the topology. The wait of a member that still retries its join starts again.
+    pub(in crate::state::coordinator) fn drop_topology_notes(&mut self) {
+        self.topology_changes = TopologyChanges::default();
+        self.waiting_joins = WaitingJoins::default();
+    }
+}
+
+/// Measures a member's task offsets after they may have changed, and evicts offsets if all of them exceed the limit. A
+/// member whose offsets are evicted counts as having no local state until it reports again, as after a restart.
+pub(in crate::state::coordinator) fn account_task_offsets(
+    soft: &mut Soft,
+    env: &Env,
+    group_id: &GroupId,
+    member_id: &MemberId,
+) {
+    /// An entry of the map, and the allocation of its subtopology id.
+    const OFFSET_BYTES: usize = 80;
+    let key = (group_id.clone(), member_id.clone());
+    let member = soft.streams.get(group_id).and_then(|group| group.members.get(member_id));
+    let tasks = member.into_iter().flat_map(|member| member.task_offsets.keys().chain(member.task_end_offsets.keys()));
+    let bytes: usize = tasks.map(|(subtopology, _)| subtopology.len() + OFFSET_BYTES).sum();
+    if bytes == 0 {
+        soft.task_offsets.remove(&key);
+        return;
+    }
+
+    soft.task_offsets.set(key, group_id.len() + member_id.len() + bytes);
+    // Large applications report more offsets than other soft state takes, and their warm-ups depend on them.
+    while let Some((group_id, member_id)) = soft.task_offsets.pop_excess(env.limits.soft_bytes * 4) {
+        if let Some(member) = soft.streams.get_mut(&group_id).and_then(|group| group.members.get_mut(&member_id)) {
+            member.task_offsets.clear();
+            member.task_end_offsets.clear();
+        }
     }
 }
 

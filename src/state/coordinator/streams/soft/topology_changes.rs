@@ -56,6 +56,11 @@ impl TopologyChanges {
         }
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        let changes = self.attempted.iter().chain(&self.accepted);
+        changes.map(|change| change.diff.bytes_max() + change.problem.as_ref().map_or(0, String::len)).sum()
+    }
+
     /// Returns the changes that are still reported, newest first.
     pub(in crate::state::coordinator::streams) fn recent(&self, now: TimestampMs) -> Vec<Arc<TopologyChange>> {
         let changes = self.attempted.iter().chain(&self.accepted);

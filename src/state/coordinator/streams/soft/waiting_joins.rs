@@ -32,6 +32,10 @@ impl WaitingJoins {
         false
     }
 
+    pub(super) fn bytes(&self) -> usize {
+        self.0.keys().map(|member_id| member_id.len() + 2 * size_of::<(MemberId, TimestampMs)>()).sum()
+    }
+
     /// Ends a member's wait.
     pub(in crate::state::coordinator::streams) fn remove(&mut self, member_id: &MemberId) {
         self.0.remove(&truncated_id(member_id));

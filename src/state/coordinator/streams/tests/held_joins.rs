@@ -203,10 +203,11 @@ fn reset_after_a_panic_fails_the_held_joins_of_its_group() {
 #[test]
 fn number_of_held_joins_is_limited() {
     let mut broker = Broker::dev();
-    for number in 0..=1_000 {
+    broker.script.harness.env.limits.soft_bytes = 21_000;
+    for number in 0..=10 {
         broker.script.group = format!("g{number}");
         let (version, request) = broker.script.request("A", 0, &[]);
         let (_, result) = broker.script.harness.send(version, request, Input::StreamsGroupJoin);
-        assert_eq!(result.replies.len(), usize::from(number == 1_000));
+        assert_eq!(result.replies.len(), usize::from(number == 10));
     }
 }

@@ -112,6 +112,13 @@ impl TopologyDiff {
         let state_changes = state_changes::find(&before, &after, image);
         Self { differences: Bounded::new(differences), state_changes: Bounded::new(state_changes) }
     }
+
+    /// An upper bound on the memory of the diff. An entry has at most two topic names and three excerpts.
+    pub(crate) fn bytes_max(&self) -> usize {
+        const TOPIC_NAME_BYTES_MAX: usize = 249;
+        let entry_bytes = size_of::<Difference>() + 2 * TOPIC_NAME_BYTES_MAX + 3 * EXCERPT_BYTES_MAX;
+        size_of::<Self>() + (self.differences.first.len() + self.state_changes.first.len()) * entry_bytes
+    }
 }
 
 impl<T> Bounded<T> {

@@ -1,0 +1,116 @@
+//! Accounts for soft state that clients can make grow, and chooses what to evict when it exceeds its limit.
+//!
+//! Entries are grouped into classes of similar size. The victim is the oldest entry of the class that takes the most
+//! memory. Neither a few huge entries nor a flood of small ones can therefore push out entries of another size.
+
+use std::borrow::Borrow;
+use std::collections::BTreeMap;
+
+/// The memory of an entry in this index and in its owner's maps, in addition to the bytes that the owner reports.
+const ENTRY_OVERHEAD_BYTES: usize = 512;
+
+/// The size and age of each entry. The owner keeps the entries themselves.
+#[derive(Debug)]
+pub(crate) struct Evictable<K> {
+    entries: BTreeMap<K, Entry>,
+    /// By the binary logarithm of the entries' size. No class is empty.
+    classes: BTreeMap<u32, SizeClass<K>>,
+    bytes: usize,
+    update_count: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    bytes: usize,
+    /// The value of `update_count` at the entry's last update.
+    updated: u64,
+}
+
+#[derive(Debug)]
+struct SizeClass<K> {
+    bytes: usize,
+    by_age: BTreeMap<u64, K>,
+}
+
+impl<K> Default for Evictable<K> {
+    fn default() -> Self {
+        Self { entries: BTreeMap::new(), classes: BTreeMap::new(), bytes: 0, update_count: 0 }
+    }
+}
+
+impl<K: Ord + Clone> Evictable<K> {
+    /// Adds or updates an entry, which becomes the newest.
+    pub(crate) fn set(&mut self, key: K, bytes: usize) {
+        self.remove(&key);
+        self.update_count += 1;
+        let entry = Entry { bytes: bytes + ENTRY_OVERHEAD_BYTES, updated: self.update_count };
+        let class = self.classes.entry(entry.bytes.ilog2()).or_insert(SizeClass { bytes: 0, by_age: BTreeMap::new() });
+        class.bytes += entry.bytes;
+        class.by_age.insert(entry.updated, key.clone());
+        self.bytes += entry.bytes;
+        self.entries.insert(key, entry);
+    }
+
+    pub(crate) fn remove(&mut self, key: &K) {
+        let Some(entry) = self.entries.remove(key) else { return };
+        let class = self.classes.get_mut(&entry.bytes.ilog2()).expect("every entry is in its class");
+        class.bytes -= entry.bytes;
+        class.by_age.remove(&entry.updated);
+        if class.by_age.is_empty() {
+            self.classes.remove(&entry.bytes.ilog2());
+        }
+        self.bytes -= entry.bytes;
+    }
+
+    /// Removes and returns an entry if the total exceeds `bytes_max`.
+    pub(crate) fn pop_excess(&mut self, bytes_max: usize) -> Option<K> {
+        if self.bytes <= bytes_max {
+            return None;
+        }
+        let class = self.classes.values().max_by_key(|class| class.bytes)?;
+        let key = class.by_age.values().next()?.clone();
+        self.remove(&key);
+        Some(key)
+    }
+
+    pub(crate) fn contains<Q: Ord + ?Sized>(&self, key: &Q) -> bool
+    where
+        K: Borrow<Q>,
+    {
+        self.entries.contains_key(key)
+    }
+
+    /// The keys, in their own order.
+    pub(crate) fn keys(&self) -> impl Iterator<Item = &K> {
+        self.entries.keys()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn evicted(entries: &mut Evictable<u32>, bytes_max: usize) -> Vec<u32> {
+        std::iter::from_fn(|| entries.pop_excess(bytes_max)).collect()
+    }
+
+    #[test]
+    fn huge_entry_is_evicted_before_older_small_ones() {
+        let mut entries = Evictable::default();
+        for (key, bytes) in [(1, 10), (2, 10), (3, 100_000)] {
+            entries.set(key, bytes);
+        }
+        assert_eq!(evicted(&mut entries, 100_000), [3]);
+    }
+
+    #[test]
+    fn flood_of_small_entries_evicts_its_own_oldest() {
+        let mut entries = Evictable::default();
+        entries.set(0, 8 * ENTRY_OVERHEAD_BYTES);
+        for key in (1..=20).chain([1]) {
+            entries.set(key, 0);
+        }
+        entries.remove(&3);
+        assert_eq!(evicted(&mut entries, 25 * ENTRY_OVERHEAD_BYTES), [2, 4, 5]);
+    }
+}

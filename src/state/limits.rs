@@ -1,0 +1,79 @@
+//! The limits on the size of a decision and of the evictable soft state. Both follow the process's memory limit.
+//!
+//! The engine checks the size of a request's decision before it replays the records (`runtime/engine/entry.rs`). It
+//! cannot undo changes to soft state, so a handler that makes such changes calls [`Limits::fits`] first. Work that the
+//! broker starts itself is never rejected, and proceeds in steps of one [`Limits::step`] each.
+
+use crate::memory::process_limit;
+
+const MIB: usize = 1 << 20;
+/// The largest decision, whatever the memory limit. It leaves half of a journal entry for changes that come with it.
+const DECISION_BYTES_MAX: usize = 64 * MIB;
+/// A decision may take the memory limit divided by this. It is copied several times on its way to the KV store.
+const DECISION_DIVISOR: usize = 16;
+/// The size of one step of the broker's own work. Requests are served between two steps.
+const STEP_BYTES_MAX: usize = MIB;
+/// Each kind of evictable soft state may take the memory limit divided by this.
+const SOFT_DIVISOR: usize = 64;
+const SOFT_BYTES_MAX: usize = 256 * MIB;
+
+/// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
+pub(crate) trait StoredSize {
+    /// The size of the encoded key and value, plus the memory that tracks a changed key until the next checkpoint.
+    fn stored_bytes(&self) -> usize;
+}
+
+/// The size limits of the state machines.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Limits {
+    /// The maximum size of the records that one request writes. Record batches have their own limits.
+    pub(crate) decision_bytes: usize,
+    /// The maximum memory of each kind of evictable soft state.
+    pub(crate) soft_bytes: usize,
+}
+
+impl Default for Limits {
+    /// The limits of this process.
+    fn default() -> Self {
+        let memory = process_limit().unwrap_or(usize::MAX);
+        Self {
+            decision_bytes: (memory / DECISION_DIVISOR).min(DECISION_BYTES_MAX),
+            soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
+        }
+    }
+}
+
+impl Limits {
+    /// Whether one request may write `records`.
+    pub(crate) fn fits<R: StoredSize>(self, records: &[R]) -> bool {
+        let mut allowance = self.decision();
+        records.iter().all(|record| allowance.spend(record.stored_bytes()))
+    }
+
+    /// The allowance of one request.
+    pub(crate) fn decision(self) -> Allowance {
+        Allowance(Some(self.decision_bytes))
+    }
+
+    /// The allowance of one step of the broker's own work. A step ends after the record that exceeds it, so even a
+    /// record larger than the allowance is written.
+    pub(crate) fn step(self) -> Allowance {
+        Allowance(Some(self.decision_bytes.min(STEP_BYTES_MAX)))
+    }
+}
+
+/// The bytes that a decision may still write, or `None` once it has exceeded its limit.
+#[derive(Debug)]
+pub(crate) struct Allowance(Option<usize>);
+
+impl Allowance {
+    /// Counts `bytes`, and returns whether the total is still within the limit.
+    pub(crate) fn spend(&mut self, bytes: usize) -> bool {
+        self.0 = self.0.and_then(|left| left.checked_sub(bytes));
+        !self.is_exceeded()
+    }
+
+    pub(crate) fn is_exceeded(&self) -> bool {
+        self.0.is_none()
+    }
+}
