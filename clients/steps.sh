@@ -3,7 +3,11 @@
 # The caller sets `clients` to this directory and `work` to an empty one outside the checkout.
 #
 # test_LANGUAGE runs a package's own tests against STREAMKEEPER_BINARY. try_LANGUAGE then installs the built package in
-# `work` with the first command of its README, and runs the README's first example with the bundled binary.
+# `work` with the command of its README, and runs the README's first example with the bundled binary.
+
+# The shell blocks under "Installation" in each README, in order.
+# shellcheck disable=SC2034
+from_checkout=1 from_git=2 from_release_file=3
 
 # code_block PAGE LANGUAGE N prints the Nth code block in that language.
 code_block() {
@@ -19,32 +23,34 @@ example() {
   code_block "$clients/$1/README.md" "$2" "${3:-1}"
 }
 
-# run_readme_command PACKAGE [N] runs a shell block (default: the first) of the package's README.
-run_readme_command() {
+# run_block PAGE N runs the Nth shell block of a page. It prints the output only after a failure.
+run_block() {
   local block
-  block=$(example "$1" sh "${2:-1}")
-  bash -ec "${block:?the README of $1 has no such shell block}"
+  block=$(code_block "$1" sh "$2")
+  bash -ec "${block:?$1 has no shell block $2}" >"$work/output" 2>&1 || { cat "$work/output" && return 1; }
 }
 
-# Commits the working copy of the packages to a temporary repository with the tags of a release, and points
-# STREAMKEEPER_REPOSITORY to it.
+# run_readme_command PACKAGE N
+run_readme_command() {
+  run_block "$clients/$1/README.md" "$2"
+}
+
+# Commits the working copy to a temporary repository without tags, and clones it. Exports the locations of both.
 create_repository() {
-  local repository version address
+  local repository
   git init -q --bare --initial-branch main "$work/streamkeeper.git"
   # On Windows, this is a path that programs outside Git Bash understand.
   repository=$(git -C "$work/streamkeeper.git" rev-parse --absolute-git-dir)
   local git=(git -C "$clients/.." --git-dir "$repository" --work-tree . -c user.name=check -c user.email=check@localhost)
-  version=$(awk -F '"' '/^version = / { print $2; exit }' "$clients/../Cargo.toml")
-  "${git[@]}" add clients
-  "${git[@]}" commit -q -m packages
-  "${git[@]}" tag "v$version"
-  "${git[@]}" tag "clients/go/v$version"
+  "${git[@]}" add .
+  "${git[@]}" commit -q -m source
+  export STREAMKEEPER_REPOSITORY=file://$repository STREAMKEEPER_CHECKOUT=$work/checkout
+  git clone -q "$STREAMKEEPER_REPOSITORY" "$STREAMKEEPER_CHECKOUT"
+}
 
-  # Go requires a host name, so git maps a fake one to the repository. Go also caches a version forever, so the address
-  # differs for each commit.
-  address=https://git.invalid/$("${git[@]}" rev-parse --short HEAD)/streamkeeper
-  export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0=url.file://${repository%.git}.insteadOf GIT_CONFIG_VALUE_0=$address
-  export GIT_ALLOW_PROTOCOL=file:https GOPRIVATE=git.invalid STREAMKEEPER_REPOSITORY=$address.git
+# Creates an empty directory in `work`, and changes to it.
+enter_new_project() {
+  cd "$(mktemp -d "$work/project.XXXXXX")" || exit
 }
 
 # for_each_language FUNCTION_PREFIX [LANGUAGE...] calls PREFIX_LANGUAGE in a subshell with its own `work`.
@@ -70,31 +76,42 @@ test_python() {
   (cd "$clients/python" && python -W error -m pytest -q -n 2)
 }
 
+# python_example BLOCK installs the package with that block of the README, and runs the first example.
+python_example() {
+  example python python >test_orders.py
+  pip uninstall -q -y streamkeeper 2>/dev/null
+  run_readme_command python "$1"
+  env -u STREAMKEEPER_BINARY pytest -q
+}
+
 # try_python DIRECTORY
 try_python() {
-  mkdir -p "$work/tests/vendor"
-  cd "$work/tests" || exit
+  enter_new_project
+  mkdir vendor
   cp "$1"/*.whl vendor
-  example python python >test_orders.py
-  pip uninstall -q -y streamkeeper
-  run_readme_command python
-  env -u STREAMKEEPER_BINARY pytest -q
+  python_example $from_release_file
 }
 
 test_java() {
   mvn -q -B -ntp -f "$clients/java" verify
 }
 
+# java_example BLOCK
+java_example() {
+  cp "$clients/examples/java/pom.xml" .
+  mkdir -p src/test/java
+  example java java >src/test/java/OrdersTest.java
+  run_readme_command java "$1"
+  XDG_CACHE_HOME=$PWD/cache env -u STREAMKEEPER_BINARY mvn -q -B -ntp test
+}
+
 # try_java DIRECTORY
 try_java() {
-  cp -r "$clients/examples/java" "$work"
-  mkdir -p "$work/java/src/test/java"
-  example java java >"$work/java/src/test/java/OrdersTest.java"
-  mkdir "$work/java/libs"
-  cp "$1"/*.jar "$work/java/libs"
-  (cd "$work/java" && run_readme_command java)
-  XDG_CACHE_HOME=$work/cache env -u STREAMKEEPER_BINARY mvn -q -B -ntp -f "$work/java" test
-  ls "$work"/cache/streamkeeper/*/streamkeeper* >/dev/null
+  enter_new_project
+  mkdir libs
+  cp "$1"/*.jar libs
+  java_example $from_release_file
+  ls cache/streamkeeper/*/streamkeeper* >/dev/null
 }
 
 npm_install() {
@@ -110,27 +127,45 @@ run_jest() {
   NODE_PATH=$clients/node/node_modules "$clients/node/node_modules/.bin/jest" --rootDir . --silent
 }
 
-# try_node DIRECTORY
-try_node() {
-  mkdir -p "$work/tests/vendor"
-  cd "$work/tests" || exit
-  cp "$1"/*.tgz vendor
+# node_example BLOCK
+node_example() {
   echo '{}' >package.json
   example node js >orders.test.js
-  npm_config_audit=false npm_config_fund=false run_readme_command node
+  npm_config_audit=false npm_config_fund=false run_readme_command node "$1"
   (unset STREAMKEEPER_BINARY && run_jest)
+}
+
+# try_node DIRECTORY
+try_node() {
+  enter_new_project
+  mkdir vendor
+  cp "$1"/*.tgz vendor
+  node_example $from_release_file
 }
 
 test_go() {
   (cd "$clients/go" && go test -count 1 . && cd scenarios && go test -count 1 .)
 }
 
+# go_example BLOCK
+go_example() {
+  example go go >orders_test.go
+  go mod init orders 2>/dev/null
+  run_readme_command go "$1"
+  env -u STREAMKEEPER_BINARY go test -count 1 ./...
+}
+
 # try_go DIRECTORY_WITH_THE_BINARY
 try_go() {
-  mkdir "$work/tests"
-  cd "$work/tests" || exit
-  example go go >orders_test.go
-  go mod init orders
-  run_readme_command go
-  PATH=$1:$PATH env -u STREAMKEEPER_BINARY go test .
+  enter_new_project
+  PATH=$1:$PATH go_example $from_git
+}
+
+# add_rust_fixture BLOCK creates a crate with the Rust example, and adds its dependencies with that block of docs/install.md.
+add_rust_fixture() {
+  enter_new_project
+  cargo init --quiet --lib --name orders --vcs none
+  mkdir tests
+  code_block "$clients/../docs/testing.md" rust 1 >tests/orders.rs
+  run_block "$clients/../docs/install.md" "$1"
 }

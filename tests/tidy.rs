@@ -343,18 +343,14 @@ const VERSION_PINS: &[(&str, &str)] = &[
     ("clients/examples/spring/build.gradle.kts", "libs/streamkeeper-"),
     ("clients/examples/spring/pom-boot3.xml", MAVEN_PIN),
     ("clients/examples/spring/pom.xml", MAVEN_PIN),
-    ("clients/go/README.md", "clients/go@v"),
     ("clients/java/README.md", MAVEN_PIN),
     ("clients/java/README.md", "libs/streamkeeper-"),
     ("clients/java/pom.xml", MAVEN_PIN),
-    ("clients/node/README.md", "download `streamkeeper-"),
+    ("clients/node/README.md", "Copy `streamkeeper-"),
     ("clients/node/README.md", "streamkeeper-linux-x64-"),
     ("clients/node/package.json", "\"version\": \""),
     ("clients/python/README.md", "streamkeeper=="),
-    ("clients/python/README.md", "REPOSITORY@v"),
     ("clients/python/pyproject.toml", " version = \""),
-    ("docs/install.md", "--tag v"),
-    ("docs/install.md", "key: streamkeeper-"),
 ];
 const MAVEN_PIN: &str = "<artifactId>streamkeeper</artifactId> <version>";
 
@@ -376,6 +372,20 @@ fn packages_and_recipes_have_the_crate_version() {
         violations.push(format!("CHANGELOG.md: no section for {version}"));
     }
     fail_if_any("packages and recipes must have the version of the crate", &violations);
+}
+
+#[test]
+fn install_commands_need_no_tag() {
+    let readmes = ["go", "java", "node", "python"].map(|language| format!("clients/{language}/README.md"));
+    let mut violations = Vec::new();
+    for path in readmes.iter().map(String::as_str).chain(["docs/install.md"]) {
+        let text = fs::read_to_string(root().join(path)).expect("the page exists");
+        let commands: Vec<_> = text.lines().zip(1..).filter(|(line, _)| line.contains("_REPOSITORY")).collect();
+        assert!(!commands.is_empty(), "{path} installs from a git URL");
+        let tagged = commands.iter().filter(|(line, _)| ["--tag", "--branch", "@v"].iter().any(|to| line.contains(to)));
+        violations.extend(tagged.map(|(_, number)| format!("{path}:{number}")));
+    }
+    fail_if_any("an install command must work on a clone without tags", &violations);
 }
 
 #[test]
