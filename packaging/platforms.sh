@@ -2,6 +2,8 @@
 # The platforms that have release files, and their names in each tool.
 
 platforms=(linux-amd64 linux-arm64 macos-amd64 macos-arm64 windows-amd64)
+notices=THIRD-PARTY-NOTICES.txt
+packaging=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 
 # select_platform NAME
 # Sets the variables that describe a platform, or fails if it is unknown. `amd64` and `arm64` mean Linux.
@@ -19,6 +21,18 @@ select_platform() {
     macos) target=$machine-apple-darwin node_os=darwin format="Mach-O 64-bit ${arch/amd64/x86_64} *" ;;
     windows) target=$machine-pc-windows-gnu node_os=win32 format="PE32+ *x86-64*" program=streamkeeper.exe ;;
   esac
+}
+
+# write_notices BINARY DIRECTORY
+# Writes the third-party notices of a binary for the selected platform.
+write_notices() {
+  local built_for=$target
+  # A binary from a plain `cargo build` uses the system's glibc, and has neither musl nor mimalloc.
+  if [[ $os == linux && $(file --brief --dereference "$1") == *'dynamically linked'* ]]; then
+    built_for=${target%musl}gnu
+  fi
+  mkdir -p "$2"
+  "$packaging/notices" "$built_for" >"$2/$notices"
 }
 
 # Prints the name of this machine's platform.

@@ -1,5 +1,6 @@
 // Bundles src/ and its libraries into dist/app.js and dist/app.css. Run it with `npm run build`.
 
+import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
@@ -18,7 +19,7 @@ function notice(name) {
   return `/*! ${name} ${version}\n\n${license === 'Apache-2.0' ? text.slice(text.lastIndexOf('Copyright')) : text}\n*/`;
 }
 
-const { outputFiles } = await build({
+const { outputFiles, metafile } = await build({
   absWorkingDir: root,
   entryPoints: ['src/app.js'],
   outdir: 'dist',
@@ -26,8 +27,19 @@ const { outputFiles } = await build({
   bundle: true,
   minify: true,
   legalComments: 'none',
+  metafile: true,
   write: false,
 });
+
+// The packages' third-party notices are taken from the banner. A library's own bundle can include its dependencies.
+const bundled = new Set(
+  Object.keys(metafile.inputs).flatMap((path) => /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? []),
+);
+for (const name of bundled) {
+  const { dependencies = {} } = JSON.parse(read(`node_modules/${name}/package.json`));
+  for (const dependency of Object.keys(dependencies)) bundled.add(dependency);
+}
+assert.deepEqual(new Set(LIBRARIES), bundled, 'LIBRARIES must name exactly the bundled packages');
 
 // The binary embeds these files, so a new modification time would make cargo compile it again.
 mkdirSync(`${root}dist`, { recursive: true });
