@@ -1,5 +1,5 @@
 # Builds the release files on Linux, tests them on every platform, and runs all stages of .ci/run.
-# For a version tag, then creates a draft release.
+# For a version tag, then creates a draft release. Only a failure on a supported platform blocks it.
 name: Release
 
 on:
@@ -57,6 +57,7 @@ jobs:
       matrix:
         platform: [linux-amd64, linux-arm64, macos-amd64, macos-arm64, windows-amd64]
     runs-on: ubuntu-24.04
+    continue-on-error: ${{ matrix.platform != 'linux-amd64' }}
     timeout-minutes: 120
     env:
       PLATFORM: ${{ matrix.platform }}
@@ -83,25 +84,19 @@ jobs:
       - uses: ./.github/actions/container
       - uses: actions/download-artifact@v7
         with: { pattern: binary-*, merge-multiple: true, path: target/binaries }
-      - run: PLATFORM=all BINARIES=target/binaries .ci/run packages
+      - run: PLATFORM=all SKIP_MISSING=1 BINARIES=target/binaries .ci/run packages
       - uses: actions/upload-artifact@v6
         with: { name: release, path: target/packages/release, if-no-files-found: error }
 
   test:
     needs: packages
     strategy:
-      fail-fast: false
       matrix:
         include:
           - { runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu }
-          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
-          - { runner: macos-15, target: aarch64-apple-darwin }
-          - { runner: macos-15-intel, target: x86_64-apple-darwin }
-          # The release's target. The runner's default is MSVC, but it also has MinGW's gcc.
-          - { runner: windows-2025, target: x86_64-pc-windows-gnu }
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 120
-    steps:
+    steps: &native-tests
       - uses: actions/checkout@v6
         with: { persist-credentials: false }
       - uses: ./.github/actions/toolchains
@@ -119,6 +114,22 @@ jobs:
           if [ "$RUNNER_OS" = macOS ]; then ulimit -n 10240; fi
           rustup default "$RUST_VERSION"
           cargo test --locked --no-fail-fast --target "$RUST_TARGET"
+
+  # `publish` does not wait for this job.
+  test-experimental:
+    needs: packages
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu }
+          - { runner: macos-15, target: aarch64-apple-darwin }
+          - { runner: macos-15-intel, target: x86_64-apple-darwin }
+          # The release's target. The runner's default is MSVC, but it also has MinGW's gcc.
+          - { runner: windows-2025, target: x86_64-pc-windows-gnu }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 120
+    steps: *native-tests
 
   site:
     runs-on: ubuntu-24.04

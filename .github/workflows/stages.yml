@@ -42,6 +42,8 @@ jobs:
       matrix:
         stage: ${{ fromJSON(needs.list.outputs.stages) }}
     runs-on: ubuntu-24.04
+    # Windows and macOS are experimental, so their tests do not block a release.
+    continue-on-error: ${{ inputs.release == true && matrix.stage == 'wine' }}
     timeout-minutes: ${{ matrix.stage == 'fuzz' && 300 || 180 }}
     # podman needs the privileges, the host's cgroups, and storage that is not on an overlay file system.
     container:
