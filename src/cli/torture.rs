@@ -31,8 +31,8 @@ pub(super) struct TortureArguments {
     #[arg(long, value_name = "CMD")]
     server: Option<String>,
     /// The client workloads to run. Use this for a broker that does not support all of them. The default is all, except
-    /// that with --server, "schemas" runs only if it is listed. The command must then also start a schema registry on
-    /// `REGISTRY_PORT`.
+    /// that with --server, "neighbors" and "schemas" run only if they are listed. For "schemas", the command must also
+    /// start a schema registry on `REGISTRY_PORT`.
     #[arg(long, value_name = "LIST", value_delimiter = ',',
         value_parser = PossibleValuesParser::new(Role::all().map(Role::name)))]
     clients: Vec<String>,
