@@ -443,6 +443,17 @@ const REGISTRY_MEMORY_DIVISOR: i64 = 32;
 const HOUR_MS: i64 = 3_600_000;
 const MINUTE_MS: i64 = 60_000;
 
+/// The settings that an option of the server can replace.
+const REPLACED_BY_OPTIONS: [&str; 7] = [
+    "advertised.listeners",
+    "create.topics",
+    "http.listen",
+    "listeners",
+    "log.dirs",
+    "schema.registry.listen",
+    "test.control.enable",
+];
+
 impl Config {
     /// Creates memory pools of the configured size.
     pub(crate) fn memory_budget(&self) -> Budget {
@@ -490,7 +501,13 @@ impl Config {
     /// Makes `DescribeConfigs` report the value that is in use for a key, where an option of the server has replaced
     /// the setting. The typed field keeps its value.
     pub(crate) fn report_in_use(&mut self, name: &str, value: String) {
+        assert!(REPLACED_BY_OPTIONS.contains(&name), "{name} has an option");
         self.explicit.insert(name.to_owned(), value);
+    }
+
+    /// The value to report instead of the typed field, for a key that an option can replace.
+    pub(crate) fn in_use_text(&self, name: &str) -> Option<&str> {
+        self.explicit_text(name).filter(|_| REPLACED_BY_OPTIONS.contains(&name))
     }
 
     /// All values that were explicitly set at startup, by key.

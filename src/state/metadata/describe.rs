@@ -386,7 +386,8 @@ fn node_configs(image: &MetadataImage, config: &Config) -> Vec<ConfigEntry> {
         if key.is_internal && source == source::DEFAULT {
             continue;
         }
-        let value = values.text(key.name).unwrap_or_else(|| effective_value(&synonyms));
+        let in_use = config.in_use_text(key.name).map(|text| Some(text.to_owned()));
+        let value = in_use.or_else(|| values.text(key.name)).unwrap_or_else(|| effective_value(&synonyms));
         entries.push(new_entry(key, value, source, synonyms));
     }
     for name in image.broker_configs.keys() {
