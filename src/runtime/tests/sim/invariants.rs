@@ -20,6 +20,9 @@ pub(super) struct InvariantChecker {
     session_timeout_ms: i64,
     /// The history of all groups' epochs, with the LSN of each change.
     epochs: Vec<(Lsn, Vec<Epochs>)>,
+    /// The LSNs inside the commit batches that changed an epoch. A large batch takes several frames, so a crash can keep
+    /// a part of it.
+    inner_lsns: BTreeSet<Lsn>,
     /// When each member last renewed its session.
     renewed_at: BTreeMap<Rc<str>, i64>,
     /// When each member was removed by a timeout.
@@ -41,6 +44,7 @@ impl InvariantChecker {
             groups,
             session_timeout_ms,
             epochs: vec![(Lsn(0), initial)],
+            inner_lsns: BTreeSet::new(),
             renewed_at: BTreeMap::new(),
             expired_at: BTreeMap::new(),
             last_owners: BTreeMap::new(),
@@ -71,11 +75,17 @@ impl InvariantChecker {
         let is_monotonic = steps.all(|((before, after), was_classic)| after.may_follow(before, was_classic));
         assert!(is_monotonic, "epochs decreased: {:?} became {epochs:?}", last.1);
         self.epochs.push((engine.last_lsn(), epochs));
+        self.inner_lsns.extend(entries.iter().rev().skip(1).map(|entry| entry.lsn));
     }
 
     /// Checks that the recovered epochs match those at the recovered LSN. A restart renews all sessions.
     pub(super) fn on_restart(&mut self, engine: &Engine, now: i64) {
         self.epochs.retain(|(lsn, _)| *lsn <= engine.last_lsn());
+        let lost_lsns = self.inner_lsns.split_off(&engine.last_lsn());
+        if lost_lsns.contains(&engine.last_lsn()) {
+            // The epochs inside a batch were never observed.
+            self.epochs.push((engine.last_lsn(), self.epochs_of(engine.coordinator())));
+        }
         let last = self.epochs.last().map(|(_, epochs)| epochs);
         assert_eq!(
             last,
