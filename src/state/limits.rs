@@ -9,8 +9,9 @@ use crate::memory::process_limit;
 const MIB: usize = 1 << 20;
 /// The largest decision, whatever the memory limit. It leaves half of a journal entry for changes that come with it.
 const DECISION_BYTES_MAX: usize = 64 * MIB;
-/// A decision may take the memory limit divided by this. It is copied several times on its way to the KV store.
-const DECISION_DIVISOR: usize = 16;
+/// A decision may take the memory limit divided by this. On its way into the KV store, it takes about seven times its
+/// size.
+const DECISION_DIVISOR: usize = 32;
 /// The size of one step of the broker's own work. Requests are served between two steps.
 const STEP_BYTES_MAX: usize = MIB;
 /// Each kind of evictable soft state may take the memory limit divided by this.

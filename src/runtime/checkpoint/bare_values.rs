@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use super::prefixes::remove_prefixed;
+use super::prefixes::{key_cost, remove_prefixed};
 use crate::storage::journal::MultiPut;
 use crate::storage::store::envelope;
 use crate::types::Lsn;
@@ -29,7 +29,7 @@ struct BareValue {
 
 impl BareValue {
     fn estimated_bytes(&self, prefix: &[u8]) -> usize {
-        prefix.len() + self.payload.len() + VALUE_OVERHEAD_BYTES
+        key_cost(prefix) + self.payload.len() + VALUE_OVERHEAD_BYTES
     }
 }
 
@@ -43,7 +43,7 @@ impl BareValues {
             let value = match values.entry(u32::from_be_bytes(suffix)) {
                 Entry::Occupied(entry) => entry.into_mut(),
                 Entry::Vacant(entry) => {
-                    self.bytes += put.prefix.len() + VALUE_OVERHEAD_BYTES;
+                    self.bytes += key_cost(&put.prefix) + VALUE_OVERHEAD_BYTES;
                     entry.insert(BareValue::default())
                 }
             };

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::bare_values::BareValues;
-use super::prefixes::remove_prefixed;
+use super::prefixes::{key_cost, remove_prefixed};
 use crate::protocol::batch::BatchHeader;
 use crate::runtime::persist;
 use crate::state::partitions::{self, PartitionStates};
@@ -38,7 +38,7 @@ pub(crate) struct DirtyState {
 const KEY_OVERHEAD_BYTES: usize = 96;
 
 fn estimated_bytes(key: &[u8], value: Option<&[u8]>) -> usize {
-    key.len() + value.map_or(0, <[u8]>::len) + KEY_OVERHEAD_BYTES
+    key_cost(key) + value.map_or(0, <[u8]>::len) + KEY_OVERHEAD_BYTES
 }
 
 impl DirtyState {

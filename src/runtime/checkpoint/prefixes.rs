@@ -1,4 +1,4 @@
-//! Prefix deletion in the maps that hold changed keys.
+//! What the maps of changed keys have in common: prefix deletion, and the cost of a key.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -18,4 +18,11 @@ pub(super) fn remove_prefixed<V>(
         removed_bytes += bytes_of(&key, &value);
     }
     removed_bytes
+}
+
+/// What a changed key counts toward the next checkpoint's memory. The KV store writes a long key in parts, which takes
+/// several times its size.
+pub(super) fn key_cost(key: &[u8]) -> usize {
+    const LONG_KEY_BYTES: usize = 256;
+    if key.len() > LONG_KEY_BYTES { 4 * key.len() } else { key.len() }
 }

@@ -234,6 +234,10 @@ impl Batcher {
             && let Some(submission) = self.backlog.pop_front()
         {
             self.submit(submission, batch);
+            // A small entry can leave much to checkpoint, because a multi-put holds the prefix of its keys only once.
+            if self.is_too_dirty() {
+                break;
+            }
         }
 
         // Process all requests before timers. After a process stall, members whose heartbeats are queued must not time
@@ -259,8 +263,11 @@ impl Batcher {
 
     /// Whether new work must wait for the running checkpoint, to bound the changes that accumulate for the next one.
     pub(crate) fn needs_backpressure(&self) -> bool {
-        let is_too_dirty = self.dirty.bytes() >= self.policy.dirty_bytes.saturating_mul(BACKPRESSURE_FACTOR);
-        self.running_checkpoint.is_some() && (is_too_dirty || self.is_journal_full())
+        self.running_checkpoint.is_some() && (self.is_too_dirty() || self.is_journal_full())
+    }
+
+    fn is_too_dirty(&self) -> bool {
+        self.dirty.bytes() >= self.policy.dirty_bytes.saturating_mul(BACKPRESSURE_FACTOR)
     }
 
     /// Whether the journal is at its size limit and a checkpoint would free some of it.

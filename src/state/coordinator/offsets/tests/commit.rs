@@ -203,6 +203,16 @@ fn metadata_is_limited_in_utf16_units_per_partition() {
 }
 
 #[test]
+fn metadata_limit_can_be_raised() {
+    let mut fixture = Fixture::new(&[("in", 2)]);
+    fixture.set_config("offset.metadata.max.bytes", "10000");
+    let mut request = commit_request("g", &[("in", 0, 1), ("in", 1, 1)]);
+    let text = "x".repeat(10_001);
+    set_metadata(&mut request, &[Some(&text), Some(&text[1..])]);
+    assert_eq!(show_commit(&fixture.commit(9, request)), "in 0 OFFSET_METADATA_TOO_LARGE\nin 1 NONE\n");
+}
+
+#[test]
 fn metadata_too_long_for_old_fetch_versions_is_rejected_regardless_of_limit() {
     assert!(is_metadata_too_large(&"x".repeat(32_768), 1_000_000));
     assert!(!is_metadata_too_large(&"x".repeat(32_767), 1_000_000));
