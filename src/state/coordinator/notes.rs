@@ -3,7 +3,7 @@
 //! restart.
 
 use super::members::history::History;
-use super::{Input, Soft, TimerKey};
+use super::{Input, Soft, TimerKey, streams};
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::state::Env;
 use crate::types::GroupId;
@@ -29,7 +29,7 @@ impl Soft {
     /// Measures a group's notes after they may have changed, and evicts notes if all of them exceed the limit.
     pub(super) fn account_notes(&mut self, env: &Env, group_id: &GroupId) {
         let history_bytes: usize = self.histories_mut(group_id).map(|history| history.bytes()).sum();
-        let bytes = history_bytes + self.streams.get(group_id).map_or(0, |group| group.topology_note_bytes());
+        let bytes = history_bytes + self.streams.get(group_id).map_or(0, streams::SoftGroup::topology_note_bytes);
         if bytes == 0 {
             self.notes.remove(group_id);
             return;
