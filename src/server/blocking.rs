@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::time::Duration;
 use std::{fmt, thread};
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::{Semaphore, oneshot};
 
@@ -17,16 +18,19 @@ const READS_MAX: usize = 8;
 /// pool. Two reads are always allowed.
 const BYTES_PER_READ: usize = 4 * 1024 * 1024;
 
+/// How long a thread waits for another job before it returns to tokio.
+const LINGER: Duration = Duration::from_millis(5);
+
 type Job = Box<dyn FnOnce() + Send>;
 
 /// A limited number of blocking threads for one kind of work. Clones share the limit.
 ///
 /// A semaphore alone would not limit the threads. The next job gets its permit before the previous job's thread is idle,
-/// so tokio would start another thread. Instead, the job is handed to the thread that is about to finish.
+/// so tokio would start another thread. Instead, the job is handed to a thread that is finishing or has just finished.
 #[derive(Clone)]
 pub(super) struct ThreadSet {
     permits: Arc<Semaphore>,
-    threads: Arc<Mutex<Threads>>,
+    threads: Arc<(Mutex<Threads>, Condvar)>,
 }
 
 impl fmt::Debug for ThreadSet {
@@ -38,14 +42,16 @@ impl fmt::Debug for ThreadSet {
 struct Threads {
     /// How many more threads may start.
     spare: usize,
-    /// Jobs that have a permit and wait for a thread that is finishing.
+    /// The number of threads that are waiting for a job.
+    lingering: usize,
+    /// Jobs that have a permit and wait for a running thread.
     handed_over: VecDeque<Job>,
 }
 
 impl ThreadSet {
     pub(super) fn new(count: usize) -> Self {
-        let threads = Threads { spare: count, handed_over: VecDeque::new() };
-        Self { permits: Arc::new(Semaphore::new(count)), threads: Arc::new(Mutex::new(threads)) }
+        let threads = Threads { spare: count, lingering: 0, handed_over: VecDeque::new() };
+        Self { permits: Arc::new(Semaphore::new(count)), threads: Arc::new((Mutex::new(threads), Condvar::new())) }
     }
 
     /// Runs `work` on one of the threads, in order of arrival. Returns `None` if tokio is shutting down, and an error if
@@ -65,24 +71,38 @@ impl ThreadSet {
     }
 
     fn start(&self, job: Job) {
-        let mut threads = self.threads.lock();
-        if threads.spare == 0 {
+        let (threads, job_added) = &*self.threads;
+        let mut threads = threads.lock();
+        if threads.spare == 0 || threads.lingering > threads.handed_over.len() {
             threads.handed_over.push_back(job);
+            drop(threads);
+            job_added.notify_one();
             return;
         }
         threads.spare -= 1;
         drop(threads);
 
-        let threads = Arc::clone(&self.threads);
+        let set = self.clone();
         tokio::task::spawn_blocking(move || {
-            let mut next = Some(job);
-            while let Some(job) = next {
+            job();
+            while let Some(job) = set.next_job() {
                 job();
-                let mut threads = threads.lock();
-                next = threads.handed_over.pop_front();
-                threads.spare += usize::from(next.is_none());
             }
         });
+    }
+
+    /// Returns `None` if no job arrives in time. The calling thread then no longer counts as one of the set.
+    fn next_job(&self) -> Option<Job> {
+        let (threads, job_added) = &*self.threads;
+        let mut threads = threads.lock();
+        if threads.handed_over.is_empty() {
+            threads.lingering += 1;
+            job_added.wait_for(&mut threads, LINGER);
+            threads.lingering -= 1;
+        }
+        let job = threads.handed_over.pop_front();
+        threads.spare += usize::from(job.is_none());
+        job
     }
 
     /// Occupies `count` threads until the result is dropped.
