@@ -11,16 +11,21 @@ use crate::types::Lsn;
 
 /// The memory that a changed key takes in addition to its bytes. It also covers the item's framing in the journal.
 const KEY_OVERHEAD_BYTES: usize = 128;
+/// A longer key counts twice, because the KV store needs much more memory to write it.
+const SHORT_KEY_BYTES_MAX: usize = 1024;
+
+fn key_bytes(key: &[u8]) -> usize {
+    let copies = if key.len() > SHORT_KEY_BYTES_MAX { 2 } else { 1 };
+    copies * key.len() + KEY_OVERHEAD_BYTES
+}
 
 /// The size of an item's changes to the KV store. A multi-put's prefix counts once per value, because a checkpoint
 /// builds the complete keys.
 pub(crate) fn stored_bytes(item: &Item) -> usize {
     match item {
-        Item::Put { key, value } => key.len() + value.len() + KEY_OVERHEAD_BYTES,
-        Item::Delete { key } | Item::DeletePrefix { prefix: key } => key.len() + KEY_OVERHEAD_BYTES,
-        Item::MultiPut(put) => {
-            put.values().count() * (put.prefix.len() + KEY_OVERHEAD_BYTES) + put.encoded_values().len()
-        }
+        Item::Put { key, value } => key_bytes(key) + value.len(),
+        Item::Delete { key } | Item::DeletePrefix { prefix: key } => key_bytes(key),
+        Item::MultiPut(put) => put.values().count() * key_bytes(&put.prefix) + put.encoded_values().len(),
         Item::Append { .. } | Item::Reference(_) => 0,
     }
 }
@@ -30,11 +35,11 @@ struct Size(usize);
 
 impl Form for Size {
     fn change<T: Versioned>(key: BytesMut, _record_type: u8, _lsn: Lsn, value: Option<&T>) -> Self {
-        Self(key.len() + value.map_or(0, envelope::encoded_bytes) + KEY_OVERHEAD_BYTES)
+        Self(key_bytes(&key) + value.map_or(0, envelope::encoded_bytes))
     }
 
     fn prefix_deletion(prefix: Bytes) -> Self {
-        Self(prefix.len() + KEY_OVERHEAD_BYTES)
+        Self(key_bytes(&prefix))
     }
 }
 

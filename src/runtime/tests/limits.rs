@@ -106,7 +106,7 @@ impl Broker {
 
     /// A step of the broker's own work ends after the record that exceeds its allowance.
     fn assert_entries_were_small(&self) {
-        assert!(self.entry_bytes_max < LIMITS.decision_bytes + (40 << 10), "{} bytes", self.entry_bytes_max);
+        assert!(self.entry_bytes_max < LIMITS.decision_bytes + (70 << 10), "{} bytes", self.entry_bytes_max);
     }
 }
 
@@ -139,8 +139,8 @@ fn request_whose_decision_is_too_large_changes_nothing_and_takes_little_memory()
         assert_eq!((broker.engine.coordinator().group_count(), broker.share_topic_count()), (0, 0));
     }
 
-    broker.call(commit(TO, &group, 0..30));
-    assert_eq!(broker.engine.coordinator().offset_count(), 30);
+    broker.call(commit(TO, &group, 0..15));
+    assert_eq!(broker.engine.coordinator().offset_count(), 15);
 }
 
 #[test]
@@ -159,9 +159,9 @@ fn group_with_a_long_id_stops_growing_while_it_can_still_rebalance() {
     for join in [join_consumers, join_shares, join_streams] {
         let mut broker = Broker::new();
         let group = long_name(0);
-        let errors: Vec<i16> = (0..9).map(|number| broker.error_of(join(TO, &group, &format!("m{number}")))).collect();
+        let errors: Vec<i16> = (0..5).map(|number| broker.error_of(join(TO, &group, &format!("m{number}")))).collect();
         let full = ErrorCode::GroupMaxSizeReached.code();
-        assert_eq!(errors, [0, 0, 0, 0, 0, 0, 0, full, full]);
+        assert_eq!(errors, [0, 0, 0, full, full]);
         broker.advance_ms(10_000);
         assert_eq!(broker.error_of(join(TO, &group, "m0")), 0);
         broker.assert_entries_were_small();
@@ -205,7 +205,7 @@ fn share_state_of_a_deleted_topic_is_removed_in_steps_that_a_restart_resumes() {
 
     let step = broker.engine.step(delete_topic(TO), Some(TO));
     assert!(matches!(step.later[..], [Input::RemoveOrphanedShares { after: None }]));
-    assert_eq!(broker.share_topic_count(), 68);
+    assert_eq!(broker.share_topic_count(), 84);
     // The topic is created again before the sweep, which must leave its state alone.
     broker.call(create_topic(TO, 1));
     broker.call(set_start_offsets(TO, &long_name(99), 0..1));

@@ -1,4 +1,4 @@
-//! Requests with any names, for the tests of size limits and for the simulation's bad neighbour.
+//! Requests with any names, for the tests of size limits and for the simulation's bad neighbor.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

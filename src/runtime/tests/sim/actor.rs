@@ -74,7 +74,7 @@ pub(super) struct SimContext {
     pub(super) applications: BTreeMap<String, Application>,
     /// Whether fault injection has ended. Clients then complete a few more operations and finish.
     pub(super) faults_stopped: bool,
-    /// Whether the clients have finished since then, which ends the bad neighbour too.
+    /// Whether the clients have finished since then, which ends the bad neighbor too.
     pub(super) have_clients_finished: bool,
 }
 

@@ -5,7 +5,7 @@
 //!
 //! - **Workload** (`workload.rs`): model producers with and without transactions, offset committers, up to 20 group
 //!   members and an admin client. Streams applications are redeployed with other topologies and zones
-//!   (`application.rs`). Some runs have a bad neighbour (`neighbour.rs`) and small size limits.
+//!   (`application.rs`). Some runs have a bad neighbor (`neighbor.rs`) and small size limits.
 //! - **Fault injection** (`fault_profile.rs`, `faults.rs`, `world.rs`): crashes, power losses, I/O errors, a full disk,
 //!   process pauses, and delayed, lost or duplicated messages.
 //! - **Invariant checker** (`invariants.rs`): after every step, no task has two owners and no epoch has decreased.
@@ -30,7 +30,7 @@ mod faults;
 mod forced_expiry;
 mod invariants;
 mod member;
-mod neighbour;
+mod neighbor;
 pub(super) mod node;
 mod offset_committer;
 mod offset_oracle;

@@ -6,7 +6,7 @@ use super::application::{Application, BROKER_UPDATES, Deployer};
 use super::classic_member::ClassicMember;
 use super::consumer_member::ConsumerMember;
 use super::member::{Member, MemberProtocol};
-use super::neighbour::Neighbour;
+use super::neighbor::Neighbor;
 use super::offset_committer::OffsetCommitter;
 use super::producer::Producer;
 use super::share_member;
@@ -74,9 +74,9 @@ impl Workload {
         }
         let mut limits = Limits::default();
         if ctx.is_one_in(4) {
-            let neighbour = Neighbour::new(ctx);
-            limits = neighbour.limits();
-            others.push(Box::new(neighbour));
+            let neighbor = Neighbor::new(ctx);
+            limits = neighbor.limits();
+            others.push(Box::new(neighbor));
         }
         let length_ms_min = if has_deployments { 12_000 } else { 3_000 };
         Self { groups: groups.iter().map(ToString::to_string).collect(), members, others, length_ms_min, limits }

@@ -1,4 +1,4 @@
-//! A bad neighbour: a client with very long names that joins groups and never heartbeats, opens sessions and never uses
+//! A bad neighbor: a client with very long names that joins groups and never heartbeats, opens sessions and never uses
 //! them, and often vanishes without waiting for its response. It checks nothing itself.
 //!
 //! It keeps going after the faults have stopped, until all other clients have finished. They must therefore make
@@ -13,12 +13,12 @@ use crate::types::ErrorCode;
 
 const PARTITIONS: i32 = 40;
 
-pub(super) struct Neighbour {
+pub(super) struct Neighbor {
     name_bytes: usize,
     next_at: i64,
 }
 
-impl Neighbour {
+impl Neighbor {
     pub(super) fn new(ctx: &mut SimContext) -> Self {
         // The shorter names reach the same checks, because the limits shrink with them, and they are faster.
         Self { name_bytes: if ctx.is_one_in(4) { 32_767 } else { 4_000 }, next_at: ctx.now }
@@ -30,7 +30,7 @@ impl Neighbour {
     }
 }
 
-impl Actor for Neighbour {
+impl Actor for Neighbor {
     fn next_at(&self) -> i64 {
         self.next_at
     }
@@ -49,7 +49,7 @@ impl Actor for Neighbour {
         // Each type of group has its own name. Start offsets go to many groups, so that deleting the topic is large.
         let number = if (10..16).contains(&kind) { 10 + ctx.rng.below(30) } else { kind / 2 };
         let name = format!("{name}{number:03}");
-        let member = format!("neighbour-{}", ctx.rng.below(6));
+        let member = format!("neighbor-{}", ctx.rng.below(6));
         let partitions = 0..if ctx.is_one_in(3) { PARTITIONS } else { 1 };
         let make = move |to: ReplyTo| -> Input {
             match kind {
