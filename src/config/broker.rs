@@ -113,7 +113,7 @@ config_table! {
         /// Memory for pending requests, in bytes. The broker stops reading requests while it is exhausted. -1 or 0
         /// means 45% of `memory.budget.bytes`, which is also the maximum.
         queued_max_request_bytes: i64 = "queued.max.request.bytes", "-1", Bounds::Any, fixed;
-        /// Maximum number of open connections. The open file limit may lower it, and the default allows one per 64 KiB of
+        /// Maximum number of open connections. The open file limit may lower it, and the default allows one per 128 KiB of
         /// the memory limit. Further clients wait until a connection closes.
         max_connections: i32 = "max.connections", "2147483647", Bounds::AtLeast(0), dynamic;
         /// Maximum number of open connections per client IP address.

@@ -14,7 +14,7 @@ mod pool;
 mod wait;
 
 pub(crate) use limit::{items_max, process_limit};
-pub(crate) use pool::{Pool, Reservation, Usage};
+pub(crate) use pool::{Lane, Pool, Reservation, Usage};
 
 const MIB: usize = 1024 * 1024;
 

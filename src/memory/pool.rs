@@ -44,12 +44,14 @@ struct State {
     /// The size of the latest large grant, but at most `large_bytes`. If it exceeds the capacity, the headroom begins
     /// above it.
     last_large_bytes: usize,
-    /// Keyed by ticket number, which gives the order of arrival.
-    small_waiters: BTreeMap<u64, Waiter>,
-    large_waiters: BTreeMap<u64, Waiter>,
+    small_waiters: BTreeMap<Place, Waiter>,
+    large_waiters: BTreeMap<Place, Waiter>,
     next_ticket: u64,
     waited: Duration,
 }
+
+/// A place in a queue: the time as of which the reservation waits, and its ticket number.
+type Place = (Instant, u64);
 
 #[derive(Debug)]
 struct Waiter {
@@ -84,7 +86,7 @@ pub(crate) struct Reservation {
 struct Ticket<'a> {
     pool: &'a Pool,
     lane: Lane,
-    number: u64,
+    place: Place,
     bytes: usize,
 }
 
@@ -134,22 +136,28 @@ impl Pool {
         if let Some(reservation) = self.try_reserve_in(lane, bytes) {
             return reservation;
         }
-        let (ticket, granted) = self.enqueue(lane, bytes);
+        self.wait_for(lane, bytes, Instant::now()).await
+    }
+
+    async fn wait_for(&self, lane: Lane, bytes: usize, rank: Instant) -> Reservation {
+        let (ticket, granted) = self.enqueue(lane, bytes, rank);
         // This cannot fail: the sender is dropped without sending only when `ticket` is dropped.
         let _ = granted.await;
         ticket.redeem()
     }
 
-    /// Reserves half of the free memory, but at least `min` and at most `max` bytes. Waits only for `min` bytes.
+    /// Reserves half of the free memory, but at least `min` and at most `max` bytes, if that is possible without waiting.
     ///
     /// Taking only half leaves memory for the next client.
-    pub(crate) async fn reserve_up_to(&self, max: usize, min: usize) -> Reservation {
+    pub(crate) fn try_reserve_up_to(&self, max: usize, min: usize) -> Option<Reservation> {
         let free = self.capacity().saturating_sub(self.lock().used);
         let fair_share = (free / 2).max(min).min(max);
-        match self.try_reserve(fair_share) {
-            Some(reservation) => reservation,
-            None => self.reserve(min.min(max)).await,
-        }
+        self.try_reserve(fair_share).or_else(|| self.try_reserve(min.min(max)))
+    }
+
+    /// Waits for `bytes` as if the reservation had arrived at `rank`. Cancel safe.
+    pub(crate) async fn reserve_as_of(&self, bytes: usize, rank: Instant) -> Reservation {
+        self.wait_for(self.lane_of(bytes), bytes, rank).await
     }
 
     /// Accounts for memory that is already allocated, even if that overdraws the pool.
@@ -201,17 +209,17 @@ impl Pool {
         }
     }
 
-    fn enqueue(&self, lane: Lane, bytes: usize) -> (Ticket<'_>, oneshot::Receiver<()>) {
+    fn enqueue(&self, lane: Lane, bytes: usize, rank: Instant) -> (Ticket<'_>, oneshot::Receiver<()>) {
         let (granted, receiver) = oneshot::channel();
         let mut state = self.lock();
-        let number = state.next_ticket;
+        let place = (rank, state.next_ticket);
         state.next_ticket += 1;
-        state.waiters(lane).insert(number, Waiter { bytes, since: Instant::now(), granted });
+        state.waiters(lane).insert(place, Waiter { bytes, since: Instant::now(), granted });
         // Memory may have been released since `try_reserve` failed, so grant the waiters that fit now.
         self.grant_waiters(&mut state);
         drop(state);
         self.0.contention.notify_waiters();
-        (Ticket { pool: self, lane, number, bytes }, receiver)
+        (Ticket { pool: self, lane, place, bytes }, receiver)
     }
 
     /// Releases `bytes` and grants the waiters that fit now.
@@ -236,7 +244,7 @@ impl Pool {
 }
 
 impl State {
-    fn waiters(&mut self, lane: Lane) -> &mut BTreeMap<u64, Waiter> {
+    fn waiters(&mut self, lane: Lane) -> &mut BTreeMap<Place, Waiter> {
         match lane {
             Lane::Small => &mut self.small_waiters,
             Lane::Large => &mut self.large_waiters,
@@ -280,7 +288,7 @@ impl Ticket<'_> {
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
         let mut state = self.pool.lock();
-        let granted_bytes = match state.waiters(self.lane).remove(&self.number) {
+        let granted_bytes = match state.waiters(self.lane).remove(&self.place) {
             Some(cancelled) => {
                 state.waited += cancelled.since.elapsed();
                 0
@@ -412,13 +420,13 @@ mod tests {
     }
 
     #[test]
-    fn reserve_up_to_takes_half_of_what_is_free() {
+    fn try_reserve_up_to_takes_half_of_what_is_free() {
         let pool = Pool::new(1000);
-        let held = [900, 900, 20].map(|max| pool.reserve_up_to(max, 10).now_or_never().unwrap());
+        let held = [900, 900, 20].map(|max| pool.try_reserve_up_to(max, 10).unwrap());
         assert_eq!(held.each_ref().map(Reservation::bytes), [500, 250, 20]);
 
-        let mut large = Box::pin(pool.reserve_up_to(900, 300));
+        let mut large = Box::pin(pool.reserve(300));
         assert!((&mut large).now_or_never().is_none());
-        assert_eq!(pool.reserve_up_to(900, 10).now_or_never().unwrap().bytes(), 10, "the free memory is promised");
+        assert_eq!(pool.try_reserve_up_to(900, 10).unwrap().bytes(), 10, "the free memory is promised");
     }
 }

@@ -4,8 +4,8 @@
 //! the bytes that have arrived. Each growth step copies the buffer. To avoid these copies, a Produce frame reserves its
 //! whole length at once if the receive pool is mostly free.
 //!
-//! Nothing waits for the receive pool. A frame that does not fit into it is spooled, and then waits for the produce pool
-//! to hold all of it. The frame never waits on the same pool again, so frames cannot deadlock.
+//! Nothing waits for the receive pool. A frame that does not fit into it is spooled, and then waits in the produce or
+//! request pool for all the memory that it could need. The frame never waits on the same pool again, so frames cannot deadlock.
 //!
 //! Small requests such as heartbeats reserve nothing, so they never queue for memory.
 //!
@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::frames::FramePrefix;
-use crate::memory::{Budget, Pool, Purpose, Reservation};
+use crate::memory::{Budget, Lane, Pool, Purpose, Reservation};
 use crate::protocol::ApiKey;
 use crate::protocol::apis::Payload;
 
@@ -40,6 +40,8 @@ const WORKING_FACTOR: usize = 4;
 const PRODUCE_WORKING_FACTOR: usize = 8;
 /// The minimum cost of a list element. A partition number decodes to 4 bytes, but its response entry is far larger.
 const ELEMENT_BYTES_MIN: usize = 32;
+/// The cost per byte of a frame that consists entirely of tiny list elements.
+const WORST_COST_RATIO: usize = 400;
 /// The minimum memory reserved for a listing: a response whose size cannot be predicted from the request. This
 /// reservation limits how many listings are built at once. It is capped at the headroom of the request pool.
 const LISTING_BYTES: usize = 4 * 1024 * 1024;
@@ -116,8 +118,9 @@ pub(super) struct Admission {
     /// The cost of the requests in flight that have no reservation.
     unreserved_bytes: usize,
     receive: Option<Reservation>,
-    /// Set only while nothing is in flight.
-    produce: Option<Reservation>,
+    /// The memory for a frame that left the receive pool: in the produce pool for Produce, and otherwise in the request
+    /// pool. Set only while nothing is in flight.
+    whole: Option<Reservation>,
     progress: Option<Progress>,
     /// When to check next whether a partial frame must leave the receive pool.
     crowding_check: Option<Instant>,
@@ -132,13 +135,13 @@ struct Progress {
 
 impl Admission {
     pub(super) fn new(budget: Budget, stop: CancellationToken) -> Self {
-        Self { budget, stop, unreserved_bytes: 0, receive: None, produce: None, progress: None, crowding_check: None }
+        Self { budget, stop, unreserved_bytes: 0, receive: None, whole: None, progress: None, crowding_check: None }
     }
 
     /// Reserves memory for more of a frame, of which `buffered` bytes have arrived. Returns how many of its bytes may
     /// be buffered, or `None` if the receive pool is full.
     pub(super) fn try_admit_partial(&mut self, frame: &FramePrefix, buffered: usize) -> Option<usize> {
-        if self.produce.is_some() {
+        if self.whole.is_some() {
             return Some(frame.len);
         }
         if self.receive.is_none() && buffered >= WHOLE_FRAME_AFTER_BYTES {
@@ -156,7 +159,7 @@ impl Admission {
 
     /// Reserves the whole length of a large Produce frame, if three quarters of the receive pool stay free.
     fn try_reserve_whole(&self, frame: &FramePrefix) -> Option<Reservation> {
-        if frame.api_key != ApiKey::Produce.code() || frame.len <= UNRESERVED_FRAME_BYTES {
+        if !frame.is_produce() || frame.len <= UNRESERVED_FRAME_BYTES {
             return None;
         }
         let pool = self.budget.pool(Purpose::Receive);
@@ -173,8 +176,8 @@ impl Admission {
         let pool = self.budget.pool(Purpose::Receive);
         let receive = self.receive.get_or_insert_with(|| pool.charge(0));
         // Produce requests may fill only three quarters of the receive pool. The rest is left for other requests.
-        let is_produce = frame.api_key == ApiKey::Produce.code();
-        let is_within_share = !is_produce || pool.usage().used + target - receive.bytes() <= pool.capacity() / 4 * 3;
+        let is_within_share =
+            !frame.is_produce() || pool.usage().used + target - receive.bytes() <= pool.capacity() / 4 * 3;
         if is_within_share && receive.try_grow(target) {
             return Some(target);
         }
@@ -188,49 +191,61 @@ impl Admission {
         self.crowding_check = None;
     }
 
-    /// Reserves memory for all of a frame that the receive pool cannot hold.
-    pub(super) async fn reserve_frame(&mut self, frame: &FramePrefix, mode: ReserveMode) -> Result<(), Blocked> {
-        // Time spent waiting for memory must not count against the client's progress deadline.
-        self.progress = None;
-        if mode != ReserveMode::Wait {
-            return Err(Blocked::ByEarlierRequests);
-        }
-        let copies = if frame.api_key == ApiKey::Produce.code() { PRODUCE_COPIES } else { 1 };
-        let bytes = frame.len.saturating_mul(copies);
-        self.produce = Some(self.reserve(Purpose::Produce, bytes, bytes, mode).await?);
+    /// Waits for the memory for all of a frame that the receive pool cannot hold. Nothing may be in flight. `cost` is
+    /// that of a request other than Produce, if it is known.
+    pub(super) async fn reserve_frame(
+        &mut self,
+        frame: &FramePrefix,
+        is_complete: bool,
+        cost: Option<MemoryCost>,
+    ) -> Result<(), Blocked> {
+        let (purpose, bytes) = if frame.is_produce() {
+            (Purpose::Produce, frame.len.saturating_mul(PRODUCE_COPIES))
+        } else {
+            let capacity = self.budget.pool(Purpose::Request).capacity();
+            let worst_case_bytes = frame.len.saturating_mul(WORST_COST_RATIO).min(capacity).max(frame.len);
+            (Purpose::Request, cost.map_or(worst_case_bytes, |cost| cost.request))
+        };
+        // A partial frame waits for its client, so it must not take the memory that is kept for small requests.
+        let lane = if is_complete { self.budget.pool(purpose).lane_of(bytes) } else { Lane::Large };
+        self.whole = Some(self.reserve(purpose, lane, bytes, ReserveMode::Wait).await?);
         self.release_partial();
         Ok(())
     }
 
     /// Reserves the memory for a fully received request.
     pub(super) async fn admit(&mut self, cost: MemoryCost, mode: ReserveMode) -> Result<RequestMemory, Blocked> {
-        self.progress = None;
-        let mut produce = self.produce.take();
-        if cost.produce > 0 && produce.is_none() {
-            produce = Some(self.reserve(Purpose::Produce, cost.produce, cost.produce, mode).await?);
+        self.pause_deadline();
+        let (mut produce, mut request) = (None, self.whole.take());
+        if cost.produce > 0 {
+            let lane = self.budget.pool(Purpose::Produce).lane_of(cost.produce);
+            produce = match request.take() {
+                Some(whole) => Some(whole),
+                None => Some(self.reserve(Purpose::Produce, lane, cost.produce, mode).await?),
+            };
         }
 
-        let mut memory = RequestMemory::default();
-        if !cost.is_listing && self.unreserved_bytes.saturating_add(cost.request) <= UNRESERVED_COST_BYTES {
-            self.unreserved_bytes += cost.request;
-            memory.unreserved_bytes = cost.request;
+        let pool = self.budget.pool(Purpose::Request);
+        let bytes_min = if cost.is_listing { LISTING_BYTES.min(pool.headroom()) } else { 0 };
+        let bytes = cost.request.max(bytes_min);
+        let mut unreserved_bytes = 0;
+        if let Some(request) = &mut request {
+            request.resize(bytes);
+        } else if !cost.is_listing && self.unreserved_bytes.saturating_add(bytes) <= UNRESERVED_COST_BYTES {
+            unreserved_bytes = bytes;
         } else {
-            let headroom = self.budget.pool(Purpose::Request).headroom();
-            let bytes_min = if cost.is_listing { LISTING_BYTES.min(headroom) } else { 0 };
-            let request = self.reserve(Purpose::Request, cost.request, cost.request.max(bytes_min), mode).await?;
-            memory.request = Some(Arc::new(request));
+            // A listing's lane depends on its request, so that Metadata does not queue behind large requests.
+            request = Some(self.reserve(Purpose::Request, pool.lane_of(cost.request), bytes, mode).await?);
         }
+        self.unreserved_bytes += unreserved_bytes;
         self.release_partial();
-        // For other APIs, the produce pool held the frame only until now.
-        memory.produce = produce.filter(|_| cost.produce > 0).map(Arc::new);
-        Ok(memory)
+        Ok(RequestMemory { unreserved_bytes, produce: produce.map(Arc::new), request: request.map(Arc::new) })
     }
 
-    /// Reserves `bytes`, in the lane for a request of `request_bytes`.
     async fn reserve(
         &self,
         purpose: Purpose,
-        request_bytes: usize,
+        lane: Lane,
         bytes: usize,
         mode: ReserveMode,
     ) -> Result<Reservation, Blocked> {
@@ -238,7 +253,6 @@ impl Admission {
             return Err(Blocked::ByEarlierRequests);
         }
         let pool = self.budget.pool(purpose);
-        let lane = pool.lane_of(request_bytes);
         if let Some(reservation) = pool.try_reserve_in(lane, bytes) {
             return Ok(reservation);
         }
@@ -254,9 +268,9 @@ impl Admission {
         self.unreserved_bytes = self.unreserved_bytes.saturating_sub(released.unreserved_bytes);
     }
 
-    /// The produce pool, if the partial frame holds memory in it. Other connections may be waiting for that memory.
+    /// The produce or request pool, if the partial frame holds memory in it. Other connections may be waiting for that memory.
     pub(super) fn shared_pool(&self) -> Option<&Pool> {
-        self.produce.as_ref().map(Reservation::pool)
+        self.whole.as_ref().map(Reservation::pool)
     }
 
     /// When to call [`Admission::check_crowding`].
@@ -273,6 +287,11 @@ impl Admission {
     /// Starts the progress deadline of a partial frame, unless it is running.
     pub(super) fn start_deadline(&mut self, received_bytes: usize) {
         self.progress.get_or_insert_with(|| Progress { checked_at: Instant::now(), received_bytes });
+    }
+
+    /// Stops the progress deadline. Time spent waiting for memory must not count against the client.
+    pub(super) fn pause_deadline(&mut self) {
+        self.progress = None;
     }
 
     /// The time by which the partial frame must have made progress.

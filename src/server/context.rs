@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use tokio_util::sync::CancellationToken;
 
+use super::fetch_memory::WaitingSince;
 use super::lookups::LastLookup;
 use super::recent_fetches::{Arrival, FetchClient, Fetched, Fetcher};
 use super::share_connection::ShareConnection;
@@ -37,6 +38,8 @@ pub(super) struct Context {
     pub(super) last_lookup: Arc<LastLookup>,
     /// Identifies the connection among the recent fetches.
     pub(super) fetcher: Arc<Fetcher>,
+    /// The connection's place in the queue for fetch memory.
+    pub(super) waiting_since: Arc<WaitingSince>,
     /// Cancelled when the server stops.
     pub(super) stop: CancellationToken,
     /// A child of `stop`, for a long poll that may have to end early.
@@ -63,6 +66,7 @@ impl Context {
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
             fetcher: Arc::default(),
+            waiting_since: Arc::default(),
             stop,
             interrupt: None,
         }

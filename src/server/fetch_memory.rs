@@ -2,9 +2,13 @@
 //!
 //! A read takes what the fetch pool can spare without waiting, or else a small reservation, which never waits for large
 //! ones. A fetch must return its first batch even if that is larger. The read then reports the batch's size, and the
-//! fetch waits for that much memory.
+//! fetch waits for that much memory. Smaller batches go first, and a fetch that times out keeps its connection's place
+//! in the queue.
 
 use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::context::Context;
 use crate::memory::{Purpose, Reservation};
@@ -12,6 +16,12 @@ use crate::types::TimestampMs;
 
 /// A fetch waits at least this long for memory. A fetch without a wait time could otherwise never get a turn.
 const WAIT_MIN: Duration = Duration::from_millis(100);
+/// A reservation queues as if it had arrived a microsecond later per byte, but at most this much later.
+const SIZE_DELAY_MAX: Duration = Duration::from_secs(10);
+
+/// When a connection's fetches began to wait for memory, until one of them gets it.
+#[derive(Debug, Default)]
+pub(super) struct WaitingSince(Mutex<Option<Instant>>);
 
 /// Reserves memory for a read of up to `max_bytes`, and for a first batch of `required_bytes` if its size is known.
 /// Returns `None` if the memory is still unavailable at the fetch's `deadline`.
@@ -24,13 +34,27 @@ pub(super) async fn reserve(
     let pool = context.handle().memory().pool(Purpose::Fetch);
     let min_bytes = required_bytes.unwrap_or(pool.small_bytes_max() / 2);
     let max_bytes = max_bytes.max(required_bytes.unwrap_or(0));
-    let timeout = async {
-        tokio::time::sleep(WAIT_MIN).await;
-        context.handle().sleep_until(deadline).await;
-    };
-    tokio::select! {
-        biased;
-        reservation = pool.reserve_up_to(max_bytes, min_bytes) => Some(reservation),
-        () = timeout => None,
+    let mut reservation = pool.try_reserve_up_to(max_bytes, min_bytes);
+    if reservation.is_none() {
+        let bytes = min_bytes.min(max_bytes);
+        let since = *context.waiting_since.0.lock().get_or_insert_with(Instant::now);
+        let rank = since + Duration::from_micros(bytes as u64).min(SIZE_DELAY_MAX);
+        let timeout = async {
+            tokio::time::sleep(WAIT_MIN).await;
+            context.handle().sleep_until(deadline).await;
+        };
+        reservation = tokio::select! {
+            biased;
+            granted = pool.reserve_as_of(bytes, rank) => Some(granted),
+            () = timeout => None,
+        };
     }
+    reservation
+}
+
+/// Ends a read, and resizes its reservation to the bytes that were read.
+pub(super) fn settle(context: &Context, mut reservation: Reservation, bytes_read: usize) -> Reservation {
+    *context.waiting_since.0.lock() = None;
+    reservation.resize(bytes_read);
+    reservation
 }

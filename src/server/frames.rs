@@ -63,6 +63,12 @@ pub(super) struct FramePrefix {
     pub(super) api_key: i16,
 }
 
+impl FramePrefix {
+    pub(super) fn is_produce(&self) -> bool {
+        self.api_key == ApiKey::Produce.code()
+    }
+}
+
 /// Buffers received bytes until they form a complete frame.
 pub(super) struct FrameBuffer {
     buffer: BytesMut,
@@ -180,20 +186,33 @@ impl FrameBuffer {
     /// Grows the buffer to hold the whole frame, and moves any spooled part back into it. That blocks. After an error,
     /// the received bytes are lost.
     pub(super) fn load(&mut self, prefix: &FramePrefix) -> io::Result<()> {
-        let capacity = prefix.len.max(self.received_bytes()) + PREFIX_BYTES;
-        let Some(mut file) = self.spooled.take() else {
+        if !self.is_spooled() {
             self.allow(prefix.len);
             return Ok(());
-        };
-        let head = self.buffer.split_to(HEAD_BYTES);
-        let rest = std::mem::take(&mut self.buffer);
-        let mut buffer = BytesMut::with_capacity(capacity);
-        buffer.extend_from_slice(&head);
-        buffer.resize(HEAD_BYTES + file.len(), 0);
-        file.read(buffer.split_at_mut(HEAD_BYTES).1)?;
-        buffer.extend_from_slice(&rest);
-        self.buffer = buffer;
+        }
+        let assembled = self.assemble(prefix);
+        self.spooled = None;
+        self.buffer.clear();
+        self.buffer = assembled?;
         Ok(())
+    }
+
+    /// A copy of a complete frame, which stays in the spool. Blocks.
+    pub(super) fn preview(&mut self, prefix: &FramePrefix) -> io::Result<Bytes> {
+        Ok(self.assemble(prefix)?.freeze().slice(PREFIX_BYTES..PREFIX_BYTES + prefix.len))
+    }
+
+    /// Copies all received bytes into a buffer that can hold the whole frame.
+    fn assemble(&mut self, prefix: &FramePrefix) -> io::Result<BytesMut> {
+        let mut assembled = BytesMut::with_capacity(prefix.len.max(self.received_bytes()) + PREFIX_BYTES);
+        let (head, rest) = self.buffer.split_at(HEAD_BYTES);
+        assembled.extend_from_slice(head);
+        if let Some(file) = &mut self.spooled {
+            assembled.resize(HEAD_BYTES + file.len(), 0);
+            file.peek(assembled.split_at_mut(HEAD_BYTES).1)?;
+        }
+        assembled.extend_from_slice(rest);
+        Ok(assembled)
     }
 }
 

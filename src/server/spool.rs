@@ -101,11 +101,16 @@ impl SpoolFile {
         self.written_bytes - self.read_bytes
     }
 
-    /// Fills `buffer` with the next bytes.
-    pub(super) fn read(&mut self, buffer: &mut [u8]) -> io::Result<()> {
+    /// Fills `buffer` with the next bytes, and leaves them in the queue.
+    pub(super) fn peek(&mut self, buffer: &mut [u8]) -> io::Result<()> {
         assert!(buffer.len() <= self.len(), "only written bytes are read");
         self.file.seek(SeekFrom::Start(self.read_bytes as u64))?;
-        self.file.read_exact(buffer)?;
+        self.file.read_exact(buffer)
+    }
+
+    /// Moves the next bytes into `buffer`.
+    pub(super) fn read(&mut self, buffer: &mut [u8]) -> io::Result<()> {
+        self.peek(buffer)?;
         self.read_bytes += buffer.len();
         Ok(())
     }

@@ -264,6 +264,7 @@ impl Fixture {
             client_id: "test".into(),
             share_connection: Arc::default(),
             last_lookup: Arc::default(),
+            waiting_since: Arc::default(),
             fetcher: Arc::clone(&self.fetcher),
             client_host: "/127.0.0.1".into(),
             principal: crate::types::Principal::default(),

@@ -125,7 +125,7 @@ async fn sessions_of_vanished_consumers_make_way_and_the_connection_limit_follow
 
     let (_, metrics) = http::get(server.http(), "/metrics").expect("the broker is up");
     let limit = metrics.lines().find_map(|line| line.strip_prefix("streamkeeper_connections_max "));
-    assert!(limit.is_some_and(|limit| limit.parse::<usize>().is_ok_and(|limit| limit <= 2048)), "{limit:?}");
+    assert!(limit.is_some_and(|limit| limit.parse::<usize>().is_ok_and(|limit| limit <= 1024)), "{limit:?}");
 }
 
 /// Returns the error code, or 0 for success.

@@ -56,7 +56,10 @@ const IN_FLIGHT_MAX: usize = 32;
 const STALL_TIME: Duration = Duration::from_secs(5);
 /// How long a long poll may hold request memory before it can be interrupted. After this time it completes early if
 /// other requests are waiting for that memory.
-const LONG_POLL_MIN: Duration = Duration::from_millis(250);
+const LONG_POLL_MIN: Duration = Duration::from_millis(10);
+/// The minimum time from the start of such an interrupted long poll to the start of the connection's next request. The
+/// client would otherwise fetch in a tight loop.
+const INTERRUPTED_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// How far ahead an unused timer is set.
 const FAR_FUTURE: Duration = Duration::from_hours(365 * 24);
 
@@ -75,6 +78,8 @@ struct InFlight {
     is_long: bool,
     /// Ends the request's long poll, if that may have to end early.
     interrupt: Option<CancellationToken>,
+    /// When the next request may start if `interrupt` is cancelled. Set only for a long poll that holds request memory.
+    next_start: Option<Instant>,
     /// `None` without test control.
     observed: Option<Box<ObservedRequest>>,
 }
@@ -390,10 +395,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         };
         let Starting { is_long, observed, .. } = request;
         let interrupt = self.context.interrupt.take();
+        let mut next_start = None;
         if let Some(interrupt) = &interrupt
             && let Some(reservation) = &memory.request
         {
             work = interrupted_by_contention(work, interrupt.clone(), reservation.pool().clone());
+            next_start = Some(Instant::now() + INTERRUPTED_POLL_INTERVAL);
         }
 
         // A request that may be parked can wait a long time, so release the connection's reference to its memory now.
@@ -416,6 +423,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             work,
             is_long,
             interrupt,
+            next_start,
             observed,
         });
         Ok(())
@@ -596,6 +604,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             outcome => Ok(outcome),
         };
         self.throttle.end(&self.context, result.as_mut().ok().and_then(Outcome::response_mut));
+        if let Some(next_start) = request.next_start
+            && request.interrupt.as_ref().is_some_and(CancellationToken::is_cancelled)
+        {
+            self.throttle.pause_until(next_start);
+        }
         if let Some(observed) = &mut request.observed
             && let Ok(outcome) = &result
         {

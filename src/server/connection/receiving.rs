@@ -10,12 +10,14 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite};
 use tokio::time::Instant;
 
 use super::Connection;
-use crate::server::admission::{Blocked, UNRESERVED_FRAME_BYTES};
+use crate::server::admission::{Blocked, MemoryCost, ReserveMode, UNRESERVED_FRAME_BYTES};
 use crate::server::frames::FramePrefix;
 use crate::server::offload;
 
 /// A fast client sends this much to a spool file before other connections get the thread.
 const SPOOL_TURN_BYTES: usize = 1024 * 1024;
+/// The largest spooled frame that is read without a reservation, by one of a few threads.
+const PREVIEW_BYTES_MAX: usize = 1024 * 1024;
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
     /// Makes room for more of a frame that is not completely in memory.
@@ -42,7 +44,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         }
 
         // The frame is complete, or the spool is full.
-        self.admission.reserve_frame(prefix, self.reserve_mode()).await?;
+        self.admission.pause_deadline();
+        if self.reserve_mode() != ReserveMode::Wait {
+            return Err(Blocked::ByEarlierRequests);
+        }
+        let is_complete = self.frames.missing_bytes(prefix) == 0;
+        let cost = if is_complete { self.cost_of_spooled(prefix).await } else { None };
+        self.admission.reserve_frame(prefix, is_complete, cost).await?;
         if self.frames.is_spooled() {
             offload::leave_worker().await;
         }
@@ -53,6 +61,17 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         self.last_activity = Instant::now();
         self.admission.start_deadline(self.frames.received_bytes());
         Ok(())
+    }
+
+    /// Reads a complete frame just to find the memory that it needs. Returns `None` if the frame is invalid, too large for
+    /// that, or a Produce request, whose size is enough.
+    async fn cost_of_spooled(&mut self, prefix: &FramePrefix) -> Option<MemoryCost> {
+        if prefix.is_produce() || prefix.len > PREVIEW_BYTES_MAX {
+            return None;
+        }
+        offload::leave_worker().await;
+        let frame = self.frames.preview(prefix).ok()?;
+        self.inspect(&frame).ok().map(|received| received.cost)
     }
 
     /// Spools the partial frame if its pool is crowded. It stays in memory if the spool is full.

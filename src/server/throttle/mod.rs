@@ -73,6 +73,14 @@ impl Throttle {
         }
     }
 
+    /// Pauses the connection for another reason than a quota.
+    pub(super) fn pause_until(&mut self, end: Instant) {
+        let paused_until = self.pause.as_ref().map_or_else(Instant::now, |pause| pause.deadline());
+        if end > paused_until {
+            self.pause = Some(Box::pin(tokio::time::sleep_until(end)));
+        }
+    }
+
     pub(super) fn is_paused(&self) -> bool {
         self.pause.is_some()
     }

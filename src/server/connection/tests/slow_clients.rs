@@ -1,5 +1,6 @@
 //! Slow and paused clients: their requests and responses arrive intact, and healthy clients do not wait for them.
 
+use futures_util::FutureExt;
 use tokio::io::DuplexStream;
 
 use super::memory::{KB, connect, fail, idle, join, produce, send, small_fixture, used};
@@ -7,6 +8,7 @@ use super::*;
 use crate::protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use crate::protocol::messages::list_groups_response::ListedGroup;
 use crate::protocol::messages::{FetchRequest, FetchResponse};
+use crate::server::fetch_memory;
 use crate::server::testing::partition;
 use crate::types::Rng;
 
@@ -211,4 +213,67 @@ async fn pipelined_requests_survive_any_pieces_pauses_and_a_disk_that_fills() {
         }
         assert_eq!((&used(&fixture)[1..], spool_files(&fixture)), (&[0, 0][..], 0), "seed {seed}");
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_a_spool_paused_writers_do_not_hold_up_a_small_produce() {
+    let mut fixture = Fixture::with_budget(32_000_000);
+    fixture.topic("orders", 2, &[]);
+    fixture.fill_disk();
+    let beginning = produce(60 * KB)[..50 * KB].to_vec();
+    let _paused: Vec<_> = (0..150).map(|_| send(&fixture, beginning.clone())).collect();
+    idle().await;
+    assert!(fixture.pool(Purpose::Produce).is_contended());
+    let started_at = Instant::now();
+    let _healthy = send(&fixture, produce(10));
+    fail(fixture.inbox.next().await.remove(0));
+    assert_eq!(started_at.elapsed(), Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn wide_long_polls_take_turns_quickly_and_leave_the_produce_pool_alone() {
+    let mut fixture = small_fixture();
+    fixture.topic("wide", 700, &[]);
+    let mut request = fetch("wide");
+    request.topics[0].partitions = (0..700).map(|index| message!(FetchPartition { partition: index })).collect();
+    let mut clients = Vec::new();
+    for _ in 0..20 {
+        let (mut client, _) = connect(&fixture);
+        client.submit(request.clone(), 12).await.unwrap();
+        clients.push(client);
+    }
+    idle().await;
+    assert!(spool_files(&fixture) > 0);
+    assert_eq!(fixture.used(Purpose::Produce), 0);
+
+    let started_at = Instant::now();
+    let _healthy = send(&fixture, join(200 * KB));
+    fail(fixture.inbox.next().await.remove(0));
+    assert!(started_at.elapsed() <= 21 * LONG_POLL_MIN, "{:?}", started_at.elapsed());
+
+    clients[0].receive().await.unwrap();
+    clients[0].submit(heartbeat(1), 1).await.unwrap();
+    fail(fixture.inbox.next().await.remove(0));
+    assert!(started_at.elapsed() >= INTERRUPTED_POLL_INTERVAL / 10 * 9, "the interrupted client must pause");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_fetch_overtakes_much_larger_ones_and_keeps_its_place_after_a_timeout() {
+    let fixture = fixture_with_backlog();
+    let pool = fixture.pool(Purpose::Fetch);
+    let context = fixture.context(12);
+    let others = [fixture.context(12), fixture.context(12)];
+    let never = context.handle().now().plus_ms(1_000_000);
+    let reserve = |context, bytes, deadline| Box::pin(fetch_memory::reserve(context, bytes, Some(bytes), deadline));
+    let held = pool.charge(pool.capacity());
+    let mut huge = reserve(&others[0], 9000 * KB, never);
+    assert!(huge.as_mut().now_or_never().is_none());
+
+    assert!(reserve(&context, 300 * KB, context.handle().now()).await.is_none());
+    let mut later = reserve(&others[1], 300 * KB, never);
+    assert!(later.as_mut().now_or_never().is_none());
+    let mut again = reserve(&context, 300 * KB, never);
+    assert!(again.as_mut().now_or_never().is_none());
+    drop(held);
+    assert!(again.now_or_never().is_some());
 }

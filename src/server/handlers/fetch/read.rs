@@ -73,7 +73,7 @@ pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limit
     let mut required_bytes = None;
     loop {
         let reserved = fetch_memory::reserve(context, bytes_to_reserve, required_bytes, limits.deadline).await;
-        let Some(mut memory) = reserved else {
+        let Some(memory) = reserved else {
             let results = checks.iter().cloned().map(Precheck::without_records).collect();
             return ReadPass { is_final: true, ..ReadPass::new(results, snapshots) };
         };
@@ -95,8 +95,7 @@ pub(super) async fn pass(context: &Context, partitions: &Arc<[Partition]>, limit
         let mut pass = ReadPass::new(read.results, snapshots);
         // If a limit cut the read short, waiting for more data would not help.
         pass.is_final |= read.has_more;
-        memory.resize(pass.bytes);
-        pass.memory = Some(memory);
+        pass.memory = Some(fetch_memory::settle(context, memory, pass.bytes));
         return pass;
     }
 }

@@ -315,7 +315,7 @@ impl ShareFetch {
         let mut required_bytes = None;
         loop {
             let reserved = fetch_memory::reserve(&self.context, self.max_bytes, required_bytes, self.deadline).await;
-            let Some(mut memory) = reserved else { return Ok(None) };
+            let Some(memory) = reserved else { return Ok(None) };
             let options = ShareRead {
                 max_bytes: memory.bytes(),
                 at_least_one: true,
@@ -330,7 +330,7 @@ impl ShareFetch {
                 self.context.shared.read_pool.run(from_files).await.flatten().ok_or(Unavailable::Panicked)?
             };
             if read.required_bytes.is_none() {
-                memory.resize(read.bytes);
+                let memory = fetch_memory::settle(&self.context, memory, read.bytes);
                 return Ok(Some((read, memory)));
             }
             required_bytes = read.required_bytes;
