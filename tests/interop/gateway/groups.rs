@@ -9,7 +9,7 @@ use streamkeeper::protocol::messages::describe_configs_request::DescribeConfigsR
 use streamkeeper::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use streamkeeper::protocol::messages::offset_delete_request::{OffsetDeleteRequestPartition, OffsetDeleteRequestTopic};
 use streamkeeper::protocol::messages::offset_fetch_request::OffsetFetchRequestGroup;
-use streamkeeper::protocol::messages::streams_group_heartbeat_request::TopicInfo;
+use streamkeeper::protocol::messages::streams_group_heartbeat_request::{KeyValue, TopicInfo};
 use streamkeeper::protocol::messages::{
     DeleteGroupsRequest, DescribeConfigsRequest, DescribeGroupsRequest, IncrementalAlterConfigsRequest,
     ListGroupsRequest, OffsetDeleteRequest, OffsetFetchRequest, StreamsGroupHeartbeatRequest,
@@ -193,7 +193,8 @@ async fn check_group_with_member(tool: &mut GroupClient, cluster: &mut GroupClie
         42
     );
     let mut huge = join_request(GROUP);
-    huge.rack_id = Some("x".repeat(2_000_000).into());
+    let tag = |number: i32| message!(KeyValue { key: number.to_string().into(), value: "x".repeat(20_000).into() });
+    huge.client_tags = Some((0..100).map(tag).collect());
     assert_eq!(call!(tool.0, StreamsGroupHeartbeat 1, huge).error_code, 42);
 }
 
