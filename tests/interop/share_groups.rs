@@ -1,5 +1,7 @@
 //! `KafkaShareConsumer`s of two Kafka versions share one partition, while one consumer and the broker are killed.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -101,7 +103,7 @@ async fn check_deliveries(dir: &Path, server: Process, crash: impl FnOnce(Proces
     assert_eq!(all("done ").find(|offset| !done.insert(*offset)), None, "a record was accepted twice");
     let (_, explained) = http::json(server.http(), "GET", "/groups/workers/explain", "");
     assert_eq!((&explained["type"], &explained["deliveries"][0]["start_offset"]), (&"share".into(), &end.into()));
-    let (_, metrics) = http::get(server.http(), "/metrics").unwrap();
+    let (_, metrics) = http::get(server.http(), "/metrics").expect("an HTTP response");
     assert!(
         metrics.contains("share_group_count{state=\"stable\"} 1") && !metrics.contains("{event=\"accepted\"} 0"),
         "{metrics}"

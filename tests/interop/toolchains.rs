@@ -121,7 +121,7 @@ pub fn mirror_maker() -> Command {
     maven.args(["-q", "-B", "-f"]).arg(source_dir("kafka").join("mirror-maker.xml"));
     maven.arg(format!("-DoutputDirectory={}", jars.display()));
     set_up(&["java", "mvn"], || {
-        run(maven.arg("org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"))
+        run(maven.arg("org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"));
     });
     let mut java = Command::new("java");
     java.args(["-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp"]).arg(jars.join("*"));

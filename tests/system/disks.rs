@@ -2,6 +2,8 @@
 //!
 //! These tests need unprivileged user and mount namespaces, which many containers forbid.
 
+#![allow(clippy::disallowed_methods, reason = "other processes run in real time")]
+
 use std::fs;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -220,7 +222,7 @@ fn retention_and_compaction_free_a_volume_smaller_than_segment_bytes() {
     disk.run_tool("topics create events:1:retention.bytes=1000000,segment.bytes=1073741824", "");
     disk.produce("table", 6_000);
     disk.produce("events", 6_000);
-    assert!(disk.consume("table").ends_with(&Vec::from_iter(5_980..6_000)));
+    assert!(disk.consume("table").ends_with(&(5_980..6_000).collect::<Vec<_>>()));
     let events = disk.consume("events");
     assert!(events.len() >= 99 && events.iter().copied().eq(6_000 - events.len()..6_000), "{events:?}");
     assert_eq!(disk.server.terminate(), Some(0));
@@ -248,7 +250,7 @@ fn idle_topic_is_compacted_after_max_compaction_lag() {
     disk.run_tool("topics create table:1:cleanup.policy=compact,max.compaction.lag.ms=200", "");
     disk.produce("table", 60);
     let deadline = Instant::now() + Duration::from_mins(2);
-    while disk.consume("table") != Vec::from_iter(40..60) {
+    while disk.consume("table") != (40..60).collect::<Vec<_>>() {
         assert!(Instant::now() < deadline, "the active segment is never compacted");
     }
 }
@@ -259,8 +261,8 @@ fn broker_recovers_after_another_process_fills_and_frees_the_disk() {
     disk.run_tool("topics create events", "");
     disk.produce("events", 10);
     let file = fs::File::create(disk.volume.join("filler")).expect("the file is created");
-    let fill = || io::copy(&mut io::repeat(0), &mut &file).expect_err("the disk fills up").kind();
-    assert_eq!(fill(), io::ErrorKind::StorageFull);
+    let fill_disk = || io::copy(&mut io::repeat(0), &mut &file).expect_err("the disk fills up").kind();
+    assert_eq!(fill_disk(), io::ErrorKind::StorageFull);
     std::thread::scope(|scope| {
         // Config changes are accepted even when disk space is low. These 60 need more space than the journal has
         // allocated.
@@ -273,13 +275,13 @@ fn broker_recovers_after_another_process_fills_and_frees_the_disk() {
         while !fs::read_to_string(&disk.log).expect("the log is readable").contains("the write is retried") {
             assert!(Instant::now() < deadline, "no write was retried");
             // Fill the disk again, since the broker may have freed some space.
-            fill();
+            fill_disk();
             std::thread::sleep(Duration::from_millis(10));
         }
         file.set_len(0).expect("the file is truncated");
         changes.join().expect("every change is acknowledged");
     });
     disk.produce("events", 10);
-    assert_eq!(disk.consume("events"), Vec::from_iter((0..10).chain(0..10)));
+    assert_eq!(disk.consume("events"), (0..10).chain(0..10).collect::<Vec<_>>());
     assert_eq!(disk.server.terminate(), Some(0));
 }

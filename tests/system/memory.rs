@@ -1,6 +1,8 @@
 //! Tests the memory budget under a real process memory limit. `benches/small-memory` is a longer version with real
 //! clients.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+
 use std::collections::BTreeSet;
 use std::process::Command;
 

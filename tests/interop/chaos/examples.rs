@@ -4,6 +4,9 @@
 //! One test runs two examples with a few seeds. The ignored tests run those in `STREAMKEEPER_CHAOS_SEEDS`, by default
 //! 50, and the first ten of them for the bugs.
 
+#![allow(clippy::indexing_slicing, reason = "a panic is a failed test")]
+#![allow(clippy::disallowed_methods, reason = "other processes run in real time")]
+
 use std::fs::{self, File};
 use std::io::Write;
 use std::ops::Range;

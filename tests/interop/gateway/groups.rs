@@ -105,16 +105,8 @@ pub async fn group_is_created_survives_failover_and_is_deleted(upstream: &str) {
     check_group_with_member(&mut tool, &mut cluster, epoch).await;
     check_http_reports_no_unknown_lag(&first, &second);
     let mut describe = Command::new(env!("CARGO_BIN_EXE_streamkeeper"));
-    describe.args([
-        "groups",
-        "streams",
-        "--describe",
-        "--members",
-        "--group",
-        GROUP,
-        "--bootstrap-server",
-        first.bootstrap(),
-    ]);
+    describe.args(["groups", "streams", "--describe", "--members", "--group", GROUP]);
+    describe.args(["--bootstrap-server", first.bootstrap()]);
     assert!(String::from_utf8_lossy(&describe.output().expect("the CLI runs").stdout).contains("process-of-anna"));
 
     assert_eq!(first.terminate(), Some(0));

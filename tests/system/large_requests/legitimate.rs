@@ -68,10 +68,10 @@ async fn requests_with_100_000_partitions_succeed() {
     let commit = message!(OffsetCommitRequest { group_id: "mirror-maker".into(), topics: topics.collect() });
     assert_all!(call!(client, OffsetCommit 8, commit).topics, partitions, |partition| partition.error_code == 0);
 
-    let named = names.iter().map(|name| {
+    let requested = names.iter().map(|name| {
         message!(OffsetFetchRequestTopic { name: name.clone(), partition_indexes: each_partition(|index| index) })
     });
-    for topics in [Some(named.collect()), None] {
+    for topics in [Some(requested.collect()), None] {
         let fetch = message!(OffsetFetchRequest { group_id: "mirror-maker".into(), topics: topics });
         assert_all!(call!(client, OffsetFetch 7, fetch).topics, partitions, |partition| partition.committed_offset
             == 1);
