@@ -193,7 +193,8 @@ fn repair_rejects_a_dump_older_than_the_journal() {
     let error = repair(dir.path(), None).unwrap_err().to_string();
     assert!(error.contains("there is no dump in ") && error.contains("backup"), "{error}");
 
-    let dir = fill(&[("dump.interval.ms", "1")], ShutdownMode::Stop);
+    // The first dump is kept, because the journal may still reach back to any of the last few.
+    let dir = fill(&[("dump.interval.ms", "1"), ("dump.count", "1000")], ShutdownMode::Stop);
     let dumps = crate::runtime::dumps_in(&crate::storage::disk::RealDisk::new(), &dir.path().join("dumps")).unwrap();
     let oldest = &dumps.first().unwrap().1;
     corrupt_kv_store(dir.path());
