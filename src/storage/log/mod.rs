@@ -58,7 +58,7 @@ mod writer_files;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::{Mutex, RwLock};
 
@@ -86,7 +86,7 @@ pub(crate) use watcher::Watcher;
 pub(crate) use write_buffer::BackgroundWrite;
 pub(crate) use writer::{BatchLocation, LogWriter, SegmentSettings};
 
-use crate::memory::{Budget, Purpose};
+use crate::memory::{Budget, Purpose, items_max};
 use crate::storage::disk::{Disk, DiskFile};
 use crate::types::{Offset, TopicPartition};
 use backup::DeferredDeletes;
@@ -108,6 +108,8 @@ pub(crate) struct LogOptions {
     pub(crate) tail_bytes_max: usize,
     /// Size of the cache for the indexes of closed segments.
     pub(crate) index_bytes_max: usize,
+    /// The number of segments above which small ones are no longer rolled by age.
+    pub(crate) segments_max: usize,
     /// The budget that the tail cache and the index cache are charged to.
     pub(crate) memory: Budget,
 }
@@ -122,7 +124,17 @@ impl LogOptions {
     pub(crate) fn with_budget(memory: Budget, disk: Arc<dyn Disk>, dir: PathBuf) -> Self {
         const MIB: usize = 1024 * 1024;
         let fifth = (memory.pool(Purpose::LogCache).capacity() / 5).min(8 * MIB);
-        Self { disk, dir, open_files_max: 512, tail_bytes_max: 3 * fifth, index_bytes_max: 2 * fifth, memory }
+        // A segment takes about 1 KiB, and all may take a sixteenth of the memory limit.
+        let segments_max = items_max(1024, 16);
+        Self {
+            disk,
+            dir,
+            open_files_max: 512,
+            segments_max,
+            tail_bytes_max: 3 * fifth,
+            index_bytes_max: 2 * fifth,
+            memory,
+        }
     }
 }
 
@@ -142,6 +154,9 @@ struct Shared {
     indexes: Lru<Arc<[IndexEntry]>>,
     read_buffers: Arc<ReadBuffers>,
     memory: Budget,
+    segments_max: usize,
+    /// The number of logs that the writer had when it last created a segment.
+    written_log_count: AtomicUsize,
     last_id: AtomicU64,
     /// The file and position of each read failure that has been logged.
     failures: Mutex<BTreeSet<(PathBuf, u64)>>,
@@ -160,6 +175,8 @@ impl Shared {
             indexes: Lru::of_bytes(options.index_bytes_max, options.memory.pool(Purpose::LogCache)),
             read_buffers: ReadBuffers::new(options.memory.pool(Purpose::Fetch).clone()),
             memory: options.memory.clone(),
+            segments_max: options.segments_max,
+            written_log_count: AtomicUsize::new(0),
             last_id: AtomicU64::new(0),
             failures: Mutex::default(),
             deferred_deletes: DeferredDeletes::default(),

@@ -284,6 +284,14 @@ impl PartitionLog {
         result
     }
 
+    pub(super) fn shared(&self) -> &Shared {
+        &self.shared
+    }
+
+    pub(super) fn segment_count(&self) -> usize {
+        self.segments.read().len()
+    }
+
     pub(super) fn add_segment(&self, segment: Arc<Segment>) {
         let mut segments = self.segments.write();
         let is_after_last = segments.last().is_none_or(|last| last.info().next_offset <= segment.base_offset());

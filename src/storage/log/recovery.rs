@@ -250,6 +250,7 @@ impl RecoveryPlan {
             pending_deletes,
             buffered: BTreeSet::new(),
             buffered_bytes: 0,
+            small_rolls: 0,
             background: None,
         };
 

@@ -4,16 +4,30 @@
 //! Each method returns the base offset of the segment to pass to [`LogWriter::roll`](super::LogWriter::roll).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use super::partition::PartitionLog;
 use super::segment::Segment;
+use super::segment_info::SegmentInfo;
 use super::writer::SegmentSettings;
 use crate::types::{Offset, TimestampMs};
 
 /// Minimum size of a segment that is rolled to free disk space.
 const ROLL_BYTES_MIN: u64 = 16 * 1024;
+/// The minimum of `segment.bytes`. The disk bounds the number of larger segments, but not that of smaller ones.
+pub(super) const SMALL_SEGMENT_BYTES: u64 = 1024 * 1024;
+/// The number of segments up to which a log may always roll by age.
+const SEGMENTS_PER_LOG_MIN: usize = 4;
 
 impl PartitionLog {
+    /// Whether the active segment may be rolled because of its age. A small one may not if this log has used its equal part
+    /// of [`LogOptions::segments_max`](super::LogOptions::segments_max).
+    pub(super) fn may_roll_by_age(&self, active: &SegmentInfo) -> bool {
+        let shared = self.shared();
+        let count_max = shared.segments_max / shared.written_log_count.load(Ordering::Relaxed).max(1);
+        active.bytes >= SMALL_SEGMENT_BYTES || self.segment_count() < count_max.max(SEGMENTS_PER_LOG_MIN)
+    }
+
     /// The active segment, if it is older than `segment.ms` or larger than `segment.bytes`.
     ///
     /// The age is measured from the segment's creation until `now`. If record timestamps were used, producing records
@@ -32,7 +46,8 @@ impl PartitionLog {
             None if info.first_timestamp.0 >= 0 => wall.0.saturating_sub(info.first_timestamp.0),
             None => wall.0.saturating_sub(self.last_timestamp_of(&segment).0),
         };
-        let is_overdue = age_ms > settings.segment_ms || info.bytes > u64::from(settings.segment_bytes);
+        let is_too_old = age_ms > settings.segment_ms && self.may_roll_by_age(&info);
+        let is_overdue = is_too_old || info.bytes > u64::from(settings.segment_bytes);
         is_overdue.then_some(info.base_offset)
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::SyncSender;
 
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use super::checkpoint::{Checkpoint, NewManifest, PendingDelete};
 use super::error::LogError;
 use super::manifest::{Manifest, Slot};
 use super::partition::PartitionLog;
+use super::roll::SMALL_SEGMENT_BYTES;
 use super::segment::{Segment, write_index_file};
 use super::segment_info::SegmentInfo;
 use super::tail_budget::{TailBudget, weight_of};
@@ -24,6 +26,9 @@ use crate::types::{Lsn, Offset, TimestampMs, TopicId, TopicPartition};
 
 /// The upper limit on `segment.bytes`, because file positions must fit in 32 bits. Kafka's setting has the same limit.
 const SEGMENT_BYTES_MAX: u32 = i32::MAX as u32;
+/// How many small segments the appends between two checkpoints may roll by age. Each roll creates files, which delays all
+/// writes, and which a recovery has to delete. The retention task rolls the other overdue segments.
+const SMALL_ROLLS_MAX: usize = 1_000;
 
 /// A topic's segment settings: Kafka's `segment.bytes`, `segment.ms` and `index.interval.bytes`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +58,8 @@ pub(crate) struct LogWriter {
     pub(super) buffered: BTreeSet<TopicPartition>,
     /// The weight of the batches appended since writes were last started for all partitions.
     pub(super) buffered_bytes: usize,
+    /// The number of small segments that appends have rolled by age since the last checkpoint began.
+    pub(super) small_rolls: usize,
     /// The queue of the thread that writes buffers, if there is one.
     pub(super) background: Option<SyncSender<BackgroundWrite>>,
 }
@@ -276,6 +283,7 @@ impl LogWriter {
     /// the next recovery reads no batches. [`Checkpoint::run`] may be called on another thread while this one keeps
     /// appending. Only one checkpoint may be in progress at a time.
     pub(crate) fn begin_checkpoint(&mut self, lsn: Lsn) -> Checkpoint {
+        self.small_rolls = 0;
         // The checkpoint writes the buffered batches itself, after its deletions have freed disk space.
         let mut files = self.files.take_dirty();
         for entry in self.buffered.iter().filter_map(|partition| self.partitions.get(partition)) {
@@ -332,8 +340,7 @@ impl LogWriter {
         settings: &SegmentSettings,
         now: TimestampMs,
     ) -> Result<Arc<Segment>, LogError> {
-        let active = self.partitions.get_mut(&partition).and_then(|entry| entry.active.as_mut());
-        if let Some(current) = active {
+        if let Some(WriterPartition { log, active: Some(current), .. }) = self.partitions.get_mut(&partition) {
             if current.active_since.is_none() {
                 // This is the first append since the restart, so have the directory synced. An earlier process may
                 // have removed a later segment without a sync, and a power loss could bring that segment back. It
@@ -341,8 +348,17 @@ impl LogWriter {
                 self.dirty_dirs.insert(partition);
             }
             let active_since = *current.active_since.get_or_insert(now);
-            if !should_roll(&current.segment.info(), batch, settings, active_since, now) {
+            let info = current.segment.info();
+            if info.bytes == 0 {
                 return Ok(Arc::clone(&current.segment));
+            }
+            if !is_full(&info, batch, settings) {
+                let is_small = info.bytes < SMALL_SEGMENT_BYTES;
+                let is_due = age_ms(&info, batch, active_since, now) > settings.segment_ms;
+                if !is_due || !log.may_roll_by_age(&info) || (is_small && self.small_rolls >= SMALL_ROLLS_MAX) {
+                    return Ok(Arc::clone(&current.segment));
+                }
+                self.small_rolls += usize::from(is_small);
             }
             self.close_active(partition)?;
         }
@@ -363,6 +379,7 @@ impl LogWriter {
         }
 
         self.dirty_dirs.insert(partition);
+        self.shared.written_log_count.store(self.partitions.len(), Ordering::Relaxed);
         let segment = Arc::new(Segment::new(self.shared.new_id(), base_offset, now));
         self.files.open(&log, &segment, OpenMode::CreateNew)?;
         log.add_segment(Arc::clone(&segment));
@@ -428,27 +445,18 @@ fn partitions_of(topic_id: TopicId) -> RangeInclusive<TopicPartition> {
     TopicPartition { topic_id, partition: i32::MIN }..=TopicPartition { topic_id, partition: i32::MAX }
 }
 
-/// Whether `batch` must start a new segment (Kafka's `LogSegment.shouldRoll`).
-fn should_roll(
-    info: &SegmentInfo,
-    batch: &BatchSpan,
-    settings: &SegmentSettings,
-    active_since: TimestampMs,
-    now: TimestampMs,
-) -> bool {
-    if info.bytes == 0 {
-        return false;
-    }
+/// Whether `batch` does not fit into the segment. This and [`age_ms`] are Kafka's `LogSegment.shouldRoll`.
+fn is_full(info: &SegmentInfo, batch: &BatchSpan, settings: &SegmentSettings) -> bool {
     let segment_bytes = settings.segment_bytes.min(SEGMENT_BYTES_MAX);
-    let is_full = info.bytes + u64::from(batch.bytes) > u64::from(segment_bytes);
     let last_relative_offset = batch.next_offset.0 - 1 - info.base_offset.0;
-    let offset_overflows = i32::try_from(last_relative_offset).is_err();
+    info.bytes + u64::from(batch.bytes) > u64::from(segment_bytes) || i32::try_from(last_relative_offset).is_err()
+}
 
-    // Use record timestamps, so that replaying the journal rolls at the same offsets.
-    let age_ms = if info.first_timestamp.0 >= 0 {
+/// The segment's age when `batch` arrives, by the record timestamps if it has any.
+fn age_ms(info: &SegmentInfo, batch: &BatchSpan, active_since: TimestampMs, now: TimestampMs) -> i64 {
+    if info.first_timestamp.0 >= 0 {
         batch.max_timestamp.0.saturating_sub(info.first_timestamp.0)
     } else {
         now.0.saturating_sub(active_since.0)
-    };
-    is_full || offset_overflows || age_ms > settings.segment_ms
+    }
 }

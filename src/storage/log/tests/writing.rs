@@ -97,6 +97,38 @@ fn segment_rolls_when_its_timestamps_span_more_than_segment_ms() {
 }
 
 #[test]
+fn small_segments_roll_by_age_only_up_to_their_logs_part_of_the_limit() {
+    let mut fixture = Fixture::new();
+    fixture.options.segments_max = 20;
+    fixture.reopen(&[]).unwrap();
+    fixture.settings.segment_ms = 1;
+    let append = |fixture: &mut Fixture, number, offsets: std::ops::Range<i64>| {
+        for offset in offsets {
+            fixture.append(partition(number), &batch(offset, &[10 * offset], 1));
+        }
+        let log = fixture.log(partition(number));
+        let is_overdue = log.overdue_segment(&fixture.settings, TimestampMs(i64::MAX), TimestampMs(i64::MAX)).is_some();
+        (log.segment_count(), is_overdue)
+    };
+    assert_eq!(append(&mut fixture, 0, 0..3), (3, true));
+    assert_eq!(append(&mut fixture, 1, 0..30), (10, false));
+    assert_eq!(append(&mut fixture, 0, 3..5), (5, true));
+}
+
+#[test]
+fn appends_roll_a_limited_number_of_small_segments_between_checkpoints() {
+    let mut fixture = Fixture::new();
+    fixture.settings.segment_ms = 1;
+    for offset in 0..1_100 {
+        fixture.append(partition(0), &batch(offset, &[10 * offset], 1));
+    }
+    assert_eq!(fixture.log(partition(0)).segment_count(), 1_001);
+    fixture.sync();
+    fixture.append(partition(0), &batch(1_100, &[11_000], 1));
+    assert_eq!(fixture.log(partition(0)).segment_count(), 1_002);
+}
+
+#[test]
 fn segment_rolls_before_relative_offsets_exceed_31_bits() {
     let mut fixture = Fixture::without_tail();
     let wide = |base: i64, delta: i32| {
