@@ -25,6 +25,7 @@ use crate::protocol::messages::InitProducerIdRequest;
 use crate::protocol::{Response, message};
 use crate::runtime::{Clock, Handle, Input, Options, PredecessorState, Runtime, random_seed};
 use crate::server::chaos::Chaos;
+use crate::server::spool::Spool;
 use crate::server::{self, ConnectionRegistry, Faults, KafkaListener, Running, ServerState};
 use crate::state::coordinator::Assignors;
 use crate::state::{RequestContext, transactions};
@@ -408,12 +409,14 @@ impl Host {
         metrics.record_load(ready_after.as_secs_f64(), loaded.records);
 
         let serving = self.stop.child_token();
+        let spool = Spool::of(&handle, Arc::clone(&metrics));
         let server_options = server::Options {
             handle: handle.clone(),
             metrics: Arc::clone(&metrics),
             seed: seed ^ random_seed(),
             faults: Arc::clone(&self.options.faults),
             registry: Arc::clone(&self.options.registry),
+            spool: Arc::clone(&spool),
         };
         log_start(&listeners, &handle.image(), &data_dir, loaded.groups);
         let task = tokio::spawn(server::serve(Arc::clone(&listeners), server_options, serving.clone()));
@@ -422,6 +425,7 @@ impl Host {
         self.state.send_replace(ServerState::Running(Running {
             handle,
             metrics,
+            spool,
             loaded,
             ready_after,
             data_dir,

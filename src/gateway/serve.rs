@@ -19,6 +19,7 @@ use super::topics::TopicCache;
 use super::upstream::Upstream;
 use super::{GatewayError, Options, Role, connection, listeners, maintenance};
 use crate::metrics::Metrics;
+use crate::server::spool::Spool;
 use crate::server::{Running, ServerState};
 
 /// How long the final journal transactions may take at shutdown.
@@ -72,6 +73,7 @@ pub(super) async fn serve(
     let bootstrap = listeners::open_for_bootstrap(&gateway).await?;
     maintenance::start(&gateway);
     let running = Running {
+        spool: Spool::of(&handle, Arc::clone(&metrics)),
         handle,
         metrics,
         loaded,

@@ -23,6 +23,7 @@ mod responses;
 mod routes;
 mod sampler;
 pub(crate) mod serdes;
+mod spooling;
 mod status;
 pub(crate) mod ui;
 mod waits;
@@ -55,6 +56,7 @@ use record_reads::{HoldsMemory, RecordReads};
 #[cfg(feature = "registry")]
 use registry::RegistryApi;
 use responses::HttpResponse;
+use spooling::SpoolingStream;
 use ui::WebUi;
 pub use waits::{GroupGoal, GroupWait, WaitError};
 pub(crate) use waits::{WaitCondition, Waiter};
@@ -149,6 +151,8 @@ pub(crate) trait Service: Send + Sync + 'static {
     /// Cancelled when the server stops.
     fn stop(&self) -> &CancellationToken;
 
+    fn state(&self) -> &watch::Receiver<ServerState>;
+
     /// Authenticates and handles a request. `has_certificate` is set if the client presented a valid certificate.
     fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> impl Future<Output = HttpResponse> + Send;
 }
@@ -166,6 +170,10 @@ impl Service for HttpContext {
 
     fn stop(&self) -> &CancellationToken {
         &self.stop
+    }
+
+    fn state(&self) -> &watch::Receiver<ServerState> {
+        &self.state
     }
 
     async fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> HttpResponse {
@@ -215,6 +223,7 @@ async fn serve_connection<S: Service>(
     let crowded_below = S::connections_max() / 8;
     let context = &context;
     let holds_memory = &Notify::new();
+    let is_spooling = &watch::Sender::new(false);
     let service = service_fn(|request: Request<Incoming>| {
         // Near the connection limit, close after the response: idle keep-alive connections would make new clients wait.
         let is_crowded = permits.available_permits() < crowded_below;
@@ -223,6 +232,7 @@ async fn serve_connection<S: Service>(
         let is_probe = routes::is_probe(request.uri().path());
         let responding = Box::pin(context.respond(request, has_certificate));
         async move {
+            is_spooling.subscribe().wait_for(|is_spooling| !is_spooling).await.map(drop).expect("the sender is alive");
             let mut response = if is_probe { responding.await } else { off_worker(responding).await };
             if is_crowded {
                 response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
@@ -237,7 +247,7 @@ async fn serve_connection<S: Service>(
         .timer(TokioTimer::new())
         .header_read_timeout(HEADER_TIMEOUT)
         .max_buf_size(S::BUFFER_BYTES)
-        .serve_connection(TokioIo::new(stream), service);
+        .serve_connection(TokioIo::new(SpoolingStream::new(stream, context.state(), is_spooling)), service);
     let mut connection = pin!(connection);
     // This timer is never reset, because a response that holds memory is the last one of its connection.
     let mut send_timeout = pin!(async {
@@ -286,11 +296,32 @@ mod tests {
     use crate::server::Running;
     use crate::server::testing::Fixture;
 
-    /// Responds with whether it runs on a worker, or at `/records` with a large body.
-    #[derive(Default)]
+    fn running(fixture: &Fixture) -> ServerState {
+        ServerState::Running(Running {
+            handle: fixture.handle(),
+            metrics: fixture.metrics(),
+            spool: fixture.spool(),
+            loaded: Loaded::default(),
+            ready_after: Duration::ZERO,
+            data_dir: std::path::PathBuf::new(),
+            bootstrap: Arc::default(),
+        })
+    }
+
+    /// Responds with whether it runs on a worker, or at `/records` and `/large` with `records`.
     struct PlaceService {
         auth: Arc<HttpAuth>,
         stop: CancellationToken,
+        state: watch::Receiver<ServerState>,
+        records: bytes::Bytes,
+    }
+
+    impl PlaceService {
+        fn new(state: ServerState) -> Arc<Self> {
+            let records = (0..=250).cycle().take(100_000).collect();
+            let (auth, stop) = Default::default();
+            Arc::new(Self { auth, stop, state: watch::channel(state).1, records })
+        }
     }
 
     impl Service for PlaceService {
@@ -308,9 +339,16 @@ mod tests {
             &self.stop
         }
 
+        fn state(&self) -> &watch::Receiver<ServerState> {
+            &self.state
+        }
+
         async fn respond(&self, request: Request<Incoming>, _: bool) -> HttpResponse {
             if request.uri() == "/records" {
-                return record_reads::with_send_timeout(HttpResponse::new(vec![0; 100_000].into()));
+                return record_reads::with_send_timeout(HttpResponse::new(self.records.clone().into()));
+            }
+            if request.uri() == "/large" {
+                return HttpResponse::new(self.records.clone().into());
             }
             tokio::task::yield_now().await;
             let is_on_worker = crate::server::offload::is_on_worker();
@@ -322,7 +360,7 @@ mod tests {
     async fn only_health_checks_run_on_the_worker() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        tokio::spawn(serve(listener, Arc::new(PlaceService::default())));
+        tokio::spawn(serve(listener, PlaceService::new(ServerState::Loading)));
         for (path, place) in [("/healthz", "on the worker"), ("/metrics", "off the worker")] {
             let mut client = TcpStream::connect(address).await.unwrap();
             let request = format!("GET {path} HTTP/1.1\r\nHost: here\r\nConnection: close\r\n\r\n");
@@ -340,7 +378,8 @@ mod tests {
             let headers = "Connection: close\r\n".repeat(header_count);
             let request = format!("GET {} HTTP/1.1\r\n{headers}\r\n", "/".repeat(url_bytes));
             client.write_all(request.as_bytes()).await.unwrap();
-            serve_connection(server, false, Arc::new(PlaceService::default()), Arc::new(Semaphore::new(64))).await;
+            serve_connection(server, false, PlaceService::new(ServerState::Loading), Arc::new(Semaphore::new(64)))
+                .await;
             let mut response = String::new();
             client.read_to_string(&mut response).await.unwrap();
             assert!(response.starts_with(&format!("HTTP/1.1 {status} ")), "{response:?}");
@@ -352,8 +391,32 @@ mod tests {
         let (mut client, server) = tokio::io::duplex(1024);
         client.write_all(b"GET /records HTTP/1.1\r\nHost: here\r\n\r\n").await.unwrap();
         let start = tokio::time::Instant::now();
-        serve_connection(server, false, Arc::new(PlaceService::default()), Arc::new(Semaphore::new(64))).await;
+        serve_connection(server, false, PlaceService::new(ServerState::Loading), Arc::new(Semaphore::new(64))).await;
         assert_eq!(start.elapsed().as_secs(), record_reads::SEND_TIMEOUT.as_secs());
+    }
+
+    #[tokio::test]
+    async fn one_response_for_a_slow_client_leaves_the_memory_unless_the_spool_is_full() {
+        for is_full in [false, true] {
+            let fixture = Fixture::new();
+            if is_full {
+                fixture.fill_disk();
+            }
+            let service = PlaceService::new(running(&fixture));
+            let (mut client, server) = tokio::io::duplex(1024);
+            let requests =
+                ["/large", "/large", "/records"].map(|path| format!("GET {path} HTTP/1.1\r\nHost: here\r\n\r\n"));
+            client.write_all(requests.concat().as_bytes()).await.unwrap();
+            tokio::spawn(serve_connection(server, false, Arc::clone(&service), Arc::new(Semaphore::new(64))));
+
+            // The only thread runs the connection until it has to wait.
+            let mut responses = vec![client.read_u8().await.unwrap()];
+            assert_eq!(service.records.is_unique(), !is_full);
+            assert!(fixture.spool().used_bytes() < service.records.len());
+            client.read_to_end(&mut responses).await.unwrap();
+            let bodies = responses.windows(service.records.len()).filter(|window| *window == service.records);
+            assert_eq!(bodies.count(), 3);
+        }
     }
 
     #[tokio::test(start_paused = true)]
@@ -361,15 +424,7 @@ mod tests {
         let mut fixture = Fixture::new();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let running = Running {
-            handle: fixture.handle(),
-            metrics: fixture.metrics(),
-            loaded: Loaded::default(),
-            ready_after: Duration::ZERO,
-            data_dir: std::path::PathBuf::new(),
-            bootstrap: Arc::default(),
-        };
-        let (_state_sender, state) = watch::channel(ServerState::Running(running));
+        let (_state_sender, state) = watch::channel(running(&fixture));
         let ui = WebUi::new(ui::UiAccess::default(), Arc::default());
         tokio::spawn(serve(listener, Arc::new(HttpContext::new(state, None, fixture.stop.clone(), ui))));
 

@@ -1,7 +1,7 @@
 //! Applies the memory budget to the routes that return records, in the record browser and in the fixtures.
 //!
 //! Their requests take turns on one blocking thread. Each reserves an *allowance* from the fetch pool and derives its
-//! limits from that. A large response keeps the turn until it is sent, but not the reservation, for which consumers
+//! limits from that. A large response keeps the turn until it is sent or spooled, but not the reservation, for which consumers
 //! would have to wait.
 
 use std::sync::Arc;
@@ -18,7 +18,7 @@ use crate::runtime::Unavailable;
 const ALLOWANCE_BYTES_MIN: usize = 2 * 1024 * 1024;
 const ALLOWANCE_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// A response up to this size counts as part of its connection, outside the budget.
-const UNRESERVED_RESPONSE_BYTES: usize = 64 * 1024;
+pub(super) const UNRESERVED_RESPONSE_BYTES: usize = 64 * 1024;
 /// How long a client may take to receive a response larger than `UNRESERVED_RESPONSE_BYTES`.
 pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -70,8 +70,8 @@ impl RecordReads {
     }
 }
 
-/// Limits the time for sending a large response. Otherwise a client that stops reading would keep its turn and its
-/// memory.
+/// Limits the time for sending a large response. Otherwise a client that stops reading would keep its spool file, or
+/// its turn and its memory if the spool is full.
 pub(super) fn with_send_timeout(mut response: HttpResponse) -> HttpResponse {
     if response.body().size_hint().lower() <= UNRESERVED_RESPONSE_BYTES as u64 {
         return response;

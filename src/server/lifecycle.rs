@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::spool::Spool;
 use crate::metrics::Metrics;
 use crate::runtime::{Handle, Loaded, Status};
 
@@ -25,6 +26,7 @@ pub(crate) enum ServerState {
 pub(crate) struct Running {
     pub(crate) handle: Handle,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) spool: Arc<Spool>,
     /// What was loaded from the data directory.
     pub(crate) loaded: Loaded,
     /// How long startup took.

@@ -30,7 +30,7 @@ mod recent_producers;
 mod registry;
 mod rejection_log;
 mod share_connection;
-mod spool;
+pub(crate) mod spool;
 mod state_cost;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -80,6 +80,7 @@ pub(crate) struct Options {
     /// Faults injected by tests.
     pub(crate) faults: Arc<Faults>,
     pub(crate) registry: Arc<ConnectionRegistry>,
+    pub(crate) spool: Arc<Spool>,
 }
 
 /// State shared by all connections.
@@ -107,9 +108,6 @@ impl Shared {
     fn new(options: Options) -> Self {
         let config = options.handle.config();
         let session_slots = usize::try_from(config.max_incremental_fetch_session_cache_slots).unwrap_or(0);
-        let connections = Arc::new(ConnectionCounts::default());
-        let disk = options.handle.disk().cloned();
-        let descriptors_max = limits::connections_max(config);
         Self {
             authorizer: config.authorizer(),
             denial_log: authorization::DenialLog::default(),
@@ -119,8 +117,8 @@ impl Shared {
             produce_rules: RulesCache::default(),
             read_pool: ReadPool::new(options.handle.memory()),
             offload: Offload::default(),
-            spool: Spool::new(disk, Arc::clone(&connections), descriptors_max, Arc::clone(&options.metrics)),
-            connections,
+            connections: Arc::clone(&options.spool.connections),
+            spool: options.spool,
             rejection_log: RejectionLog::default(),
             auth: AuthState::default(),
             faults: options.faults,

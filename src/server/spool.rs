@@ -8,18 +8,21 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use super::limits::ConnectionCounts;
+use super::limits::{self, ConnectionCounts};
 use crate::metrics::Metrics;
-use crate::runtime::DiskMonitor;
+use crate::runtime::{DiskMonitor, Handle};
 
+/// A fast client transfers this much to or from its file before other connections get the thread.
+pub(super) const TURN_BYTES: usize = 1024 * 1024;
 /// The maximum size of all files together.
 const BYTES_MAX: usize = 2 * 1024 * 1024 * 1024;
 
 /// The disk space and the file descriptors for the files of all connections.
-pub(super) struct Spool {
+pub(crate) struct Spool {
     /// `None` if the broker has no data directory.
     disk: Option<Arc<DiskMonitor>>,
-    connections: Arc<ConnectionCounts>,
+    /// The open Kafka connections.
+    pub(super) connections: Arc<ConnectionCounts>,
     /// The number of file descriptors that connections and spool files share.
     descriptors_max: usize,
     file_count: AtomicUsize,
@@ -28,7 +31,7 @@ pub(super) struct Spool {
 }
 
 /// A queue of bytes in a file.
-pub(super) struct SpoolFile {
+pub(crate) struct SpoolFile {
     spool: Arc<Spool>,
     file: File,
     written_bytes: usize,
@@ -36,6 +39,11 @@ pub(super) struct SpoolFile {
 }
 
 impl Spool {
+    /// The spool in the data directory of a runtime.
+    pub(crate) fn of(handle: &Handle, metrics: Arc<Metrics>) -> Arc<Self> {
+        Self::new(handle.disk().cloned(), Arc::default(), limits::connections_max(handle.config()), metrics)
+    }
+
     pub(super) fn new(
         disk: Option<Arc<DiskMonitor>>,
         connections: Arc<ConnectionCounts>,
@@ -50,11 +58,15 @@ impl Spool {
         self.file_count.load(Ordering::Relaxed)
     }
 
+    pub(crate) fn used_bytes(&self) -> usize {
+        self.bytes.load(Ordering::Relaxed)
+    }
+
     /// How many more bytes the files may take. They take at most half of the disk space above the floor, so that slow
     /// clients never cause writes to be rejected.
     pub(super) fn free_bytes(&self) -> usize {
         let Some(disk) = &self.disk else { return 0 };
-        let used = self.bytes.load(Ordering::Relaxed);
+        let used = self.used_bytes();
         let above_floor = usize::try_from(disk.usable_bytes().saturating_sub(disk.floor_bytes())).unwrap_or(usize::MAX);
         let capacity = (above_floor.saturating_add(used) / 2).min(BYTES_MAX);
         capacity.saturating_sub(used)
@@ -72,7 +84,7 @@ impl Spool {
     }
 
     /// Appends `bytes` to `file`, which is created if necessary. After an error, the queue is unchanged.
-    pub(super) fn append(self: &Arc<Self>, file: &mut Option<SpoolFile>, bytes: &[u8]) -> io::Result<()> {
+    pub(crate) fn append(self: &Arc<Self>, file: &mut Option<SpoolFile>, bytes: &[u8]) -> io::Result<()> {
         let has_space = self.has_space(file.as_ref(), bytes.len());
         let Some(disk) = self.disk.as_ref().filter(|_| has_space) else {
             return Err(io::ErrorKind::StorageFull.into());
@@ -97,12 +109,12 @@ impl Spool {
 
 impl SpoolFile {
     /// The number of bytes that have not been read.
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.written_bytes - self.read_bytes
     }
 
     /// Fills `buffer` with the next bytes, and leaves them in the queue.
-    pub(super) fn peek(&mut self, buffer: &mut [u8]) -> io::Result<()> {
+    pub(crate) fn peek(&mut self, buffer: &mut [u8]) -> io::Result<()> {
         assert!(buffer.len() <= self.len(), "only written bytes are read");
         self.file.seek(SeekFrom::Start(self.read_bytes as u64))?;
         self.file.read_exact(buffer)
@@ -111,8 +123,13 @@ impl SpoolFile {
     /// Moves the next bytes into `buffer`.
     pub(super) fn read(&mut self, buffer: &mut [u8]) -> io::Result<()> {
         self.peek(buffer)?;
-        self.read_bytes += buffer.len();
+        self.skip(buffer.len());
         Ok(())
+    }
+
+    /// Removes the next bytes from the queue.
+    pub(crate) fn skip(&mut self, bytes: usize) {
+        self.read_bytes += bytes;
     }
 }
 
@@ -143,9 +160,9 @@ mod tests {
         spool.append(&mut file, b"def").unwrap();
         file.as_mut().unwrap().read(&mut rest).unwrap();
         assert_eq!((&first, &rest), (b"ab", b"cdef"));
-        assert_eq!((spool.file_count(), spool.bytes.load(Ordering::Relaxed)), (1, 6));
+        assert_eq!((spool.file_count(), spool.used_bytes()), (1, 6));
         drop(file);
-        assert_eq!((spool.file_count(), spool.bytes.load(Ordering::Relaxed)), (0, 0));
+        assert_eq!((spool.file_count(), spool.used_bytes()), (0, 0));
     }
 
     #[tokio::test]

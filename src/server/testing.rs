@@ -63,8 +63,9 @@ pub(crate) struct Handlers(Context);
 impl Handlers {
     pub(crate) fn new(handle: Handle) -> Self {
         let metrics = Arc::new(Metrics::new().unwrap());
-        let shared =
-            Shared::new(super::Options { handle, metrics, seed: 1, faults: Arc::default(), registry: Arc::default() });
+        let spool = Spool::of(&handle, Arc::clone(&metrics));
+        let (faults, registry) = Default::default();
+        let shared = Shared::new(super::Options { handle, metrics, seed: 1, faults, registry, spool });
         Self(Context::new(Arc::new(shared), endpoint(), "/127.0.0.1".into(), CancellationToken::new()))
     }
 
@@ -171,8 +172,12 @@ impl Fixture {
         Self::with(setup)
     }
 
+    pub(crate) fn spool(&self) -> Arc<Spool> {
+        Arc::clone(&self.shared.spool)
+    }
+
     /// Leaves the spool no disk space.
-    pub(super) fn fill_disk(&self) {
+    pub(crate) fn fill_disk(&self) {
         self.spool_disk.set_min(Some(i64::MAX));
     }
 

@@ -141,6 +141,10 @@ impl Service for RegistryApi {
         &self.stop
     }
 
+    fn state(&self) -> &watch::Receiver<ServerState> {
+        &self.state
+    }
+
     async fn respond(&self, request: Request<Incoming>, has_certificate: bool) -> HttpResponse {
         if let Err(denial) = self.auth.authenticate(request.headers(), has_certificate) {
             let error = RegistryError::new(denial.status().as_u16(), denial.message());

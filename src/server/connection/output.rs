@@ -10,15 +10,13 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 use crate::memory::{Pool, Reservation};
 use crate::protocol::{Response, Segments, WireError};
 use crate::server::offload;
-use crate::server::spool::{Spool, SpoolFile};
+use crate::server::spool::{self, Spool, SpoolFile};
 
 /// Buffered responses are written once they reach this size. A single response larger than this is charged to the
 /// memory budget.
 const BUFFER_BYTES: usize = 64 * 1024;
 /// The most that a connection keeps outside the budget while it is idle or waits for its socket.
 const KEPT_BYTES: usize = 16 * 1024;
-/// A fast client receives this much of a spool file before other connections get the thread.
-const SPOOL_TURN_BYTES: usize = 1024 * 1024;
 /// The maximum number of segments in one vectored write.
 const SLICES_MAX: usize = 32;
 
@@ -128,7 +126,7 @@ impl Output {
                 let written = check_written(stream.write(&self.chunk).await?)?;
                 self.chunk.advance(written);
             }
-            if turn_bytes >= SPOOL_TURN_BYTES {
+            if turn_bytes >= spool::TURN_BYTES {
                 turn_bytes = 0;
                 offload::pause().await;
             }

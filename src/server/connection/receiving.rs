@@ -12,10 +12,8 @@ use tokio::time::Instant;
 use super::Connection;
 use crate::server::admission::{Blocked, MemoryCost, ReserveMode, UNRESERVED_FRAME_BYTES};
 use crate::server::frames::FramePrefix;
-use crate::server::offload;
+use crate::server::{offload, spool};
 
-/// A fast client sends this much to a spool file before other connections get the thread.
-const SPOOL_TURN_BYTES: usize = 1024 * 1024;
 /// The largest spooled frame that is read without a reservation, by one of a few threads.
 const PREVIEW_BYTES_MAX: usize = 1024 * 1024;
 
@@ -91,7 +89,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Err(io::ErrorKind::StorageFull.into());
         }
         offload::leave_worker().await;
-        let turn_end = self.frames.received_bytes() + SPOOL_TURN_BYTES;
+        let turn_end = self.frames.received_bytes() + spool::TURN_BYTES;
         loop {
             self.frames.spool(spool, UNRESERVED_FRAME_BYTES)?;
             self.admission.release_partial();

@@ -1,0 +1,113 @@
+//! Moves the rest of a large response to the [spool](crate::server::spool) when its client does not keep up, so that the
+//! response releases its memory.
+
+use std::io::{self, IoSlice};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, ready};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::sync::watch;
+
+use super::record_reads::UNRESERVED_RESPONSE_BYTES;
+use crate::server::spool::SpoolFile;
+use crate::server::{ServerState, offload};
+
+/// The most that one write takes from the file.
+const CHUNK_BYTES: usize = 32 * 1024;
+
+/// A stream whose large writes do not wait, unless the spool is full. Flushing waits instead.
+pub(super) struct SpoolingStream<'a, S> {
+    stream: S,
+    state: &'a watch::Receiver<ServerState>,
+    /// The bytes that `stream` has not accepted yet.
+    file: Option<SpoolFile>,
+    /// Whether `file` is set. The next response must wait meanwhile, or a client that pipelines could fill the spool.
+    is_spooling: &'a watch::Sender<bool>,
+}
+
+impl<'a, S: AsyncWrite + Unpin> SpoolingStream<'a, S> {
+    pub(super) fn new(
+        stream: S,
+        state: &'a watch::Receiver<ServerState>,
+        is_spooling: &'a watch::Sender<bool>,
+    ) -> Self {
+        Self { stream, state, file: None, is_spooling }
+    }
+
+    /// Writes the file to the stream, and then removes it.
+    fn poll_drain(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let Some(file) = &mut self.file else { return Poll::Ready(Ok(())) };
+        ready!(offload::poll_leave_worker());
+        let mut chunk = Vec::new();
+        while file.len() > 0 {
+            chunk.resize(file.len().min(CHUNK_BYTES), 0);
+            file.peek(&mut chunk)?;
+            match ready!(Pin::new(&mut self.stream).poll_write(context, &chunk))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                written => file.skip(written),
+            }
+        }
+        self.file = None;
+        self.is_spooling.send_replace(false);
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl<S: AsyncRead + Unpin> AsyncRead for SpoolingStream<'_, S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.stream).poll_read(context, buffer)
+    }
+}
+
+impl<S: AsyncWrite + Unpin> AsyncWrite for SpoolingStream<'_, S> {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll_write_vectored(context, &[IoSlice::new(bytes)])
+    }
+
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        slices: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        if self.poll_drain(context)?.is_ready()
+            && let Poll::Ready(written) = Pin::new(&mut self.stream).poll_write_vectored(context, slices)
+        {
+            return Poll::Ready(written);
+        }
+        if slices.iter().map(|slice| slice.len()).sum::<usize>() <= UNRESERVED_RESPONSE_BYTES && self.file.is_none() {
+            return Poll::Pending;
+        }
+        let Some(spool) = self.state.borrow().running().map(|running| Arc::clone(&running.spool)) else {
+            return Poll::Pending;
+        };
+        let Some(first) = slices.iter().find(|slice| !slice.is_empty()) else { return Poll::Ready(Ok(0)) };
+        ready!(offload::poll_leave_worker());
+        let appended = spool.append(&mut self.file, first);
+        self.is_spooling.send_replace(self.file.is_some());
+        match appended {
+            Ok(()) => Poll::Ready(Ok(first.len())),
+            // The stream wakes the task when it accepts more.
+            Err(_) => Poll::Pending,
+        }
+    }
+
+    /// Without vectored writes, hyper would copy each response to a buffer that is outside the memory budget.
+    fn is_write_vectored(&self) -> bool {
+        true
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_drain(context))?;
+        Pin::new(&mut self.stream).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        ready!(self.poll_drain(context))?;
+        Pin::new(&mut self.stream).poll_shutdown(context)
+    }
+}
