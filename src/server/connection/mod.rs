@@ -30,7 +30,9 @@ use tokio::time::{Instant, Sleep};
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 
 use self::output::Output;
-use super::admission::{Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode};
+use super::admission::{
+    Admission, Blocked, MemoryCost, PATIENCE, PRODUCE_COPIES, RequestMemory, ReserveMode, UNRESERVED_FRAME_BYTES,
+};
 use super::authentication::SaslSession;
 use super::close_reason::CloseReason;
 use super::context::Context;
@@ -154,7 +156,7 @@ pub(super) struct Connection<S> {
     in_flight: VecDeque<InFlight>,
     admission: Admission,
     throttle: Throttle,
-    /// The next request must wait for earlier requests or for a quota throttle to end, so nothing more is read.
+    /// The next request must wait for earlier requests or for a quota throttle to end, so little more is read.
     is_blocked: bool,
     is_stopping: bool,
     /// If set, the connection closes for this reason once the in-flight requests have completed.
@@ -569,8 +571,9 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
         if self.throttle.poll_resumed(context).is_ready() {
             return Poll::Ready(Event::Resumed);
         }
-        let may_read = !self.is_blocked && self.closing.is_none() && !self.is_stopping;
-        if may_read && let Poll::Ready(read) = pin!(self.stream.read_buf(self.frames.read_buffer())).poll(context) {
+        if self.may_read()
+            && let Poll::Ready(read) = pin!(self.stream.read_buf(self.frames.read_buffer())).poll(context)
+        {
             return Poll::Ready(match read {
                 Ok(0) => Event::Close(CloseReason::Closed),
                 Ok(bytes) => Event::BytesRead(bytes),
@@ -581,6 +584,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
             return Poll::Ready(Event::Stop);
         }
         self.poll_deadline(context)
+    }
+
+    /// A blocked connection stops reading. Behind a request that can wait for minutes, it reads a little further to notice
+    /// when the client closes it. Closed connections would otherwise use up `max.connections`.
+    fn may_read(&self) -> bool {
+        if self.closing.is_some() || self.is_stopping {
+            return false;
+        }
+        let can_wait =
+            |request: &InFlight| dispatch::is_exclusive(request.api.code()) || dispatch::is_parked(request.api);
+        !self.is_blocked
+            || (self.frames.bytes_in_memory() < UNRESERVED_FRAME_BYTES && self.in_flight.iter().any(can_wait))
     }
 
     /// Encodes the responses that are ready, in request order. Returns whether any request completed.

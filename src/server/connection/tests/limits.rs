@@ -24,6 +24,22 @@ async fn in_flight_requests_are_limited_and_the_next_starts_when_one_completes()
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn disconnect_is_noticed_while_a_request_is_queued_behind_a_long_wait() {
+    let Request::Fetch(mut fetch) = samples::request(ApiKey::Fetch, 12) else { panic!() };
+    fetch.max_wait_ms = 600_000;
+    for waiting in [frame(*fetch.clone(), 12), memory::join(10)] {
+        let mut fixture = Fixture::new();
+        fixture.topic("orders", 2, &[]);
+        let (mut client, task) = fixture.connect();
+        client.send_raw(&[waiting, frame(*fetch.clone(), 12)].concat()).await.unwrap();
+        memory::idle().await;
+        drop(client);
+        let closed = tokio::time::timeout(Duration::from_secs(1), task).await;
+        assert!(matches!(closed, Ok(Ok(CloseReason::Closed))), "{closed:?}");
+    }
+}
+
 #[tokio::test]
 async fn fetch_is_the_only_request_in_flight() {
     let mut fixture = Fixture::new();
