@@ -229,7 +229,7 @@ pub fn healthy_latency(bench: &mut Bench) {
 
 fn compare(bench: &mut Bench, description: &str, subjects: &'static [Subject], memory_limit_mib: Option<u32>) {
     let seconds = bench.options.seconds;
-    let plan = Plan { duration: seconds * 5 / 2, ..bench.plan(subjects, 1).shortened() };
+    let plan = Plan { duration: seconds * 5 / 2, ..bench.plan(subjects, 1) };
     let mut scenes = BTreeMap::new();
     let results = bench.alternate(plan, |bench, subject, duration| {
         let start = || Server::start_with_default_retention(&bench.options, subject, memory_limit_mib);

@@ -9,8 +9,9 @@
 
 use crate::protocol::{ApiKey, Response};
 
-/// Decoding, authorizing, handling and responding to one list element, such as a partition.
-pub(super) const ITEM_COST: usize = 4 * 1024;
+/// Decoding, authorizing, handling and responding to one list element, such as a partition. This is about three times
+/// the real cost, so that 1,000 partitions of one client do not hold up the heartbeats of others for a millisecond.
+pub(super) const ITEM_COST: usize = 16 * 1024;
 /// Copying a byte and computing its checksum.
 const BYTE_COST: usize = 2;
 /// Validating a byte of a request without records, which may consist of one-byte list elements.
