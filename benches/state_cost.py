@@ -1,15 +1,18 @@
 #!/usr/bin/env python3
 """Measures the CPU and memory cost of the broker's state. Starts its own brokers on loopback. Linux only.
 
-usage: benches/state_cost.py cpu|memory BINARY [COUNT [NAME...]]
+usage: benches/state_cost.py cpu|memory|leak BINARY [COUNT [NAME...]]
 
 cpu     Sends one request per item, for COUNT items (default 50,000) and for a tenth of that, and compares the broker's
         CPU time. Exits with 1 if ten times the items cost more than 15 times as much.
 memory  Divides the growth of the broker's anonymous resident memory by COUNT (default 20,000) items.
+leak    Creates items until the broker rejects one, under `ulimit -d` of COUNT MiB (default 128), and then restarts the
+        broker. The scenario `all` fills every kind of state. Fails if a broker does not survive.
 
 NAMEs select scenarios.
 """
 
+import itertools
 import json
 import resource
 import socket
@@ -18,7 +21,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from struct import pack, unpack_from
 
@@ -53,8 +56,12 @@ def blob(data: bytes) -> bytes:
     return pack(">i", len(data)) + data
 
 
+def varint(value: int) -> bytes:
+    return bytes([value]) if value < 128 else bytes([value & 127 | 128]) + varint(value >> 7)
+
+
 def compact(text: str) -> bytes:
-    return bytes([len(text) + 1]) + text.encode()
+    return varint(len(text) + 1) + text.encode()
 
 
 def crc_entry(crc: int) -> int:
@@ -76,12 +83,18 @@ def batch(producer: int, sequence: int, attributes: int) -> bytes:
     return pack(">qiibI", 0, len(body) + 9, 0, 2, crc ^ 0xFFFFFFFF) + body
 
 
+class RejectedError(Exception):
+    """A response has an error code, which is the first argument."""
+
+
 class Broker:
     """A broker process and a connection to it."""
 
-    def __init__(self, binary: str, directory: str, stack: ExitStack) -> None:
+    def __init__(self, binary: str, directory: str, stack: ExitStack, limit_mib: int | None) -> None:
         self.command = [binary, "serve", "--data-dir", directory, "--listen", "127.0.0.1:0", "--http", "127.0.0.1:0"]
         self.command += [f"--override={setting}" for setting in SETTINGS]
+        if limit_mib:
+            self.command = ["prlimit", f"--data={limit_mib << 20}", *self.command]
         self.stack = stack
         self.cpu_before_restart = 0.0
         self.producer = -1
@@ -110,15 +123,16 @@ class Broker:
         """CPU seconds, from the clock that clock_getcpuclockid(3) would return."""
         return self.cpu_before_restart + time.clock_gettime(~self.process.pid << 3 | 2)
 
-    def memory(self) -> int:
-        return 1024 * int(Path(f"/proc/{self.process.pid}/status").read_text().split("RssAnon:")[1].split()[0])
+    def memory(self, field: str = "RssAnon") -> int:
+        return 1024 * int(Path(f"/proc/{self.process.pid}/status").read_text().split(f"{field}:")[1].split()[0])
 
     def call(self, api: int, version: int, body: bytes, error_at: int) -> bytes:
         """Returns the response after its correlation id. It must have error code 0 at `error_at`."""
         self.socket.sendall(blob(pack(">hhih", api, version, 1, -1) + body))
         size = int.from_bytes(self.socket.recv(4, socket.MSG_WAITALL), "big")
         response = self.socket.recv(size, socket.MSG_WAITALL)[4:]
-        assert response[error_at : error_at + 2] == b"\0\0", (api, response)
+        if error := unpack_from(">h", response, error_at)[0]:
+            raise RejectedError(error, api, response)
         return response
 
     def create_topic(self, name: str, partitions: int = 1) -> None:
@@ -156,26 +170,27 @@ class Broker:
     def delete_user(self, name: str) -> None:
         self.call(51, 0, b"\0\2" + compact(name) + b"\1\0\1\0", 7 + len(name))
 
-    def commit(self, group: str, topic: str, partitions: int = 1) -> None:
-        offsets = array(*(pack(">iqh", partition, 1, 0) for partition in range(partitions)))
+    def commit(self, group: str, topic: str, partitions: int = 1, metadata: str = "") -> None:
+        offsets = array(*(pack(">iq", partition, 1) + string(metadata) for partition in range(partitions)))
         body = string(group) + pack(">ihq", -1, 0, -1) + array(string(topic) + offsets)
         self.call(8, 2, body, 14 + len(topic))
 
     def delete_group(self, group: str) -> None:
         self.call(42, 0, array(string(group)), 10 + len(group))
 
-    def join_classic(self, group: str) -> None:
+    def join_classic(self, group: str, assignment: bytes = b"") -> None:
         subscription = blob(b"\0\0" + array(string("t")) + pack(">i", -1))
         body = string(group) + pack(">iih", SESSION_MS, SESSION_MS, 0) + string("consumer")
         joined = self.call(11, 2, body + array(string("range") + subscription), 4)
         leader = joined[17 : 19 + unpack_from(">h", joined, 17)[0]]
-        self.call(14, 0, string(group) + joined[6:10] + leader + array(leader + blob(b"")), 0)
+        self.call(14, 0, string(group) + joined[6:10] + leader + array(leader + blob(assignment)), 0)
 
     def heartbeat(self, api: int, version: int, group: str, member: str, rest: bytes) -> None:
         self.call(api, version, b"\0" + compact(group) + compact(member.ljust(22, "m")) + bytes(4) + rest + b"\0", 5)
 
-    def join_consumer(self, group: str, member: str = "") -> None:
-        self.heartbeat(68, 1, group, member, b"\0\0" + pack(">i", SESSION_MS) + b"\2" + compact("t") + b"\0\0\1")
+    def join_consumer(self, group: str, member: str = "", topics: tuple[str, ...] = ("t",)) -> None:
+        subscription = varint(len(topics) + 1) + b"".join(map(compact, topics))
+        self.heartbeat(68, 1, group, member, b"\0\0" + pack(">i", SESSION_MS) + subscription + b"\0\0\1")
 
     def join_share(self, group: str, member: str = "", topic: str = "t") -> None:
         self.heartbeat(76, 1, group, member, b"\0\2" + compact(topic))
@@ -209,10 +224,10 @@ class Broker:
 
 
 @contextmanager
-def running(binary: str) -> Iterator[Broker]:
+def running(binary: str, limit_mib: int | None = None) -> Iterator[Broker]:
     """A new broker with the topic `t`."""
     with tempfile.TemporaryDirectory() as directory, ExitStack() as stack:
-        broker = Broker(binary, directory, stack)
+        broker = Broker(binary, directory, stack, limit_mib)
         broker.create_topic("t")
         yield broker
 
@@ -300,6 +315,35 @@ MEMORY: dict[str, tuple[Step, int]] = {
 }
 
 
+def on_wide_topic(step: Step) -> Step:
+    """Makes the step begin by creating the topic `wide`, with 1,000 partitions."""
+
+    def run(broker: Broker, name: str) -> None:
+        if number(name) == 0:
+            with suppress(RejectedError):
+                broker.create_topic("wide", 1000)
+        step(broker, name)
+
+    return run
+
+
+MANY_TOPICS = tuple(f"t{index}" for index in range(2000))
+# Steps that can be repeated until `memory.state.bytes` is exhausted.
+LEAKS: dict[str, Step] = {
+    "offset": on_wide_topic(lambda broker, name: broker.commit(name, "wide", 1000)),
+    "offset-metadata": on_wide_topic(lambda broker, name: broker.commit(name, "wide", 20, "m" * 4000)),
+    "long-group-id": lambda broker, name: broker.commit(name.ljust(32_000, "g"), "t"),
+    "large-subscription": lambda broker, name: broker.join_consumer(name, topics=MANY_TOPICS),
+    "large-assignment": lambda broker, name: broker.join_classic(name, bytes(200_000)),
+    "wide-consumer-group": on_wide_topic(lambda broker, name: broker.join_consumer(name, topics=("wide",))),
+    "wide-share-group": on_wide_topic(lambda broker, name: broker.join_share(name, topic="wide")),
+    "long-transactional-id": lambda broker, name: broker.init_producer(name.ljust(32_000, "t")),
+    "group-config": lambda broker, name: broker.alter_config(GROUP, name, GROUP_KEY, "6000"),
+    **{name: step for name, (step, items) in MEMORY.items() if items == 1 and name != "idle-connection"},
+}
+POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED = 44, 81
+
+
 def repeat(broker: Broker, step: Step, count: int) -> None:
     for item in range(count):
         step(broker, f"item-{item:07}")
@@ -344,11 +388,37 @@ def memory(binary: str, count: int, names: list[str]) -> None:
         print(f"{name:22}" + "".join(f"{size / steps / items:10.0f}" for size in grown), flush=True)
 
 
+def exhaust(broker: Broker, step: Step) -> int:
+    """Repeats the step until the broker is short of memory for it. Returns the number of accepted steps."""
+    for item in itertools.count():
+        try:
+            step(broker, f"item-{item:07}")
+        except RejectedError as error:
+            if error.args[0] not in (POLICY_VIOLATION, GROUP_MAX_SIZE_REACHED):
+                raise
+            break
+    return item
+
+
+def leak(binary: str, limit_mib: int, names: list[str]) -> None:
+    print(f"{'':22}{'accepted':>10}{'peak MiB':>10}{'restarted':>10}")
+    runs = {name: [name] for name in LEAKS}
+    runs["all"] = ["producer-state", "written-topic", "transactional-id", "acl", "streams-group"]
+    for name in names or runs:
+        with running(binary, limit_mib) as broker:
+            count = sum(exhaust(broker, LEAKS[step]) for step in runs[name])
+            peak = broker.memory("VmHWM")
+            broker.restart()
+            print(f"{name:22}{count:10}{peak >> 20:10}{broker.memory('VmHWM') >> 20:10}", flush=True)
+
+
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["cpu", binary, *rest]:
             cpu(binary, int(rest[0]) if rest else 50_000, rest[1:])
         case ["memory", binary, *rest]:
             memory(binary, int(rest[0]) if rest else 20_000, rest[1:])
+        case ["leak", binary, *rest]:
+            leak(binary, int(rest[0]) if rest else 128, rest[1:])
         case _:
             sys.exit(__doc__)

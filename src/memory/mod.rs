@@ -11,10 +11,12 @@
 
 mod limit;
 mod pool;
+mod state;
 mod wait;
 
 pub(crate) use limit::{items_max, process_limit};
 pub(crate) use pool::{Lane, Pool, Reservation, Usage};
+pub(crate) use state::{StateKind, StateShare};
 
 const MIB: usize = 1024 * 1024;
 

@@ -1,11 +1,11 @@
-//! Metrics for the pools of the memory budget, updated on each scrape.
+//! Metrics for the pools of the memory budget, which are updated on each scrape, and for the memory of the state.
 
 use parking_lot::Mutex;
 use prometheus::{CounterVec, IntCounterVec, IntGaugeVec, Opts, Registry};
 use serde::Serialize;
 
 use super::instruments::{register, set_saturating};
-use crate::memory::{Budget, Purpose, Usage};
+use crate::memory::{Budget, Purpose, StateKind, StateShare, Usage};
 
 const LABELS: &[&str] = &["pool"];
 
@@ -15,6 +15,8 @@ pub(crate) struct MemoryMetrics {
     waiting: IntGaugeVec,
     waits: IntCounterVec,
     wait_seconds: CounterVec,
+    state_limit_bytes: IntGaugeVec,
+    state_used_bytes: IntGaugeVec,
     /// The budget, and the usage of its pools at the last scrape.
     observed: Mutex<Option<(Budget, [Usage; Purpose::ALL.len()])>>,
 }
@@ -33,6 +35,7 @@ pub(super) struct PoolSnapshot {
 impl MemoryMetrics {
     pub(super) fn register(registry: &Registry) -> Result<Self, prometheus::Error> {
         let gauge = |name, help| register(registry, IntGaugeVec::new(Opts::new(name, help), LABELS)?);
+        let state_gauge = |name, help| register(registry, IntGaugeVec::new(Opts::new(name, help), &["kind"])?);
         let waits = Opts::new("streamkeeper_memory_waits_total", "Reservations that had to wait for memory");
         let wait_seconds =
             Opts::new("streamkeeper_memory_wait_seconds_total", "Total time that reservations have waited for memory");
@@ -42,12 +45,29 @@ impl MemoryMetrics {
             waiting: gauge("streamkeeper_memory_waiting", "Reservations currently waiting for memory")?,
             waits: register(registry, IntCounterVec::new(waits, LABELS)?)?,
             wait_seconds: register(registry, CounterVec::new(wait_seconds, LABELS)?)?,
+            state_limit_bytes: state_gauge(
+                "streamkeeper_memory_state_limit_bytes",
+                "Memory for a kind of stored state",
+            )?,
+            state_used_bytes: state_gauge(
+                "streamkeeper_memory_state_used_bytes",
+                "Estimated memory of a kind of stored state",
+            )?,
             observed: Mutex::new(None),
         };
         for purpose in Purpose::ALL {
             metrics.update_pool(purpose, Usage::default(), Usage::default());
         }
+        for kind in StateKind::ALL {
+            metrics.set_state(StateShare::new(kind, 0, 0));
+        }
         Ok(metrics)
+    }
+
+    pub(crate) fn set_state(&self, share: StateShare) {
+        let labels = &[share.kind.name()];
+        set_saturating(&self.state_limit_bytes.with_label_values(labels), share.limit_bytes);
+        set_saturating(&self.state_used_bytes.with_label_values(labels), share.used_bytes);
     }
 
     /// Sets the budget to report on.

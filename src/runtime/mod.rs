@@ -49,6 +49,7 @@ pub(crate) mod remote;
 mod segment_settings;
 mod sequencer;
 mod space_wait;
+mod state_monitor;
 mod successor;
 #[cfg(test)]
 pub(crate) mod tests;

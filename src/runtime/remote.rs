@@ -22,9 +22,9 @@ use super::sequencer::batching::Batcher;
 use super::{BATCHES_QUEUED_MAX, Clock, Handle, Loaded, Status, assignments, inbox_capacity};
 use crate::config::Config;
 use crate::metrics::Metrics;
+use crate::state::Env;
 use crate::state::coordinator::Assignors;
 use crate::state::coordinator::remote::GroupInventory;
-use crate::state::{Env, Limits};
 use crate::storage::journal::Entry;
 use crate::storage::log::Logs;
 use crate::types::{ClusterId, Lsn, Rng};
@@ -58,15 +58,7 @@ impl RemoteRuntime {
         // because they are stored in the other cluster.
         config.offsets_retention_check_interval_ms = i64::MAX;
 
-        let mut engine = Engine::new(Env {
-            now: clock.now(),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: Limits::default(),
-            rng: Rng::from_seed(seed),
-            image: Arc::default(),
-            config: Arc::new(config),
-        });
+        let mut engine = Engine::new(Env::new(Arc::new(config), Rng::from_seed(seed), clock.now()));
 
         for (key, value) in records {
             let (lsn, record) = persist::read(key, Some(value))?;

@@ -1,4 +1,5 @@
-//! The limits on the size of a decision and of the evictable soft state. Both follow the process's memory limit.
+//! The limits on the size of a decision, of the hard state and of the evictable soft state. All follow the process's
+//! memory limit.
 //!
 //! The engine checks the size of a request's decision before it replays the records (`runtime/engine/entry.rs`). It
 //! cannot undo changes to soft state, so a handler that makes such changes calls [`Limits::fits`] first. Work that the
@@ -20,17 +21,26 @@ const SOFT_BYTES_MAX: usize = 256 * MIB;
 
 /// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
 pub(crate) trait StoredSize {
-    /// The size of the encoded key and value, plus the memory that tracks a changed key until the next checkpoint.
-    fn stored_bytes(&self) -> usize;
+    /// The sizes of the key and of the encoded value. The first includes the memory that tracks a changed key until the
+    /// next checkpoint.
+    fn key_and_value_bytes(&self) -> (usize, usize);
+
+    fn stored_bytes(&self) -> usize {
+        let (key_bytes, value_bytes) = self.key_and_value_bytes();
+        key_bytes + value_bytes
+    }
 }
 
 /// The size limits of the state machines.
 #[derive(Clone, Copy, Debug)]
+#[allow(clippy::struct_field_names, reason = "the suffix is the unit")]
 pub(crate) struct Limits {
     /// The maximum size of the records that one request writes. Record batches have their own limits.
     pub(crate) decision_bytes: usize,
     /// The maximum memory of each kind of evictable soft state.
     pub(crate) soft_bytes: usize,
+    /// The default of `memory.state.bytes`.
+    pub(crate) state_bytes: usize,
 }
 
 impl Default for Limits {
@@ -40,6 +50,7 @@ impl Default for Limits {
         Self {
             decision_bytes: (memory / DECISION_DIVISOR).min(DECISION_BYTES_MAX),
             soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
+            state_bytes: memory / 3 * 2,
         }
     }
 }

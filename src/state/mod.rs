@@ -44,6 +44,7 @@ pub(crate) use replies::{Caller, CheckedResponse};
 pub use timers::Timers;
 
 use crate::config::Config;
+use crate::memory::{StateKind, StateShare};
 use crate::types::{Authorizer, Lsn, MetadataImage, Rng, TimestampMs};
 
 /// A deterministic state machine. The implementing type is its hard state.
@@ -105,6 +106,18 @@ pub struct Env {
 }
 
 impl Env {
+    /// An environment without topics, whose monotonic time equals the wall-clock time.
+    pub(crate) fn new(config: Arc<Config>, rng: Rng, now: TimestampMs) -> Self {
+        let (image, limits) = Default::default();
+        Self { now, wall_ahead_ms: 0, retention_hold_end: None, rng, image, config, limits }
+    }
+
+    /// The share of `memory.state.bytes` for a kind of state that takes `used_bytes` now.
+    pub(crate) fn state_share(&self, kind: StateKind, used_bytes: usize) -> StateShare {
+        let configured = self.config.memory_state_bytes.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
+        StateShare::new(kind, used_bytes, configured.unwrap_or(self.limits.state_bytes))
+    }
+
     /// The wall-clock time of the current commit batch. It can go backwards between batches.
     #[must_use]
     pub fn wall(&self) -> TimestampMs {

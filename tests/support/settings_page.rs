@@ -84,6 +84,7 @@ const STREAMKEEPER_ONLY: &[&str] = &[
     "dump.interval.ms",
     "dump.count",
     "memory.budget.bytes",
+    "memory.state.bytes",
     "max.response.bytes",
     "http.listen",
     "http.allowed.hosts",

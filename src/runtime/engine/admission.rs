@@ -1,19 +1,29 @@
-//! Admission control: while the disk is nearly full, rejects the inputs that can grow the data without bound.
+//! Admission control for clients' inputs. The broker's own appends, such as transaction markers, are always written.
 //!
+//! A batch is rejected if there is no memory for the partition state that it adds.
+//!
+//! While the disk is nearly full, all inputs that can grow the data without bound are rejected.
 //! Inputs that free disk space are still accepted (deletions, `DeleteRecords`, retention). So are inputs whose size is
 //! bounded by the existing state: heartbeats, config changes and ending a transaction.
 
 use super::{Engine, OutgoingReply, Step, offsets_topic};
 use crate::protocol::any_of;
-use crate::runtime::{Input, Unavailable};
+use crate::runtime::{Input, Reply, Unavailable};
 use crate::state::coordinator::Input as Groups;
 use crate::state::{ReplyTo, metadata, partitions, registry, transactions};
-use crate::types::Lsn;
+use crate::types::{ErrorCode, Lsn, Offset};
 
 impl Engine {
-    /// Returns the input if it is admitted. Otherwise fails the caller's request with a retriable error and returns
-    /// `None`.
-    pub(crate) fn admit(&self, input: Input, caller: Option<ReplyTo>, step: &mut Step) -> Option<Input> {
+    /// Returns the input if it is admitted. Otherwise fails the caller's request and returns `None`.
+    pub(crate) fn admit(&mut self, input: Input, caller: Option<ReplyTo>, step: &mut Step) -> Option<Input> {
+        if let Some(append) = append_of(&input)
+            && !self.partitions.hard.has_memory_for(&self.env, append)
+        {
+            let reply = partitions::Reply::Rejected { error: ErrorCode::PolicyViolation, log_start_offset: Offset(-1) };
+            self.finish(Vec::new(), self.last_lsn, vec![(append.to, reply)], Reply::Partitions, step);
+            return None;
+        }
+
         let Some(low_space) = self.low_disk_space else { return Some(input) };
         if !grows_data(&input) {
             return Some(input);
@@ -34,12 +44,10 @@ impl Engine {
     }
 }
 
-/// The size of the batch that an input appends, if it is an append.
-pub(crate) fn appended_bytes(input: &Input) -> Option<usize> {
+/// The batch that a client's input appends, if any.
+pub(crate) fn append_of(input: &Input) -> Option<&partitions::Append> {
     match input {
-        Input::Partitions(partitions::Input::Append(append)) | Input::TransactionalAppend(_, append) => {
-            Some(append.batch.len())
-        }
+        Input::Partitions(partitions::Input::Append(append)) | Input::TransactionalAppend(_, append) => Some(append),
         _ => None,
     }
 }
@@ -119,23 +127,12 @@ mod tests {
 
     use super::*;
     use crate::runtime::disk_space::LowDiskSpace;
-    use crate::state::{Env, Limits};
+    use crate::state::Env;
     use crate::types::{Rng, TimestampMs};
 
     #[test]
     fn streams_group_receives_the_reason_its_internal_topics_were_not_created() {
-        let rng = Rng::from_seed(1);
-        let image = Arc::default();
-        let config = Arc::default();
-        let mut engine = Engine::new(Env {
-            now: TimestampMs(0),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: Limits::default(),
-            rng,
-            image,
-            config,
-        });
+        let mut engine = Engine::new(Env::new(Arc::default(), Rng::from_seed(1), TimestampMs(0)));
         engine.set_low_disk_space(Some(LowDiskSpace { usable_bytes: 0, floor_bytes: 1 << 20 }));
         let topic = metadata::TopicSpec {
             name: "app-changelog".into(),

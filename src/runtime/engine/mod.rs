@@ -24,6 +24,7 @@ use std::sync::Arc;
 use super::disk_space::LowDiskSpace;
 use super::{Clock, Expiry, Input, Reply, Unavailable, events, persist};
 use crate::config::Config;
+use crate::memory::{StateKind, StateShare};
 use crate::state::access::{self, AccessControl};
 use crate::state::coordinator::offsets::expiry::has_expired_offsets;
 use crate::state::coordinator::{self, Coordinator};
@@ -218,6 +219,17 @@ impl Engine {
     /// The hard state of all partitions.
     pub(crate) fn partitions(&self) -> &PartitionStates {
         &self.partitions.hard
+    }
+
+    /// The estimated memory of each kind of hard state, and its limit.
+    pub(crate) fn state_shares(&self) -> [StateShare; StateKind::ALL.len()] {
+        StateKind::ALL.map(|kind| match kind {
+            StateKind::Groups => self.coordinator.hard.memory(&self.env),
+            StateKind::Partitions => self.partitions.hard.memory(&self.env),
+            StateKind::Topics => self.metadata.hard.memory(&self.env),
+            StateKind::Transactions => self.transactions.hard.memory(&self.env),
+            StateKind::Access => self.access.hard.memory(&self.env),
+        })
     }
 
     /// Whether a timer has expired.

@@ -30,33 +30,33 @@ pub(crate) fn stored_bytes(item: &Item) -> usize {
     }
 }
 
-/// The [`stored_bytes`] of a record's item, found without encoding its value.
-struct Size(usize);
+/// The key's and the value's part of the [`stored_bytes`] of a record's item, found without encoding its value.
+struct Size((usize, usize));
 
 impl Form for Size {
     fn change<T: Versioned>(key: BytesMut, _record_type: u8, _lsn: Lsn, value: Option<&T>) -> Self {
-        Self(key_bytes(&key) + value.map_or(0, envelope::encoded_bytes))
+        Self((key_bytes(&key), value.map_or(0, envelope::encoded_bytes)))
     }
 
     fn prefix_deletion(prefix: Bytes) -> Self {
-        Self(key_bytes(&prefix))
+        Self((key_bytes(&prefix), 0))
     }
 }
 
 impl StoredSize for coordinator::Record {
-    fn stored_bytes(&self) -> usize {
+    fn key_and_value_bytes(&self) -> (usize, usize) {
         coordinator_change::<Size>(Lsn(0), self).0
     }
 }
 
 impl StoredSize for share_partitions::Record {
-    fn stored_bytes(&self) -> usize {
+    fn key_and_value_bytes(&self) -> (usize, usize) {
         share_partition_change::<Size>(Lsn(0), self).0
     }
 }
 
 impl StoredSize for transactions::Record {
-    fn stored_bytes(&self) -> usize {
+    fn key_and_value_bytes(&self) -> (usize, usize) {
         txn_change::<Size>(Lsn(0), self).0
     }
 }

@@ -24,7 +24,7 @@ use crate::runtime::engine::{Engine, Identity, to_aborted_txn};
 use crate::runtime::segment_settings::{SegmentSettingsCache, segment_settings};
 use crate::runtime::space_wait::SpaceWait;
 use crate::runtime::{Durability, Input, Loaded, OpenError, OpenFailure, Options, persist};
-use crate::state::{Env, Limits, metadata, partitions};
+use crate::state::{Env, metadata, partitions};
 use crate::storage::disk::{DescriptorBudget, Disk, RetryingDisk};
 use crate::storage::journal::{
     self, Entry, Item, Journal, JournalError, MISSING_BATCH, Reference, ReferenceError, ReferencedBatches, TornTail,
@@ -144,15 +144,7 @@ fn open_store(dir: &DataDir, durability: Durability, disk: &dyn Disk) -> Result<
 /// Restores the engine and the partition logs to the last acknowledged change.
 pub(crate) fn recover(options: &Options, source: RecoverySource, rng: Rng) -> Result<Recovered, OpenError> {
     let RecoverySource { disk, journal_dir, logs_dir, mut store, identity, open_files_max } = source;
-    let env = Env {
-        now: options.clock.now(),
-        wall_ahead_ms: 0,
-        retention_hold_end: None,
-        limits: Limits::default(),
-        rng,
-        image: Arc::default(),
-        config: Arc::clone(&options.config),
-    };
+    let env = Env::new(Arc::clone(&options.config), rng, options.clock.now());
     let checkpoint_lsn = store.checkpoint_lsn()?;
 
     let policy = CheckpointPolicy::of(&options.config);

@@ -18,8 +18,8 @@ use crate::runtime::engine::Engine;
 use crate::runtime::persist::dump::{DumpError, DumpTrailer, DumpWriter};
 use crate::runtime::segment_settings::segment_settings;
 use crate::runtime::{Clock, OpenError, persist};
+use crate::state::Env;
 use crate::state::partitions::TxnMarker;
-use crate::state::{Env, Limits};
 use crate::storage::disk::{Disk, Finding, RealDisk};
 use crate::storage::journal::{self, Journal, JournalError};
 use crate::storage::log::{
@@ -52,15 +52,7 @@ pub(crate) fn journal_options(dir: &DataDir, disk: &Arc<dyn Disk>) -> journal::O
 fn empty_engine(config: Arc<Config>) -> Engine {
     let now = Clock::system().now();
     let rng = Rng::from_seed(0);
-    Engine::new(Env {
-        now,
-        wall_ahead_ms: 0,
-        retention_hold_end: None,
-        limits: Limits::default(),
-        rng,
-        image: Arc::default(),
-        config,
-    })
+    Engine::new(Env::new(config, rng, now))
 }
 
 /// Derives each topic's segment settings from stored records, as a broker with this configuration would.

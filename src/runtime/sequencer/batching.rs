@@ -19,12 +19,13 @@ use crate::runtime::checkpoint::view::ViewRequest;
 use crate::runtime::clock::ClockShift;
 use crate::runtime::commit::CommitBatch;
 use crate::runtime::disk_space::{DiskMonitor, LowDiskSpace};
-use crate::runtime::engine::admission::appended_bytes;
+use crate::runtime::engine::admission::append_of;
 use crate::runtime::engine::inputs::Outcome;
 use crate::runtime::engine::{Engine, LogUpdate, Step};
 use crate::runtime::gauges::group_counts;
 use crate::runtime::handle::Submission;
 use crate::runtime::progress::Progress;
+use crate::runtime::state_monitor::StateMonitor;
 use crate::runtime::{Clock, Input, assignments};
 use crate::state::ReplyTo;
 use crate::state::coordinator::AssignmentTask;
@@ -84,6 +85,7 @@ pub(crate) struct Batcher {
     registry_lsn: Lsn,
     /// The counts last published to the metrics.
     counts: GroupCounts,
+    state_monitor: StateMonitor,
     /// Whether an input may have changed the counts since they were last published.
     may_have_new_counts: bool,
 }
@@ -100,6 +102,8 @@ impl Batcher {
         let counts = group_counts(&engine);
         // Publish now instead of after the first batch, so that a scrape right after startup sees the groups.
         metrics.set_group_counts(&counts);
+        let mut state_monitor = StateMonitor::default();
+        state_monitor.update(&engine, &metrics);
         let interrupted_deletions = engine.coordinator().interrupted_topic_deletions(engine.image());
         Self {
             journal_usage: JournalUsage::new(Arc::clone(&progress)),
@@ -130,6 +134,7 @@ impl Batcher {
             access_lsn: engine.access().lsn,
             registry_lsn: engine.registry().lsn,
             counts,
+            state_monitor,
             may_have_new_counts: false,
             engine,
         }
@@ -324,7 +329,7 @@ impl Batcher {
 
     /// Checks whether an append, together with those accepted but not written yet, would use up the spare disk space.
     fn low_space_caused_by(&self, input: &Input) -> Option<LowDiskSpace> {
-        let append_bytes = appended_bytes(input)?;
+        let append_bytes = append_of(input)?.batch.len();
         let space = self.space.as_ref()?;
         let batch_bytes = u64::try_from(append_bytes + self.batch_bytes).unwrap_or(u64::MAX);
         let unwritten_bytes = batch_bytes.saturating_add(self.journal_usage.queued_bytes());
@@ -451,6 +456,7 @@ impl Batcher {
         }
 
         self.may_have_new_counts = false;
+        self.state_monitor.update(&self.engine, &self.metrics);
         let counts = group_counts(&self.engine);
         if counts != self.counts {
             self.metrics.set_group_counts(&counts);

@@ -18,8 +18,8 @@ use crate::state::{Env, Limits, ReplyTo, StoredSize, metadata, share_partitions,
 use crate::storage::journal::Entry;
 use crate::types::{ErrorCode, Lsn, Rng, TimestampMs};
 
-const TO: ReplyTo = ReplyTo(1);
-const LIMITS: Limits = Limits { decision_bytes: 1 << 20, soft_bytes: 256 << 10 };
+pub(super) const TO: ReplyTo = ReplyTo(1);
+const LIMITS: Limits = Limits { decision_bytes: 1 << 20, soft_bytes: 256 << 10, state_bytes: usize::MAX };
 const DAY_MS: i64 = 86_400_000;
 
 /// A name of the maximum length.
@@ -42,23 +42,17 @@ fn member_metadata() -> coordinator::values::ConsumerGroupMemberMetadata {
     }
 }
 
-struct Broker {
-    engine: Engine,
+pub(super) struct Broker {
+    pub(super) engine: Engine,
     /// The size of the largest entry so far.
     entry_bytes_max: usize,
 }
 
 impl Broker {
-    fn new() -> Self {
-        let mut engine = Engine::new(Env {
-            now: TimestampMs(DAY_MS),
-            wall_ahead_ms: 0,
-            retention_hold_end: None,
-            limits: LIMITS,
-            rng: Rng::from_seed(1),
-            image: Arc::default(),
-            config: Arc::new(config(&[("group.consumer.assignment.interval.ms", "0")])),
-        });
+    pub(super) fn new() -> Self {
+        let config = Arc::new(config(&[("group.consumer.assignment.interval.ms", "0")]));
+        let mut engine =
+            Engine::new(Env { limits: LIMITS, ..Env::new(config, Rng::from_seed(1), TimestampMs(DAY_MS)) });
         engine.finish_load(Lsn(0), &crate::runtime::engine::Identity { cluster_id: "test".into(), node_id: 1 });
         let mut broker = Self { engine, entry_bytes_max: 0 };
         broker.call(create_topic(TO, 1_000));
@@ -66,7 +60,7 @@ impl Broker {
     }
 
     /// Processes an input and all that follow from it. Returns the input's reply, unless it is parked.
-    fn call(&mut self, input: Input) -> Option<Outcome> {
+    pub(super) fn call(&mut self, input: Input) -> Option<Outcome> {
         let mut inputs = VecDeque::from([input]);
         let mut caller = Some(TO);
         let mut outcome = None;
@@ -80,12 +74,12 @@ impl Broker {
         outcome
     }
 
-    fn error_of(&mut self, input: Input) -> i16 {
+    pub(super) fn error_of(&mut self, input: Input) -> i16 {
         let Some(Ok(Reply::Response(mut response))) = self.call(input) else { panic!("no response") };
         *response.top_level_error_mut().unwrap()
     }
 
-    fn advance_ms(&mut self, ms: i64) {
+    pub(super) fn advance_ms(&mut self, ms: i64) {
         self.engine.env.now = self.engine.env.now.plus_ms(ms);
         while let Some(input) = self.engine.pop_due() {
             self.call(input);
@@ -93,7 +87,7 @@ impl Broker {
     }
 
     /// Lets every sweep run to its end. Each takes one step per millisecond.
-    fn expire_everything(&mut self) {
+    pub(super) fn expire_everything(&mut self) {
         for _ in 0..2 {
             self.advance_ms(8 * DAY_MS);
             (0..20).for_each(|_| self.advance_ms(1));

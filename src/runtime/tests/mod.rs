@@ -11,6 +11,7 @@ pub(crate) mod sample_dir;
 mod scaling;
 mod sim;
 mod stalls;
+mod state_memory;
 mod transactions;
 mod workload;
 

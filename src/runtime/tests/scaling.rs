@@ -20,7 +20,7 @@ use crate::protocol::messages::{
 };
 use crate::runtime::Input;
 use crate::runtime::engine::Engine;
-use crate::state::{Env, Limits, ReplyTo, access, metadata};
+use crate::state::{Env, ReplyTo, access, metadata};
 use crate::types::{Rng, TimestampMs};
 
 const TO: ReplyTo = ReplyTo(1);
@@ -35,15 +35,7 @@ fn assert_cost_is_flat(requests: &[Request<'_>]) {
     config.set("authorizer.class.name", "StandardAuthorizer").unwrap().unwrap();
     let rng = Rng::from_seed(1);
     let config = Arc::new(config);
-    let mut engine = Engine::new(Env {
-        now: TimestampMs(0),
-        wall_ahead_ms: 0,
-        retention_hold_end: None,
-        limits: Limits::default(),
-        rng,
-        image: Arc::default(),
-        config,
-    });
+    let mut engine = Engine::new(Env::new(config, rng, TimestampMs(0)));
     let [few, many] = [0..25, 25..400].map(|items| {
         for item in items {
             engine.step(requests[0](&format!("item-{item}")), None);

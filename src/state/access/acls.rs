@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{AccessControl, ItemError, Record, bounded_name, check_capacity, check_change_count, error_fields};
+use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};
 use crate::config::Config;
 use crate::protocol::messages::create_acls_request::AclCreation;
 use crate::protocol::messages::create_acls_response::AclCreationResult;
@@ -14,6 +14,7 @@ use crate::protocol::messages::{
     DescribeAclsResponse,
 };
 use crate::protocol::{ErrorMessages, ResponseMeter, StrBytes, TooLarge, message};
+use crate::state::Env;
 use crate::types::ErrorCode;
 use crate::types::access::{
     Acl, Acls, CLUSTER_NAME, IpRange, Operation, PatternType, Permission, ResourceType, WILDCARD,
@@ -42,7 +43,7 @@ struct Deletion {
 impl AccessControl {
     pub(super) fn create_acls(
         &self,
-        config: &Config,
+        env: &Env,
         request: &CreateAclsRequest,
         records: &mut Vec<Record>,
     ) -> CreateAclsResponse {
@@ -50,7 +51,7 @@ impl AccessControl {
         let mut texts = ErrorMessages::new();
         let mut results = Vec::with_capacity(request.creations.len());
         for creation in &request.creations {
-            let outcome = self.create_acl(config, request, creation, &mut new_acls);
+            let outcome = self.create_acl(env, request, creation, &mut new_acls);
             let (code, text) = error_fields(outcome.as_ref().err(), &mut texts);
             results.push(message!(AclCreationResult { error_code: code, error_message: text }));
         }
@@ -64,16 +65,16 @@ impl AccessControl {
     /// Adds an ACL to `new_acls`, unless it exists already.
     fn create_acl(
         &self,
-        config: &Config,
+        env: &Env,
         request: &CreateAclsRequest,
         creation: &AclCreation,
         new_acls: &mut BTreeSet<Acl>,
     ) -> Result<(), ItemError> {
-        check_enabled(config, NO_AUTHORIZER)?;
+        check_enabled(&env.config, NO_AUTHORIZER)?;
         check_change_count(request.creations.len())?;
         let acl = validate_creation(creation)?;
         if self.acls.id_of(&acl).is_none() && !new_acls.contains(&acl) {
-            check_capacity("ACLs", self.acls.len() + new_acls.len(), config.max_access_entries)?;
+            self.check_capacity(env, "ACLs", self.acls.len(), new_acls.len())?;
             new_acls.insert(acl);
         }
         Ok(())

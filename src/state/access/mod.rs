@@ -17,6 +17,7 @@ pub(crate) use quotas::describe_quotas;
 pub(crate) use records::{ClientQuotaValue, Record};
 pub(crate) use scram::describe_credentials;
 
+use crate::memory::{StateKind, StateShare};
 use crate::protocol::messages::{
     AlterClientQuotasRequest, AlterUserScramCredentialsRequest, CreateAclsRequest, DeleteAclsRequest,
 };
@@ -30,6 +31,8 @@ use id_map::IdMap;
 const CHANGES_PER_REQUEST_MAX: usize = 10_000;
 /// Maximum length of a resource, principal, host or client name.
 const NAME_BYTES_MAX: usize = 1024;
+/// The memory of an ACL, a user or a quota with names of the usual length.
+const ENTRY_BYTES: usize = 1600;
 
 /// The hard state.
 #[derive(Debug, Default)]
@@ -56,17 +59,14 @@ impl StateMachine for AccessControl {
     type Scope = ();
 
     fn decide(&self, (): &mut (), env: &mut Env, input: Input) -> Decision<Self> {
-        let config = &env.config;
         let mut records = Vec::new();
         let (to, reply) = match input {
-            Input::CreateAcls(context) => context.reply(self.create_acls(config, &context.request, &mut records)),
-            Input::DeleteAcls(context) => context.reply(self.delete_acls(config, &context.request, &mut records)),
+            Input::CreateAcls(context) => context.reply(self.create_acls(env, &context.request, &mut records)),
+            Input::DeleteAcls(context) => context.reply(self.delete_acls(&env.config, &context.request, &mut records)),
             Input::AlterUserScramCredentials(context) => {
-                context.reply(self.alter_credentials(config, &context.request, &mut records))
+                context.reply(self.alter_credentials(env, &context.request, &mut records))
             }
-            Input::AlterClientQuotas(context) => {
-                context.reply(self.alter_quotas(config, &context.request, &mut records))
-            }
+            Input::AlterClientQuotas(context) => context.reply(self.alter_quotas(env, &context.request, &mut records)),
         };
         Decision { records, ..Decision::reply(to, reply, self.image.lsn) }
     }
@@ -174,11 +174,23 @@ fn check_change_count(count: usize) -> Result<(), ItemError> {
     Ok(())
 }
 
-/// Checks that another entry may be added to the `count` existing ones.
-fn check_capacity(kind: &str, count: usize, max: i32) -> Result<(), ItemError> {
-    if count >= usize::try_from(max).unwrap_or(0) {
-        let text = format!("The limit of {max} {kind} has been reached; delete some or raise max.access.entries.");
-        return Err(ItemError(ErrorCode::PolicyViolation, text));
+impl AccessControl {
+    /// The share of the memory for state that ACLs, users and quotas have together.
+    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+        env.state_share(StateKind::Access, (self.acls.len() + self.image.users.len() + self.quotas.len()) * ENTRY_BYTES)
     }
-    Ok(())
+
+    /// Fails if there is no room for another entry of a `kind` that has `stored_count` entries, and `added_count` from
+    /// the same request.
+    fn check_capacity(&self, env: &Env, kind: &str, stored_count: usize, added_count: usize) -> Result<(), ItemError> {
+        let max = env.config.max_access_entries;
+        if stored_count + added_count >= usize::try_from(max).unwrap_or(0) {
+            let text = format!("The limit of {max} {kind} has been reached; delete some or raise max.access.entries.");
+            return Err(ItemError(ErrorCode::PolicyViolation, text));
+        }
+        if !self.memory(env).may_add_owner((added_count + 1) * ENTRY_BYTES) {
+            return Err(ItemError(ErrorCode::PolicyViolation, StateKind::Access.shortage()));
+        }
+        Ok(())
+    }
 }

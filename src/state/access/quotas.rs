@@ -3,9 +3,7 @@
 use core::net::IpAddr;
 use std::collections::BTreeSet;
 
-use super::{
-    AccessControl, ClientQuotaValue, ItemError, Record, bounded_name, check_capacity, check_change_count, error_fields,
-};
+use super::{AccessControl, ClientQuotaValue, ItemError, Record, bounded_name, check_change_count, error_fields};
 use crate::config::Config;
 use crate::protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use crate::protocol::messages::describe_client_quotas_request::ComponentData;
@@ -14,6 +12,7 @@ use crate::protocol::messages::{
     alter_client_quotas_response as altered, describe_client_quotas_response as described,
 };
 use crate::protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
+use crate::state::Env;
 use crate::types::access::{EntityName, Quota, QuotaEntity, QuotaValues};
 use crate::types::{AccessImage, ErrorCode};
 
@@ -33,24 +32,23 @@ struct Alteration {
     /// The entities that earlier entries have changed.
     changed: BTreeSet<QuotaEntity>,
     next_id: i64,
-    /// The number of entities with quotas, including the new ones.
-    entity_count: usize,
+    /// The number of entities that get their first quota.
+    added_count: usize,
 }
 
 impl AccessControl {
     /// Handles `AlterClientQuotas`. The changes to each entity are applied atomically.
     pub(super) fn alter_quotas(
         &self,
-        config: &Config,
+        env: &Env,
         request: &AlterClientQuotasRequest,
         records: &mut Vec<Record>,
     ) -> AlterClientQuotasResponse {
-        let mut alteration =
-            Alteration { changed: BTreeSet::new(), next_id: self.quotas.next_id(), entity_count: self.quotas.len() };
+        let mut alteration = Alteration { changed: BTreeSet::new(), next_id: self.quotas.next_id(), added_count: 0 };
         let mut texts = ErrorMessages::new();
         let mut entries = Vec::with_capacity(request.entries.len());
         for entry in &request.entries {
-            let outcome = self.alter_entity(config, request, entry, &mut alteration);
+            let outcome = self.alter_entity(env, request, entry, &mut alteration);
             let (code, text) = error_fields(outcome.as_ref().err(), &mut texts);
             let entity = entry.entity.iter().cloned().map(|part| {
                 message!(altered::EntityData { entity_type: part.entity_type, entity_name: part.entity_name })
@@ -72,7 +70,7 @@ impl AccessControl {
     /// Returns the record with an entity's new quotas, or `None` if nothing changes.
     fn alter_entity(
         &self,
-        config: &Config,
+        env: &Env,
         request: &AlterClientQuotasRequest,
         entry: &EntryData,
         alteration: &mut Alteration,
@@ -91,9 +89,9 @@ impl AccessControl {
         let stored_id = self.quotas.id_of(&entity);
         let id = stored_id.unwrap_or(alteration.next_id);
         if stored_id.is_none() {
-            check_capacity("entities with quotas", alteration.entity_count, config.max_access_entries)?;
+            self.check_capacity(env, "entities with quotas", self.quotas.len(), alteration.added_count)?;
             alteration.next_id += 1;
-            alteration.entity_count += 1;
+            alteration.added_count += 1;
         }
         alteration.changed.insert(entity.clone());
 

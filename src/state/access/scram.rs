@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use super::{AccessControl, ItemError, Record, bounded_name, check_capacity, check_change_count, error_fields};
+use super::{AccessControl, ItemError, Record, bounded_name, check_change_count, error_fields};
 use crate::config::Config;
 use crate::protocol::messages::alter_user_scram_credentials_request::ScramCredentialUpsertion;
 use crate::protocol::messages::alter_user_scram_credentials_response::AlterUserScramCredentialsResult;
@@ -16,6 +16,7 @@ use crate::protocol::messages::{
 };
 use crate::protocol::{ErrorMessages, ResponseMeter, TooLarge, message};
 use crate::security::scram;
+use crate::state::Env;
 use crate::types::access::ScramCredentials;
 use crate::types::{AccessImage, ErrorCode, ScramCredential, ScramMechanism};
 
@@ -30,7 +31,7 @@ impl AccessControl {
     /// Handles `AlterUserScramCredentials`. The changes to each user are applied atomically.
     pub(super) fn alter_credentials(
         &self,
-        config: &Config,
+        env: &Env,
         request: &AlterUserScramCredentialsRequest,
         records: &mut Vec<Record>,
     ) -> AlterUserScramCredentialsResponse {
@@ -42,12 +43,12 @@ impl AccessControl {
             users.entry(&upsertion.name).or_default().push((upsertion.mechanism, Some(upsertion)));
         }
 
-        let mut user_count = self.image.users.len();
+        let mut added_count = 0;
         let mut texts = ErrorMessages::new();
         let mut results = Vec::with_capacity(users.len());
         for (&user, changes) in &users {
             let outcome =
-                check_change_count(users.len()).and_then(|()| self.alter_user(config, user, changes, &mut user_count));
+                check_change_count(users.len()).and_then(|()| self.alter_user(env, user, changes, &mut added_count));
             let (code, text) = error_fields(outcome.as_ref().err(), &mut texts);
             results.push(message!(AlterUserScramCredentialsResult {
                 user: user.into(),
@@ -61,13 +62,13 @@ impl AccessControl {
         message!(AlterUserScramCredentialsResponse { results: results })
     }
 
-    /// Returns the record with a user's new credentials. A new user is added to `user_count`.
+    /// Returns the record with a user's new credentials. A new user is added to `added_count`.
     fn alter_user(
         &self,
-        config: &Config,
+        env: &Env,
         user: &str,
         changes: &[Change<'_>],
-        user_count: &mut usize,
+        added_count: &mut usize,
     ) -> Result<Record, ItemError> {
         if user.is_empty() {
             return Err(unacceptable("Username must not be empty"));
@@ -76,8 +77,8 @@ impl AccessControl {
         let stored = self.image.users.get(&user);
         let next = apply_changes(stored.cloned().unwrap_or_default(), changes)?;
         if stored.is_none() {
-            check_capacity("users", *user_count, config.max_access_entries)?;
-            *user_count += 1;
+            self.check_capacity(env, "users", self.image.users.len(), *added_count)?;
+            *added_count += 1;
         }
 
         let value = if next.is_empty() { None } else { Some(next) };

@@ -1,6 +1,8 @@
-//! Limits the number of groups, and the members of a group with long ids. The limits block only new groups and members.
+//! Limits the number of groups, the members of a group with long ids, and the size of a change.
 
+use super::memory::TYPED_GROUP_BYTES;
 use super::{Coordinator, GroupError, Input, Record};
+use crate::memory::StateKind;
 use crate::protocol::any_of;
 use crate::state::{Decision, Env, StoredSize};
 use crate::types::{ErrorCode, GroupId};
@@ -25,21 +27,39 @@ pub(super) fn check_room(
     Err(GroupError::new(ErrorCode::GroupMaxSizeReached, text))
 }
 
-/// Returns an error response if the request could create a group beyond `max.groups`.
+/// Fails if one request may not write `records`. A handler calls this before it changes any soft state. Kafka returns the
+/// same error code when the records exceed its batch size.
+pub(super) fn check_fits(coordinator: &Coordinator, env: &Env, records: &[Record]) -> Result<(), GroupError> {
+    if !env.limits.fits(records) {
+        let max = env.limits.decision_bytes;
+        let text = format!("The change to the group exceeds {max} bytes. Use fewer members or shorter names.");
+        return Err(GroupError::new(ErrorCode::UnknownServerError, text));
+    }
+    coordinator.check_memory(env, records)
+}
+
+/// Returns an error response if the request could create a group beyond `max.groups` or `memory.state.bytes`.
 pub(super) fn reject_if_full(coordinator: &Coordinator, env: &Env, input: &Input) -> Option<Decision<Coordinator>> {
     let max = env.config.max_groups;
-    if coordinator.groups.len() < usize::try_from(max).unwrap_or(0) {
+    let is_at_max = coordinator.groups.len() >= usize::try_from(max).unwrap_or(0);
+    if !is_at_max && coordinator.memory(env).may_add_owner(TYPED_GROUP_BYTES) {
         return None;
     }
+    let message = || {
+        if is_at_max {
+            return format!(
+                "The broker has reached its limit of {max} groups. Delete unused groups or raise max.groups."
+            );
+        }
+        StateKind::Groups.shortage()
+    };
     // Each request type has its own `group_id` field.
     macro_rules! reject_if_new {
         ($context:ident) => {{
             if coordinator.groups.contains_key(&*$context.request.group_id) {
                 return None;
             }
-            let message =
-                format!("The broker has reached its limit of {max} groups. Delete unused groups or raise max.groups.");
-            $context.error_reply(ErrorCode::PolicyViolation, &message)
+            $context.error_reply(ErrorCode::PolicyViolation, &message())
         }};
     }
     let (to, response) = match input {

@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use super::Record;
-use crate::state::Env;
 use crate::types::ErrorCode;
 
 /// An error code for the client, usually with a human-readable message.
@@ -50,17 +48,4 @@ impl fmt::Display for GroupError {
             None => out.write_str(self.code.name()),
         }
     }
-}
-
-/// Fails if one request may not write `records`. A handler calls this before it changes any soft state. Kafka returns the
-/// same error code when the records exceed its batch size.
-pub(super) fn check_fits(env: &Env, records: &[Record]) -> Result<(), GroupError> {
-    if env.limits.fits(records) {
-        return Ok(());
-    }
-    let text = format!(
-        "The change to the group exceeds {} bytes. Use fewer members or shorter names.",
-        env.limits.decision_bytes
-    );
-    Err(GroupError::new(ErrorCode::UnknownServerError, text))
 }

@@ -2,6 +2,7 @@
 
 use super::classic::{ClassicGroup, ClassicGroupState};
 use super::consumer::{ConsumerGroup, ConsumerGroupState};
+use super::memory::RecordSizes;
 use super::offsets::{GroupOffsets, PendingOffsets};
 use super::share::{ShareGroup, ShareGroupState};
 use super::streams::{StreamsGroup, StreamsGroupState};
@@ -20,6 +21,7 @@ pub(crate) struct Group {
     pub(crate) pending: PendingOffsets,
     /// The LSN of the latest change to the group or its offsets.
     pub(crate) lsn: Lsn,
+    pub(super) record_sizes: RecordSizes,
 }
 
 /// The type-specific state of a group. An id that only has offsets is a *simple* classic group, which is `Empty` and

@@ -19,6 +19,7 @@ mod group;
 mod invariants;
 mod list;
 pub(crate) mod members;
+mod memory;
 mod meters;
 mod notes;
 pub(crate) mod offsets;
@@ -46,7 +47,6 @@ pub(crate) use consumer::ConsumerGroupState;
 pub(crate) use counts::GroupCounts;
 pub(crate) use describe::{Describe, DescribeRequest};
 pub(crate) use error::GroupError;
-use error::check_fits;
 pub(crate) use explain::GroupExplanation;
 pub(crate) use group::{Group, GroupKind, GroupLabel, GroupType};
 pub(crate) use meters::{Meter, Meters};
@@ -73,6 +73,8 @@ pub(crate) struct Coordinator {
     counts: GroupCounts,
     offset_index: offsets::OffsetIndex,
     open_transactions: offsets::OpenTransactions,
+    /// The sum of [`Group::memory_bytes`].
+    memory_bytes: usize,
     /// The LSN of the latest coordinator record. It must be durable before a response about a nonexistent group is
     /// sent.
     last_lsn: Lsn,
@@ -123,10 +125,10 @@ impl Coordinator {
         }
     }
 
-    /// The group's contribution to [`GroupCounts`]: its label and its number of warm-up tasks.
-    fn count_contribution(&self, group_id: &str) -> (Option<GroupLabel>, usize) {
-        let Some(group) = self.groups.get(group_id) else { return (None, 0) };
-        (Some(group.label()), group.warmup_count())
+    /// The group's contribution to the totals: its label, its number of warm-up tasks and its memory.
+    fn contribution(&self, group_id: &str) -> (Option<GroupLabel>, usize, usize) {
+        let Some(group) = self.groups.get(group_id) else { return (None, 0, 0) };
+        (Some(group.label()), group.warmup_count(), group.memory_bytes(group_id))
     }
 
     fn label_of(&self, group_id: &str) -> Option<GroupLabel> {
@@ -506,11 +508,12 @@ impl Coordinator {
             }
 
             let group_id = record.group();
-            let (label_before, warmups_before) = self.count_contribution(group_id);
+            let (label_before, warmups_before, bytes_before) = self.contribution(group_id);
             self.apply(lsn, record);
-            let (label, warmups) = self.count_contribution(group_id);
+            let (label, warmups, bytes) = self.contribution(group_id);
             self.counts.update_label(label_before, label);
             self.counts.update_warmups(warmups_before, warmups);
+            self.memory_bytes = self.memory_bytes + bytes - bytes_before;
             records = rest;
         }
     }
@@ -526,6 +529,7 @@ impl Coordinator {
         };
         let Some(group) = group else { return 0 };
 
+        let bytes_before = group.offsets.memory_bytes();
         let mut count = 0;
         for record in records {
             let Record::OffsetCommit { group: next_id, topic, partition, value: Some(value) } = record else { break };
@@ -535,6 +539,7 @@ impl Coordinator {
             offsets::replay_in_group(group, &mut self.offset_index, lsn, (group_id, topic, *partition), Some(value));
             count += 1;
         }
+        self.memory_bytes = self.memory_bytes + group.offsets.memory_bytes() - bytes_before;
         count
     }
 
@@ -626,7 +631,12 @@ impl Coordinator {
                     self.open_transactions.on_group_deleted(group_id, &group.pending);
                 }
             }
-            _ => replay::apply(&mut self.groups, lsn, record),
+            _ => {
+                replay::apply(&mut self.groups, lsn, record);
+                if let Some(group) = self.groups.get_mut(record.group()) {
+                    group.record_sizes.apply(record);
+                }
+            }
         }
     }
 }

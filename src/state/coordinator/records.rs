@@ -99,6 +99,17 @@ macro_rules! define_record {
                 }
             }
 
+            /// The type number, and the part of the key that follows the group id. `None` for offsets and `GroupDeleted`.
+            pub(super) fn key_in_group(&self) -> Option<(u8, &str)> {
+                match self {
+                    Self::OffsetCommit { .. } | Self::PendingOffset { .. } | Self::GroupDeleted { .. } => None,
+                    $(Self::$name { $($part,)? .. } => {
+                        let parts: &[&str] = &[$(&**$part)?];
+                        Some(($type, parts.first().copied().unwrap_or_default()))
+                    })+
+                }
+            }
+
             /// Whether the record is a deletion.
             pub(super) fn is_tombstone(&self) -> bool {
                 match self {

@@ -21,6 +21,7 @@ fn harness() -> Harness {
     assert_eq!(heartbeat(&mut harness, 1, "streams", 0).error_code, 0);
     harness.coordinator.groups.insert("simple".into(), Group::default());
     harness.coordinator.counts.update_label(None, Some(GroupLabel::Simple));
+    harness.coordinator.memory_bytes += harness.coordinator.memory_bytes_of("simple");
     harness
 }
 

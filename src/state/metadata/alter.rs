@@ -26,7 +26,7 @@ impl ClusterMetadata {
         context: &RequestContext<IncrementalAlterConfigsRequest>,
     ) -> Decision<Self> {
         let request = &context.request;
-        let (outcomes, records) = self.alter_resources(&request.resources, &env.config);
+        let (outcomes, records) = self.alter_resources(&request.resources, env);
 
         let responses = request.resources.iter().zip(outcomes).map(|(resource, outcome)| {
             let error = outcome.err();
@@ -46,7 +46,7 @@ impl ClusterMetadata {
     pub(super) fn alter_resources(
         &self,
         resources: &[AlterConfigsResource],
-        config: &Config,
+        env: &Env,
     ) -> (Vec<Result<(), MetadataError>>, Vec<Record>) {
         if resources.len() > ITEMS_PER_REQUEST_MAX {
             return reject_all(resources.len());
@@ -55,14 +55,20 @@ impl ClusterMetadata {
         let keys = resources.iter().map(|resource| (resource.resource_type, &*resource.resource_name));
         let duplicates = names::duplicates(keys);
         let mut records = Vec::new();
+        let mut memory = self.memory(env);
         let mut outcomes = Vec::with_capacity(resources.len());
         for resource in resources {
             let outcome = if duplicates.contains(&(resource.resource_type, &*resource.resource_name)) {
                 Err(MetadataError::invalid_request("Each resource must appear at most once."))
             } else {
-                self.alter_resource(resource, config)
+                self.alter_resource(resource, &env.config)
             };
-            outcomes.push(outcome.map(|record| records.extend(record)));
+            outcomes.push(outcome.and_then(|record| {
+                let Some(record) = record else { return Ok(()) };
+                self.reserve(&mut memory, &record)?;
+                records.push(record);
+                Ok(())
+            }));
         }
         (outcomes, records)
     }

@@ -13,6 +13,7 @@ use super::{
     TopicValue, names,
 };
 use crate::config::{Config, TopicConfig};
+use crate::memory::StateShare;
 use crate::protocol::messages::create_topics_request::{CreatableReplicaAssignment, CreatableTopic};
 use crate::protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use crate::protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
@@ -40,7 +41,7 @@ impl ClusterMetadata {
         let duplicates = names::duplicates(request.topics.iter().map(|topic| &*topic.name));
         let mut reported_duplicates = BTreeSet::new();
         let limit_error = check_partition_limit(request, &env.config).err();
-        let mut batch = CreationBatch::new(self);
+        let mut batch = CreationBatch::new(self, env);
         let mut outcomes: Vec<(&CreatableTopic, Result<CreatedTopic, MetadataError>)> = Vec::new();
         for topic in &request.topics {
             let outcome = if duplicates.contains(&*topic.name) {
@@ -71,7 +72,7 @@ impl ClusterMetadata {
     /// Creates a streams group's internal topics. A topic that already exists with the right partition count is a
     /// success.
     pub(super) fn create_internal_topics(&self, env: &mut Env, group: GroupId, topics: &[TopicSpec]) -> Decision<Self> {
-        let mut batch = CreationBatch::new(self);
+        let mut batch = CreationBatch::new(self, env);
         let mut results = Vec::with_capacity(topics.len());
         for topic in topics {
             let message = match batch.create_from_spec(env, topic) {
@@ -91,7 +92,7 @@ impl ClusterMetadata {
     /// Auto-creates topics named in a `Metadata` request, up to the per-request limits. Topics beyond those limits are
     /// created only if a later request names them again.
     pub(super) fn auto_create_topics(&self, env: &mut Env, to: ReplyTo, topics: &[TopicName]) -> Decision<Self> {
-        let mut batch = CreationBatch::new(self);
+        let mut batch = CreationBatch::new(self, env);
         for name in topics {
             if names::CLUSTER_METADATA == name.as_str() {
                 continue;
@@ -150,10 +151,12 @@ struct CreationBatch<'a> {
     /// The number of partitions in the cluster, including those of this batch.
     total_partitions: i64,
     partitions_created: i64,
+    /// The memory for topics, including those of this batch.
+    memory: StateShare,
 }
 
 impl<'a> CreationBatch<'a> {
-    fn new(metadata: &'a ClusterMetadata) -> Self {
+    fn new(metadata: &'a ClusterMetadata, env: &Env) -> Self {
         Self {
             metadata,
             records: Vec::new(),
@@ -161,6 +164,7 @@ impl<'a> CreationBatch<'a> {
             collisions: CollisionIndex::default(),
             ids: BTreeSet::new(),
             total_partitions: metadata.total_partitions,
+            memory: metadata.memory(env),
             partitions_created: 0,
         }
     }
@@ -234,19 +238,22 @@ impl<'a> CreationBatch<'a> {
             let message = "Excessively large number of partitions per request.";
             return Err(MetadataError::new(ErrorCode::PolicyViolation, message));
         }
-        self.total_partitions = check_max_partitions(self.total_partitions, i64::from(partition_count), &env.config)?;
+        let total_partitions = check_max_partitions(self.total_partitions, i64::from(partition_count), &env.config)?;
 
         let name = TopicName::from(name);
         let id = match self.metadata.reusable_ids.get(&name) {
             Some(id) => *id,
             None => self.new_id(&mut env.rng),
         };
-        self.collisions.insert(&name);
-        self.names.insert(name.clone());
-        self.ids.insert(id);
+        let value = TopicValue { name: name.clone(), partition_count, configs: configs.clone() };
+        let record = Record::Topic { topic_id: id, value: Some(value) };
+        self.metadata.reserve(&mut self.memory, &record)?;
 
-        let value = TopicValue { name, partition_count, configs: configs.clone() };
-        self.records.push(Record::Topic { topic_id: id, value: Some(value) });
+        self.total_partitions = total_partitions;
+        self.collisions.insert(&name);
+        self.names.insert(name);
+        self.ids.insert(id);
+        self.records.push(record);
         Ok(CreatedTopic { id, partition_count, configs })
     }
 

@@ -21,6 +21,7 @@ mod internal_topics;
 mod invariants;
 mod leader_epoch;
 mod legacy_alter;
+mod memory;
 mod names;
 mod records;
 mod replay;
@@ -61,6 +62,8 @@ pub(crate) struct ClusterMetadata {
     collisions: replay::CollisionIndex,
     /// The partition count summed over all topics.
     total_partitions: i64,
+    /// The estimated memory of the topics and the group configs.
+    memory_bytes: usize,
     /// See [`ClusterMetadata::reuse_ids`]. Not persisted.
     reusable_ids: BTreeMap<TopicName, TopicId>,
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::memory::resource_bytes;
 use super::{ClusterMetadata, ConfigValue, Record, TopicValue, names};
 use crate::types::{Lsn, MetadataImage, TopicId, TopicImage, TopicName};
 
@@ -18,6 +19,7 @@ impl ClusterMetadata {
             Record::Topic { topic_id, value: Some(value) } => self.put_topic(*topic_id, value),
             Record::Topic { topic_id, value: None } => self.remove_topic(*topic_id),
             Record::GroupConfig { group, value } => {
+                self.memory_bytes -= self.group_config_bytes(group);
                 let image = Arc::make_mut(&mut self.image);
                 if let Some(value) = value
                     && !value.configs.is_empty()
@@ -26,6 +28,7 @@ impl ClusterMetadata {
                 } else {
                     image.group_configs.remove(group);
                 }
+                self.memory_bytes += self.group_config_bytes(group);
             }
             Record::BrokerConfig { default, value } => self.put_broker_configs(*default, value.as_ref()),
         }
@@ -39,6 +42,8 @@ impl ClusterMetadata {
         let partition_count = value.partition_count;
         let previous = self.image.topic_by_id(id).filter(|topic| topic.name == value.name);
         let previous_count = previous.map(|previous| previous.partition_count);
+        self.memory_bytes += resource_bytes(&value.name, &value.configs);
+        self.memory_bytes -= previous.map_or(0, |previous| resource_bytes(&previous.name, &previous.configs));
         if previous_count.is_none() {
             // Remove any topic that has this id under another name.
             self.remove_topic(id);
@@ -65,6 +70,7 @@ impl ClusterMetadata {
         image.remove_topic(&topic.name);
         image.topics_version = image.topics_version.wrapping_add(1);
         self.total_partitions -= i64::from(topic.partition_count);
+        self.memory_bytes -= resource_bytes(&topic.name, &topic.configs);
         self.collisions.remove(&topic.name);
     }
 

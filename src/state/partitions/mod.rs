@@ -13,6 +13,7 @@ mod append;
 mod epochs;
 mod expire;
 mod invariants;
+mod memory;
 mod producer;
 mod records;
 mod transactions;
@@ -26,6 +27,7 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
+use memory::{ABORTED_BYTES, PARTITION_BYTES, PRODUCER_BYTES, TopicBytes};
 
 pub(crate) use producer::ProducerDescription;
 use producer::ProducerState;
@@ -50,6 +52,10 @@ pub(crate) struct PartitionStates {
     aborted: BTreeMap<(TopicPartition, Offset), AbortedTransactionValue>,
     /// The start offset of each leader epoch.
     leader_epochs: BTreeMap<(TopicPartition, i32), Offset>,
+    /// The estimated memory of `partitions` and `producers`.
+    writer_bytes: TopicBytes,
+    /// The estimated memory of `aborted`.
+    aborted_bytes: TopicBytes,
     /// LSN of the last change to any partition.
     lsn: Lsn,
 }
@@ -154,10 +160,14 @@ impl StateMachine for PartitionStates {
             Record::LogStartOffset { partition, value } => self.replay_log_start_offset(lsn, *partition, *value),
             Record::LogEndOffset { partition, value } => self.replay_log_end_offset(lsn, *partition, *value),
             Record::Aborted { partition, last_offset, value: Some(value) } => {
-                self.aborted.insert((*partition, *last_offset), *value);
+                if self.aborted.insert((*partition, *last_offset), *value).is_none() {
+                    self.aborted_bytes.add(partition.topic_id, ABORTED_BYTES);
+                }
             }
             Record::Aborted { partition, last_offset, value: None } => {
-                self.aborted.remove(&(*partition, *last_offset));
+                if self.aborted.remove(&(*partition, *last_offset)).is_some() {
+                    self.aborted_bytes.subtract(partition.topic_id, ABORTED_BYTES);
+                }
             }
             Record::LeaderEpoch { partition, epoch, value: Some(value) } => {
                 self.leader_epochs.insert((*partition, *epoch), value.start_offset);
@@ -253,6 +263,8 @@ impl PartitionStates {
         remove_range(&mut self.aborted, offsets);
         remove_range(&mut self.leader_epochs, (first, i32::MIN)..=(last, i32::MAX));
         remove_range(&mut self.producers, (first, ProducerId(i64::MIN))..=(last, ProducerId(i64::MAX)));
+        self.writer_bytes.remove(topic);
+        self.aborted_bytes.remove(topic);
     }
 
     /// Applies `change` to a producer's state and keeps the index of open transactions up to date.
@@ -262,7 +274,10 @@ impl PartitionStates {
         producer_id: ProducerId,
         change: impl FnOnce(&mut ProducerState),
     ) {
-        let producer = self.producers.entry((partition, producer_id)).or_default();
+        let producer = self.producers.entry((partition, producer_id)).or_insert_with(|| {
+            self.writer_bytes.add(partition.topic_id, PRODUCER_BYTES);
+            ProducerState::default()
+        });
         let old_first_offset = producer.txn_first_offset();
         change(producer);
         let new_first_offset = producer.txn_first_offset();
@@ -278,8 +293,9 @@ impl PartitionStates {
     }
 
     fn remove_producer(&mut self, partition: TopicPartition, producer_id: ProducerId) {
-        let removed = self.producers.remove(&(partition, producer_id));
-        if let Some(offset) = removed.and_then(|producer| producer.txn_first_offset()) {
+        let Some(removed) = self.producers.remove(&(partition, producer_id)) else { return };
+        self.writer_bytes.subtract(partition.topic_id, PRODUCER_BYTES);
+        if let Some(offset) = removed.txn_first_offset() {
             self.open_transactions.remove(&(partition, offset));
         }
     }
@@ -305,11 +321,15 @@ impl PartitionStates {
 
     /// Applies `change` to a partition's state. If both offsets are then 0, removes the partition's entry.
     fn replay_offsets(&mut self, lsn: Lsn, partition: TopicPartition, change: impl FnOnce(&mut PartitionState)) {
-        let state = self.partitions.entry(partition).or_default();
+        let state = self.partitions.entry(partition).or_insert_with(|| {
+            self.writer_bytes.add(partition.topic_id, PARTITION_BYTES);
+            PartitionState::default()
+        });
         change(state);
         state.lsn = state.lsn.max(lsn);
         if state.log_end_offset == Offset(0) && state.log_start_offset == Offset(0) {
             self.partitions.remove(&partition);
+            self.writer_bytes.subtract(partition.topic_id, PARTITION_BYTES);
         }
     }
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use super::records::{Producer, Record, State, TransactionalIdValue};
-use super::{Soft, TimerKey, TransactionCoordinator};
+use super::{PARTITION_BYTES, Soft, TimerKey, TransactionCoordinator};
 use crate::protocol::message;
 use crate::protocol::messages::add_partitions_to_txn_request::{
     AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -76,8 +76,10 @@ impl TransactionCoordinator {
             return Ok(Vec::new());
         }
         match write.if_not_added {
-            IfNotAdded::Add if !self.has_room(txn, 1) => Err(ErrorCode::UnknownServerError),
-            IfNotAdded::Add => Ok(self.partition_records(soft, env, &write.transactional_id, txn, [partition])),
+            IfNotAdded::Add => {
+                self.check_room(env, txn, 1)?;
+                Ok(self.partition_records(soft, env, &write.transactional_id, txn, [partition]))
+            }
             IfNotAdded::Reject(error) => Err(error),
         }
     }
@@ -158,8 +160,8 @@ impl TransactionCoordinator {
         }
 
         partitions.retain(|partition| !self.contains_partition(txn, *partition));
-        if !self.has_room(txn, partitions.len()) {
-            return topic_results(&request.topics, |_, _| ErrorCode::UnknownServerError);
+        if let Err(error) = self.check_room(env, txn, partitions.len()) {
+            return topic_results(&request.topics, |_, _| error);
         }
         records.extend(self.partition_records(soft, env, &id, txn, partitions));
         topic_results(&request.topics, |_, _| ErrorCode::None)
@@ -208,8 +210,15 @@ impl TransactionCoordinator {
         Ok(txn)
     }
 
-    fn has_room(&self, txn: &TransactionalIdValue, new_count: usize) -> bool {
-        self.partitions.get(&txn.producer.id).map_or(0, BTreeSet::len) + new_count <= PARTITIONS_MAX
+    fn check_room(&self, env: &Env, txn: &TransactionalIdValue, new_count: usize) -> Result<(), ErrorCode> {
+        let count = self.partitions.get(&txn.producer.id).map_or(0, BTreeSet::len);
+        if count + new_count > PARTITIONS_MAX {
+            return Err(ErrorCode::UnknownServerError);
+        }
+        if !self.memory(env).may_grow(count * PARTITION_BYTES, new_count * PARTITION_BYTES) {
+            return Err(ErrorCode::PolicyViolation);
+        }
+        Ok(())
     }
 
     fn contains_partition(&self, txn: &TransactionalIdValue, partition: TopicPartition) -> bool {

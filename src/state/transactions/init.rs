@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use super::end::Ending;
 use super::records::{Producer, Record, State, TransactionalIdValue};
-use super::{Soft, TimerKey, TransactionCoordinator};
+use super::{Soft, TimerKey, TransactionCoordinator, id_bytes};
 use crate::protocol::message;
 use crate::protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use crate::state::{Decision, Env, RequestContext, StoredSize};
@@ -94,6 +94,9 @@ impl TransactionCoordinator {
         decision: &mut Decision<Self>,
     ) -> Result<Assignment, ErrorCode> {
         let Some(mut txn) = self.transactions.get(id).copied() else {
+            if !self.memory(env).may_add_owner(id_bytes(id)) {
+                return Err(ErrorCode::PolicyViolation);
+            }
             let producer = self.new_producer(soft, &mut decision.records)?;
             return Ok(Assignment { producer, previous: None });
         };

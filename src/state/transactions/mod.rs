@@ -27,12 +27,21 @@ pub(crate) use records::Producer;
 pub(crate) use records::{ProducerIdsValue, Record, State, TransactionalIdValue};
 pub(crate) use timers::TimerKey;
 
+use crate::memory::{StateKind, StateShare};
 use crate::protocol::messages::{
     AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, DescribeTransactionsRequest, EndTxnRequest,
     InitProducerIdRequest, ListTransactionsRequest,
 };
 use crate::state::{CheckedResponse, Decision, Env, ReplyTo, RequestContext, StateMachine, Timers};
 use crate::types::{Lsn, ProducerId, TimestampMs, TopicPartition, TransactionalId};
+
+/// The memory of one partition in an open transaction.
+const PARTITION_BYTES: usize = 64;
+
+/// The memory of a transactional id, including the timer and the first partitions of an open transaction.
+fn id_bytes(id: &str) -> usize {
+    640 + 2 * id.len()
+}
 
 /// The transaction coordinator's hard state.
 #[derive(Debug, Default)]
@@ -41,6 +50,8 @@ pub(crate) struct TransactionCoordinator {
     transactions: BTreeMap<TransactionalId, records::TransactionalIdValue>,
     /// The partitions in each producer's open transaction.
     partitions: BTreeMap<ProducerId, BTreeSet<TopicPartition>>,
+    /// The estimated memory of `transactions` and `partitions`.
+    memory_bytes: usize,
     /// The LSN of the latest change to any transactional id or transaction. Producer id reservations have their own
     /// LSN.
     lsn: Lsn,
@@ -106,6 +117,11 @@ impl TransactionCoordinator {
         self.lsn
     }
 
+    /// The transactions' share of the memory for state.
+    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+        env.state_share(StateKind::Transactions, self.memory_bytes)
+    }
+
     /// The transactional ids that have an open transaction.
     pub(crate) fn open_transactions(&self) -> Vec<TransactionalId> {
         let open = self.transactions.iter().filter(|(_, txn)| txn.state == State::Ongoing);
@@ -150,16 +166,23 @@ impl StateMachine for TransactionCoordinator {
                 return;
             }
             Record::TransactionalId { id, value: Some(value) } => {
-                self.transactions.insert(id.clone(), *value);
+                if self.transactions.insert(id.clone(), *value).is_none() {
+                    self.memory_bytes += id_bytes(id);
+                }
             }
             Record::TransactionalId { id, value: None } => {
-                self.transactions.remove(id);
+                if self.transactions.remove(id).is_some() {
+                    self.memory_bytes -= id_bytes(id);
+                }
             }
             Record::Partition { producer_id, partition } => {
-                self.partitions.entry(*producer_id).or_default().insert(*partition);
+                if self.partitions.entry(*producer_id).or_default().insert(*partition) {
+                    self.memory_bytes += PARTITION_BYTES;
+                }
             }
             Record::NoPartitions { producer_id } => {
-                self.partitions.remove(producer_id);
+                let removed = self.partitions.remove(producer_id).unwrap_or_default();
+                self.memory_bytes -= removed.len() * PARTITION_BYTES;
             }
         }
         self.lsn = self.lsn.max(lsn);

@@ -37,6 +37,22 @@ async fn acls_are_limited_in_number_and_length() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn stored_state_is_limited_and_reported() {
+    let mut fixture = Fixture::start(&["memory.state.bytes=1280000"]).await;
+    let creations = (0..40).map(|number| acl(&format!("Read Topic t{number}"))).collect();
+    let response = call!(fixture.admin, CreateAcls 3, message!(CreateAclsRequest { creations: creations }));
+    let codes: Vec<i16> = response.results.iter().map(|result| result.error_code).collect();
+    // Next to the fixture's user, ACLs of 1,600 bytes may take three quarters of 64,000 bytes.
+    let accepted = codes.partition_point(|code| *code == 0);
+    assert!((28..=30).contains(&accepted) && codes[accepted..].iter().all(|code| *code == 44), "{codes:?}");
+    assert!(mentions(&response, "memory.state.bytes"));
+
+    assert_eq!(fixture.metric(r#"streamkeeper_memory_state_limit_bytes{kind="access"}"#), Some(64_000.0));
+    let used = fixture.metric(r#"streamkeeper_memory_state_used_bytes{kind="access"}"#).unwrap();
+    assert!((46_000.0..52_000.0).contains(&used), "{used}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_error_before_authentication_is_counted() {
     let fixture = Fixture::start(&[]).await;
     let mut client = connect(&fixture.listeners[1]).await;

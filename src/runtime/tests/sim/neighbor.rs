@@ -26,7 +26,7 @@ impl Neighbor {
 
     /// Limits that a few of this client's names exceed, and that the other clients stay within.
     pub(super) fn limits(&self) -> Limits {
-        Limits { decision_bytes: 12 * self.name_bytes, soft_bytes: 8 * self.name_bytes }
+        Limits { decision_bytes: 12 * self.name_bytes, soft_bytes: 8 * self.name_bytes, ..Limits::default() }
     }
 }
 

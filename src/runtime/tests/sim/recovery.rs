@@ -14,6 +14,8 @@ pub(super) fn assert_same(live: &Engine, loaded: &Engine) {
     assert_eq!(debug_without_lsns(&live.transactions.hard), debug_without_lsns(&loaded.transactions.hard));
     assert_eq!(debug_without_lsns(&live.image().topics), debug_without_lsns(&loaded.image().topics));
     assert_eq!(live.image().group_configs, loaded.image().group_configs);
+    let used_bytes = |engine: &Engine| engine.state_shares().map(|share| share.used_bytes);
+    assert_eq!(used_bytes(live), used_bytes(loaded));
     assert_eq!(live.last_lsn(), loaded.last_lsn());
 }
 

@@ -21,7 +21,7 @@ pub(crate) use rules::TopicRules;
 
 use super::duplicates::dedup_partitions;
 use super::topics::{self, TopicRef};
-use crate::memory::{Pool, Purpose};
+use crate::memory::{Pool, Purpose, StateKind};
 use crate::protocol::batch::{self, BatchHeader, BatchMeta, Compression, Effort, Invalid, RecordError};
 use crate::protocol::messages::produce_response::{
     BatchIndexAndErrorMessage, PartitionProduceResponse, TopicProduceResponse,
@@ -388,7 +388,8 @@ fn appended_response(index: i32, outcome: Option<&Result<AppendReply, Unavailabl
             })
         }
         Ok(AppendReply::Rejected { error, log_start_offset }) => {
-            error_response(index, BatchError { log_start: log_start_offset.0, ..(*error).into() })
+            let message = (*error == ErrorCode::PolicyViolation).then(|| StateKind::Partitions.shortage());
+            error_response(index, BatchError { log_start: log_start_offset.0, message, ..(*error).into() })
         }
         Err(unavailable) => error_response(index, unavailable.partition_error_code().into()),
     }

@@ -102,7 +102,8 @@ pub(super) fn decide(
         group
     });
 
-    let mut update = GroupUpdate { group_id, group, timers, unstored: &mut classic.unstored, env, record: None };
+    let unstored = &mut classic.unstored;
+    let mut update = GroupUpdate { coordinator, group_id, group, timers, unstored, env, record: None };
     change(&mut update);
     update.assert_can_progress();
 

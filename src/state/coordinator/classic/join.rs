@@ -98,8 +98,8 @@ impl GroupUpdate<'_> {
         }
     }
 
-    /// Whether this join keeps the group within `group.max.size`. During the join phase, only members that have
-    /// already joined count toward `group.max.size`, so an oversized group shrinks to that size.
+    /// Whether this join keeps the group within `group.max.size` and `memory.state.bytes`. During the join phase, only
+    /// members that have already joined count toward `group.max.size`, so an oversized group shrinks to that size.
     ///
     /// The members are stored only when the rebalance ends, all in one record. Their metadata may therefore take half of
     /// a decision, which leaves the other half for the assignments.
@@ -119,8 +119,10 @@ impl GroupUpdate<'_> {
         let instance_id = request.group_instance_id.as_deref();
         let bytes = live::metadata_bytes(&context.client_id, instance_id, protocol_sizes);
         // A member that rejoins replaces its own metadata.
-        let other_members_bytes = self.group.metadata_bytes() - member.map_or(0, live::Member::metadata_bytes);
-        is_within_size && other_members_bytes + bytes <= self.env.limits.decision_bytes / 2
+        let replaced_bytes = member.map_or(0, live::Member::metadata_bytes);
+        is_within_size
+            && self.group.metadata_bytes() - replaced_bytes + bytes <= self.env.limits.decision_bytes / 2
+            && self.coordinator.may_grow(self.env, self.group_id, bytes.saturating_sub(replaced_bytes))
     }
 
     fn join_as_new_member(&mut self, context: &RequestContext<JoinGroupRequest>, caller: Caller<JoinGroupRequest>) {

@@ -9,7 +9,7 @@ use super::responses::{sync_error, sync_response};
 use super::update::GroupUpdate;
 use crate::protocol::messages::SyncGroupRequest;
 use crate::state::coordinator::members::classic_requests::has_protocol;
-use crate::state::coordinator::{Coordinator, Record, Soft};
+use crate::state::coordinator::{Coordinator, Record, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, MemberId};
 
@@ -81,9 +81,8 @@ impl GroupUpdate<'_> {
         self.group
             .set_assignments(|member_id| by_member.get(member_id).map(|bytes| bytes.to_vec()).unwrap_or_default());
         let record = Record::GroupMetadata { group: self.group_id.clone(), value: Some(self.group.to_record()) };
-        if !self.env.limits.fits(&[record]) {
-            // Kafka returns the same error when the group's record is too large.
-            self.reset_assignments(ErrorCode::UnknownServerError);
+        if let Err(error) = capacity::check_fits(self.coordinator, self.env, &[record]) {
+            self.reset_assignments(error.code);
             return self.rebalance();
         }
         self.propagate_assignments();

@@ -3,8 +3,8 @@
 use super::ClassicGroupState;
 use super::live::{LiveGroup, Member};
 use super::records::GroupMetadataValue;
-use crate::state::coordinator::TimerKey;
 use crate::state::coordinator::members::history::{Cause, HistoryEntry};
+use crate::state::coordinator::{Coordinator, TimerKey};
 use crate::state::{Env, Evictable, Timers};
 use crate::types::{GroupId, MemberId};
 
@@ -13,6 +13,7 @@ const LIVE_GROUP_BYTES: usize = 4096;
 
 /// An update of one group in progress. The join, sync, leave and timeout logic is implemented as methods on this type.
 pub(super) struct GroupUpdate<'a> {
+    pub(super) coordinator: &'a Coordinator,
     pub(super) group_id: &'a GroupId,
     pub(super) group: &'a mut LiveGroup,
     pub(super) timers: &'a mut Timers<TimerKey>,

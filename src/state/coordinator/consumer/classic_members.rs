@@ -57,6 +57,7 @@ pub(in crate::state::coordinator) struct ClassicMember<'a> {
 
 /// Handles `JoinGroup`: adds a classic member to the group, or advances its reconciliation.
 pub(in crate::state::coordinator) fn join(
+    coordinator: &Coordinator,
     group: &ConsumerGroup,
     soft: &mut Soft,
     env: &mut Env,
@@ -85,7 +86,7 @@ pub(in crate::state::coordinator) fn join(
 
     let protocol = request.protocols.first().map(|protocol| protocol.name.clone());
     let group_id = GroupId::from(&*request.group_id);
-    let (heartbeat_response, records) = update_member(soft, env, group_id.clone(), Some(group), &join)?;
+    let (heartbeat_response, records) = update_member(coordinator, soft, env, group_id.clone(), Some(group), &join)?;
 
     // The member must send `SyncGroup` within its rebalance timeout.
     let rebalance = timers::rebalance(&group_id, &MemberId::from(&*member_id));

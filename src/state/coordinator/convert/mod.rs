@@ -112,7 +112,7 @@ fn join_consumer_group(
         return classic::join::reject_with_member_id(coordinator, context, "", ErrorCode::InconsistentGroupProtocol);
     }
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
-    match classic_members::join(group, soft, env, context) {
+    match classic_members::join(coordinator, group, soft, env, context) {
         Ok((response, records)) => Decision { records, ..Decision::respond(context, response, required_lsn) },
         Err(JoinError::MemberIdRequired(member_id)) => {
             classic::join::reject_with_member_id(coordinator, context, &member_id, ErrorCode::MemberIdRequired)

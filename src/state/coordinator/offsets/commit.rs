@@ -51,7 +51,11 @@ pub(crate) fn decide(
         partition,
         value: Some(value),
     });
-    Decision { records: records.collect(), ..Decision::respond(context, response, required_lsn) }
+    let records: Vec<_> = records.collect();
+    if let Err(error) = coordinator.check_memory(env, &records) {
+        return Decision::respond(context, commit.evaluate(Some(error.code)).0, required_lsn);
+    }
+    Decision { records, ..Decision::respond(context, response, required_lsn) }
 }
 
 /// An offset commit and the metadata image to resolve its topics in. Also used for `TxnOffsetCommit`.

@@ -24,6 +24,7 @@ mod tests;
 
 pub(crate) use drained_groups::DrainedGroups;
 pub(crate) use pending::{OpenTransactions, PendingOffsets};
+pub(super) use state::offset_bytes;
 pub(crate) use state::{GroupOffsets, OffsetIndex, TopicKey};
 pub(crate) use topic_offsets::CommittedOffset;
 

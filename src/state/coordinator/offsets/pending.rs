@@ -12,7 +12,16 @@ use crate::types::{GroupId, Lsn, MetadataImage, ProducerId, TopicImage, TopicNam
 
 /// The pending offsets of one group.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct PendingOffsets(BTreeMap<(TopicName, i32), BTreeMap<ProducerId, Pending>>);
+pub(crate) struct PendingOffsets {
+    by_partition: BTreeMap<(TopicName, i32), BTreeMap<ProducerId, Pending>>,
+    /// The sum of [`pending_bytes`].
+    bytes: usize,
+}
+
+/// The memory of a pending offset. Most of it is the first node of its partition's map.
+fn pending_bytes(value: &OffsetCommitValue) -> usize {
+    1_400 + value.metadata.len()
+}
 
 #[derive(Debug, PartialEq, Eq)]
 struct Pending {
@@ -22,23 +31,28 @@ struct Pending {
 
 impl PendingOffsets {
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+        self.by_partition.is_empty()
+    }
+
+    /// The estimated memory of all pending offsets.
+    pub(in crate::state::coordinator) fn memory_bytes(&self) -> usize {
+        self.bytes
     }
 
     /// Whether the partition has a pending offset under the topic's current id.
     pub(super) fn contains(&self, topic: &TopicImage, partition: i32) -> bool {
-        let by_producer = self.0.get(&(topic.name.clone(), partition));
+        let by_producer = self.by_partition.get(&(topic.name.clone(), partition));
         by_producer.is_some_and(|by_producer| by_producer.values().any(|pending| pending.value.topic_id == topic.id))
     }
 
     /// Whether the partition has a pending offset under this topic name, for any topic id.
-    pub(super) fn contains_by_name(&self, topic: &TopicName, partition: i32) -> bool {
-        self.0.contains_key(&(topic.clone(), partition))
+    pub(in crate::state::coordinator) fn contains_by_name(&self, topic: &TopicName, partition: i32) -> bool {
+        self.by_partition.contains_key(&(topic.clone(), partition))
     }
 
     /// Returns tombstones for all of a partition's pending offsets.
     pub(super) fn tombstones(&self, group: &GroupId, topic: &TopicName, partition: i32) -> Vec<Record> {
-        let by_producer = self.0.get(&(topic.clone(), partition)).into_iter().flatten();
+        let by_producer = self.by_partition.get(&(topic.clone(), partition)).into_iter().flatten();
         by_producer.map(|(producer_id, _)| tombstone(group, topic, partition, *producer_id)).collect()
     }
 }
@@ -72,24 +86,26 @@ impl OpenTransactions {
         let key = (topic.clone(), partition);
         let previous = if let Some(value) = value {
             self.add_offset(producer_id, group, completion_bytes(group, topic, value));
+            pending.bytes += pending_bytes(value);
             let new = Pending { lsn, value: value.clone() };
-            pending.0.entry(key).or_default().insert(producer_id, new)
+            pending.by_partition.entry(key).or_default().insert(producer_id, new)
         } else {
-            let by_producer = pending.0.get_mut(&key);
+            let by_producer = pending.by_partition.get_mut(&key);
             let removed = by_producer.and_then(|by_producer| by_producer.remove(&producer_id));
-            if pending.0.get(&key).is_some_and(BTreeMap::is_empty) {
-                pending.0.remove(&key);
+            if pending.by_partition.get(&key).is_some_and(BTreeMap::is_empty) {
+                pending.by_partition.remove(&key);
             }
             removed
         };
         if let Some(old) = previous {
+            pending.bytes -= pending_bytes(&old.value);
             self.remove_offset(producer_id, group, completion_bytes(group, topic, &old.value));
         }
     }
 
     /// Removes a deleted group's pending offsets from this index.
     pub(crate) fn on_group_deleted(&mut self, group: &GroupId, pending: &PendingOffsets) {
-        for ((topic, _), by_producer) in &pending.0 {
+        for ((topic, _), by_producer) in &pending.by_partition {
             for (producer_id, pending) in by_producer {
                 self.remove_offset(*producer_id, group, completion_bytes(group, topic, &pending.value));
             }
@@ -154,7 +170,7 @@ impl Coordinator {
         let mut records = Vec::new();
         for group_id in transaction.groups.keys() {
             let group = self.groups.get(group_id).expect("a group with pending offsets exists");
-            for ((topic, partition), by_producer) in &group.pending.0 {
+            for ((topic, partition), by_producer) in &group.pending.by_partition {
                 let Some(pending) = by_producer.get(&producer_id) else { continue };
                 // Write the offset before the tombstone, or replay would remove a simple group in between.
                 if is_commit && takes_effect(group, image, topic, *partition, pending) {

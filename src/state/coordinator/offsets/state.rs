@@ -11,6 +11,14 @@ use crate::state::coordinator::OffsetCommitValue;
 use crate::state::coordinator::members::invariants::{Violation, require};
 use crate::types::{GroupId, Lsn, TopicId, TopicImage, TopicName};
 
+/// The memory of a group's entry for one topic, including the index, but without the offsets.
+const TOPIC_BYTES: usize = 192;
+
+/// The memory of a committed offset with this metadata, including spare capacity and the allocator's overhead.
+pub(in crate::state::coordinator) const fn offset_bytes(metadata: &str) -> usize {
+    if metadata.is_empty() { 64 } else { 96 + metadata.len() }
+}
+
 /// A topic's name and id at the time of the commit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct TopicKey {
@@ -36,6 +44,8 @@ pub(in crate::state::coordinator) type OffsetKey<'a> = (&'a GroupId, &'a TopicNa
 pub(crate) struct GroupOffsets {
     topics: VecDeque<(TopicKey, TopicOffsets)>,
     count: usize,
+    /// The sum of [`offset_bytes`].
+    bytes: usize,
 }
 
 /// A position in a reverse iteration over a group's offsets.
@@ -53,6 +63,17 @@ impl GroupOffsets {
 
     pub(crate) fn is_empty(&self) -> bool {
         self.count == 0
+    }
+
+    /// The estimated memory of all offsets.
+    pub(in crate::state::coordinator) fn memory_bytes(&self) -> usize {
+        self.bytes + self.topics.len() * TOPIC_BYTES
+    }
+
+    /// The estimated memory of the partition's offset under this topic name, or 0 if it has none.
+    pub(in crate::state::coordinator) fn bytes_of(&self, name: &TopicName, partition: i32) -> usize {
+        let committed_offsets = self.by_name(name).filter_map(|(_, offsets)| offsets.get(partition));
+        committed_offsets.map(|offset| offset_bytes(offset.metadata())).sum()
     }
 
     /// Returns a partition's committed offset, ignoring offsets of a deleted topic that had the same name.
@@ -126,6 +147,8 @@ impl GroupOffsets {
             require(is_indexed, "the index has the group under each of its topics")?;
             count += offsets.as_slice().len();
         }
+        let bytes = self.iter().flat_map(|(_, offsets)| offsets).map(|offset| offset_bytes(offset.metadata()));
+        require(self.bytes == bytes.sum::<usize>(), "the size of every offset is counted")?;
         require(count == self.count, "every offset is counted")
     }
 
@@ -154,8 +177,10 @@ impl GroupOffsets {
         value: &OffsetCommitValue,
     ) {
         let offset = CommittedOffset::new(lsn, partition, value);
+        self.bytes += offset_bytes(&value.metadata);
         if let Some(committed) = self.get_mut(name, value.topic_id, partition) {
-            *committed = offset;
+            let replaced = std::mem::replace(committed, offset);
+            self.bytes -= offset_bytes(replaced.metadata());
             return;
         }
         if self.by_name(name).any(|(key, _)| key.id != value.topic_id) {
@@ -182,6 +207,7 @@ impl GroupOffsets {
     }
 
     fn remove(&mut self, offset_index: &mut OffsetIndex, (group, name, partition): OffsetKey<'_>) {
+        self.bytes -= self.bytes_of(name, partition);
         for index in self.index_range(name).rev() {
             let (_, offsets) =
                 self.topics.get_mut(index).expect("the index is valid, as only later entries were removed");

@@ -40,7 +40,7 @@ pub(crate) fn decide(
     } else {
         txn_error.or_else(|| commit.validate(coordinator, soft).err())
     };
-    let (mut response, accepted_offsets) = commit.evaluate(group_error);
+    let (response, accepted_offsets) = commit.evaluate(group_error);
 
     let group = GroupId::from(&*request.group_id);
     let producer_id = ProducerId(context.request.producer_id);
@@ -51,11 +51,14 @@ pub(crate) fn decide(
         producer_id,
         value: Some(value),
     });
-    let mut records: Vec<_> = records.collect();
-    if !coordinator.open_transactions.has_capacity(env.limits, producer_id, &records) {
-        records.clear();
-        let (rejection, _) = commit.evaluate(Some(ErrorCode::InvalidCommitOffsetSize));
-        response = rejection;
+    let records: Vec<_> = records.collect();
+    let fits = if coordinator.open_transactions.has_capacity(env.limits, producer_id, &records) {
+        coordinator.check_memory(env, &records).map_err(|error| error.code)
+    } else {
+        Err(ErrorCode::InvalidCommitOffsetSize)
+    };
+    if let Err(code) = fits {
+        return Decision::respond(context, to_txn_response(commit.evaluate(Some(code)).0), required_lsn);
     }
     Decision { records, ..Decision::respond(context, to_txn_response(response), required_lsn) }
 }

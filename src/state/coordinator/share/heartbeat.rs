@@ -17,7 +17,7 @@ use crate::state::coordinator::members::history::{Cause, HistoryEntry};
 use crate::state::coordinator::members::schedule::is_interval_over;
 use crate::state::coordinator::members::timers;
 use crate::state::coordinator::members::validation::{check_not_blank, check_null_or_not_blank, invalid, is_blank};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity, check_fits};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, MemberId, TopicName};
 
@@ -93,7 +93,7 @@ fn handle(
     let mut heartbeat =
         Heartbeat { env, group, group_id, member_id, metadata, decision, hash_check, history_entry: None };
     let next = heartbeat.run(current, config.share_assignment_interval_ms);
-    check_fits(env, &heartbeat.decision.records)?;
+    capacity::check_fits(coordinator, env, &heartbeat.decision.records)?;
 
     timers::arm(&mut soft.timers, timers::session(group_id, member_id), env.now, config.share_session_timeout_ms);
     let soft_group = soft.shares.entry(group_id.clone()).or_default();

@@ -154,7 +154,10 @@ fn store_start_offsets(
         decision.records.push(Record::ShareGroupMetadata { group: group_id.clone(), value: Some(group.metadata) });
     }
     initialize(group, &group_id, &env.image, starts, decision);
-    Ok(())
+    coordinator.check_memory(env, &decision.records).inspect_err(|_| {
+        decision.records.clear();
+        decision.effects.clear();
+    })
 }
 
 /// Handles `DeleteShareGroupOffsets`.

@@ -19,7 +19,7 @@ use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 use crate::state::coordinator::members::config::group_config;
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity, check_fits};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Record, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{ErrorCode, GroupId, base64};
 
@@ -44,7 +44,7 @@ pub(in crate::state::coordinator) fn decide(
     group_lookup: Result<Option<&ConsumerGroup>, GroupError>,
 ) -> Decision<Coordinator> {
     let required_lsn = coordinator.lsn_of(&context.request.group_id).max(env.image.lsn);
-    match handle(soft, env, context, group_lookup) {
+    match handle(coordinator, soft, env, context, group_lookup) {
         Ok((response, mut decision)) => {
             decision.replies.push(context.reply(response));
             decision.required_lsn = required_lsn;
@@ -62,6 +62,7 @@ pub(in crate::state::coordinator) fn decide(
 }
 
 fn handle(
+    coordinator: &Coordinator,
     soft: &mut Soft,
     env: &mut Env,
     context: &RequestContext<ConsumerGroupHeartbeatRequest>,
@@ -80,13 +81,14 @@ fn handle(
     if request.member_id.is_empty() {
         request.member_id = new_member_id(env);
     }
-    let (response, records) = update_member(soft, env, group_id, existing_group, &request)?;
+    let (response, records) = update_member(coordinator, soft, env, group_id, existing_group, &request)?;
     Ok((response, Decision { records, ..Decision::empty() }))
 }
 
 /// Applies a join or a regular heartbeat and reconciles the member as far as currently possible. Classic `JoinGroup`
 /// requests also use this function and convert its response.
 pub(super) fn update_member(
+    coordinator: &Coordinator,
     soft: &mut Soft,
     env: &Env,
     group_id: GroupId,
@@ -110,7 +112,7 @@ pub(super) fn update_member(
         if plan.member.replaces.is_none() && !members.contains_key(&plan.member.member_id) {
             capacity::check_room(env, &view.group_id, &plan.member.member_id, members.len())?;
         }
-        check_fits(env, &records)?;
+        capacity::check_fits(coordinator, env, &records)?;
     }
     let response = response::from_plan(&plan, &view.config, request);
     let HeartbeatView { config, group_id, .. } = view;

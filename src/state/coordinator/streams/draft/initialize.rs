@@ -11,7 +11,7 @@ use crate::state::coordinator::streams::heartbeat::request::{check_changelogs, c
 use crate::state::coordinator::streams::records::{StreamsGroupMemberMetadataValue, StreamsGroupTopologyValue};
 use crate::state::coordinator::streams::soft::CachedTopology;
 use crate::state::coordinator::streams::{SoftGroup, StreamsGroup, config, group_epoch, source_regex, topology};
-use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Record, Soft, check_fits};
+use crate::state::coordinator::{Coordinator, Effect, GroupError, GroupType, Record, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{Authorizer, ErrorCode, GroupId};
 
@@ -89,7 +89,7 @@ fn prepare(
     let next = source_regex::resolve(&next, &env.image, &context.authorizer).unwrap_or(next);
     let configured = Arc::new(configure(&next, &env.image)?);
     let records = records(group, env, group_id, next, &configured, &topology_id);
-    check_fits(env, &records)?;
+    capacity::check_fits(coordinator, env, &records)?;
     Ok(Some(Initialized { records, configured }))
 }
 

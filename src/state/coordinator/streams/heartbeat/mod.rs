@@ -24,7 +24,7 @@ use super::{StreamsGroup, config, history, leave, offload, timers, topology_desc
 use crate::config::GroupConfig;
 use crate::protocol::member_epoch::JOIN_EPOCH;
 use crate::protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
-use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, capacity, check_fits};
+use crate::state::coordinator::{Coordinator, GroupError, GroupType, Soft, capacity};
 use crate::state::{Decision, Env, RequestContext};
 use crate::types::{Authorizer, GroupId, Lsn};
 
@@ -162,7 +162,7 @@ fn update_member(
     if plan.is_join && plan.member.replaces.is_none() && !group.members.contains_key(&plan.member.member_id) {
         capacity::check_room(env, &group_id, &plan.member.member_id, group.members.len())?;
     }
-    check_fits(env, &planned_records)?;
+    capacity::check_fits(coordinator, env, &planned_records)?;
 
     let mut records = match &update {
         Some(update) => update.apply(stored, soft, &group_id),

@@ -82,7 +82,7 @@ fn handle(
     records: &mut Vec<Record>,
 ) -> Result<(), GroupError> {
     let (group, description) = validate(coordinator, env, request)?;
-    let result = store(group, request, description, records);
+    let result = store(coordinator, env, group, request, description, records);
     match result {
         Ok(()) => soft.meters.descriptions_stored += 1,
         Err(_) => soft.meters.descriptions_rejected += 1,
@@ -131,6 +131,8 @@ fn validate<'a>(
 
 /// Stores a description. If it is too large, records the failure instead, so that it is not requested again.
 fn store(
+    coordinator: &Coordinator,
+    env: &Env,
     group: &StreamsGroup,
     request: &StreamsGroupTopologyDescriptionUpdateRequest,
     description: StreamsGroupTopologyDescriptionValue,
@@ -140,19 +142,23 @@ fn store(
     let epoch = request.topology_epoch;
     let metadata = group.metadata.clone().unwrap_or_else(initial_metadata);
     let bytes = description.bytes();
-    if bytes > DESCRIPTION_BYTES_MAX {
+    let record = Record::StreamsGroupTopologyDescription { group: group_id.clone(), value: Some(description) };
+    let failure = if bytes > DESCRIPTION_BYTES_MAX {
+        Some(format!(
+            "The topology description has {bytes} bytes, which exceeds the limit of {DESCRIPTION_BYTES_MAX} bytes."
+        ))
+    } else {
+        coordinator.check_memory(env, std::slice::from_ref(&record)).err().and_then(|error| error.message)
+    };
+    if let Some(text) = failure {
         let failed_epoch = metadata.failed_description_topology_epoch.max(epoch);
         let value = Some(StreamsGroupMetadataValue { failed_description_topology_epoch: failed_epoch, ..metadata });
         records.push(Record::StreamsGroupMetadata { group: group_id, value });
-        let text = format!(
-            "The topology description has {bytes} bytes, which exceeds the limit of {DESCRIPTION_BYTES_MAX} bytes."
-        );
         return Err(GroupError::new(ErrorCode::StreamsTopologyDescriptionUpdateFailed, text));
     }
 
     let value = Some(StreamsGroupMetadataValue { stored_description_topology_epoch: epoch, ..metadata });
-    records.push(Record::StreamsGroupTopologyDescription { group: group_id.clone(), value: Some(description) });
-    records.push(Record::StreamsGroupMetadata { group: group_id, value });
+    records.extend([record, Record::StreamsGroupMetadata { group: group_id, value }]);
     Ok(())
 }
 

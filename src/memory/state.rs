@@ -1,0 +1,145 @@
+//! The bound on the memory for stored state (`memory.state.bytes`).
+//!
+//! Stored state cannot be evicted, so a request that would add to it is rejected instead. Each kind of state has its own
+//! share. Within a share, one owner (such as a group) must leave room for the others.
+
+/// An owner may take this many times the free part of its share. One owner alone therefore stops at three quarters.
+const OWNER_FACTOR: usize = 3;
+
+/// The kinds of stored state that clients can add to. Schemas have their own limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StateKind {
+    /// Groups, members and offsets.
+    Groups,
+    /// Partitions with records, their producers and their aborted transactions.
+    Partitions,
+    /// Topics, and the configs of topics and groups.
+    Topics,
+    /// Transactional ids, and the partitions of open transactions.
+    Transactions,
+    /// ACLs, users and quotas.
+    Access,
+}
+
+impl StateKind {
+    pub(crate) const ALL: [Self; 5] = [Self::Groups, Self::Partitions, Self::Topics, Self::Transactions, Self::Access];
+
+    /// The `kind` label of the metrics.
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Groups => "groups",
+            Self::Partitions => "partitions",
+            Self::Topics => "topics",
+            Self::Transactions => "transactions",
+            Self::Access => "access",
+        }
+    }
+
+    const fn percent(self) -> usize {
+        match self {
+            Self::Groups => 40,
+            Self::Partitions => 35,
+            Self::Topics | Self::Transactions => 10,
+            Self::Access => 5,
+        }
+    }
+
+    const fn contents(self) -> &'static str {
+        match self {
+            Self::Groups => "groups and offsets",
+            Self::Partitions => "partitions and their producers",
+            Self::Topics => "topics and configs",
+            Self::Transactions => "transactional ids",
+            Self::Access => "ACLs, users and quotas",
+        }
+    }
+
+    const fn remedy(self) -> &'static str {
+        match self {
+            Self::Groups => "Delete unused groups",
+            Self::Partitions => "Delete unused topics, lower producer.id.expiration.ms",
+            Self::Topics => "Delete unused topics and group configs",
+            Self::Transactions => "Reuse transactional ids, lower transactional.id.expiration.ms",
+            Self::Access => "Delete unused entries",
+        }
+    }
+
+    /// The message for clients and the log when this kind of state may not grow.
+    pub(crate) fn shortage(self) -> String {
+        format!(
+            "The broker is short of memory for {}. {}, or raise memory.state.bytes.",
+            self.contents(),
+            self.remedy()
+        )
+    }
+}
+
+/// One kind's share of the memory for state, and its estimated use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct StateShare {
+    pub(crate) kind: StateKind,
+    pub(crate) used_bytes: usize,
+    pub(crate) limit_bytes: usize,
+}
+
+impl StateShare {
+    /// The share of `kind` if all kinds together may take `state_bytes`.
+    pub(crate) const fn new(kind: StateKind, used_bytes: usize, state_bytes: usize) -> Self {
+        Self { kind, used_bytes, limit_bytes: state_bytes / 100 * kind.percent() }
+    }
+
+    /// Whether an owner that takes `owner_bytes` may grow by `added_bytes`. Not growing is always allowed.
+    pub(crate) const fn may_grow(self, owner_bytes: usize, added_bytes: usize) -> bool {
+        let free_bytes = self.limit_bytes.saturating_sub(self.used_bytes.saturating_add(added_bytes));
+        added_bytes == 0 || owner_bytes.saturating_add(added_bytes) <= free_bytes.saturating_mul(OWNER_FACTOR)
+    }
+
+    /// Whether a new owner may be added. New owners stop at six sevenths, which leaves the existing ones room to grow.
+    pub(crate) const fn may_add_owner(self, bytes: usize) -> bool {
+        self.may_grow(self.used_bytes / 2, bytes)
+    }
+
+    /// Whether any owner may grow by `added_bytes`. The caller then need not find the owner's size.
+    pub(crate) const fn is_ample(self, added_bytes: usize) -> bool {
+        self.may_grow(self.used_bytes, added_bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The bytes that a share of 4,000 holds once `may_add` rejects a further byte.
+    fn filled(may_add: impl Fn(StateShare) -> bool) -> StateShare {
+        let shares = (0..).map(|used_bytes| StateShare::new(StateKind::Groups, used_bytes, 10_000));
+        shares.take(5_000).find(|share| !may_add(*share)).unwrap()
+    }
+
+    #[test]
+    fn the_shares_add_up_to_the_setting() {
+        assert_eq!(
+            StateKind::ALL.map(|kind| StateShare::new(kind, 0, 10_000).limit_bytes).iter().sum::<usize>(),
+            10_000
+        );
+    }
+
+    #[test]
+    fn one_large_owner_leaves_room_for_new_owners() {
+        let share = filled(|share| share.may_grow(share.used_bytes, 1));
+        assert_eq!(share.used_bytes, 3_000);
+        assert!(share.may_add_owner(300));
+    }
+
+    #[test]
+    fn many_new_owners_leave_room_for_existing_ones() {
+        let share = filled(|share| share.may_add_owner(1));
+        assert_eq!(share.used_bytes, 3_428);
+        assert!(share.may_grow(100, 300));
+    }
+
+    #[test]
+    fn state_above_a_lowered_limit_may_stay() {
+        let share = StateShare::new(StateKind::Groups, 9_000, 10_000);
+        assert_eq!([share.may_grow(9_000, 0), share.may_grow(0, 1)], [true, false]);
+    }
+}

@@ -1,0 +1,210 @@
+//! The bound on the memory for stored state: a client that leaks is stopped, and the others keep working.
+
+use super::limits::{Broker, TO};
+use super::requests::*;
+use super::workload::context;
+use crate::memory::{StateKind, StateShare};
+use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
+use crate::protocol::errors::error_names;
+use crate::protocol::message;
+use crate::protocol::messages::create_topics_request::CreatableTopic;
+use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use crate::protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use crate::runtime::{Input, Reply};
+use crate::state::{ReplyTo, metadata, partitions};
+use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
+
+fn small_broker() -> Broker {
+    let mut broker = Broker::new();
+    broker.engine.env.limits.state_bytes = 2 << 20;
+    broker.call(delete_topic(TO));
+    broker.call(create_topic(TO, 20));
+    broker
+}
+
+impl Broker {
+    fn share(&self, kind: StateKind) -> StateShare {
+        self.engine.state_shares().into_iter().find(|share| share.kind == kind).unwrap()
+    }
+
+    /// Whether the request succeeds. It may fail only for lack of memory, and must then change nothing.
+    fn accepts(&mut self, input: Input) -> bool {
+        let before = (self.engine.last_lsn(), self.engine.state_shares());
+        let errors = match self.call(input).unwrap().unwrap() {
+            Reply::Response(response) => error_names(&response).into_iter().collect(),
+            Reply::Partitions(partitions::Reply::Rejected { error, .. }) => vec![error.name()],
+            _ => Vec::new(),
+        };
+        if !errors.is_empty() {
+            assert_eq!(errors, [ErrorCode::PolicyViolation.name()]);
+            assert_eq!((self.engine.last_lsn(), self.engine.state_shares()), before);
+        }
+        errors.is_empty()
+    }
+
+    /// Sends numbered requests until one is rejected. Returns the percentage of the share that is then in use.
+    fn leak(&mut self, kind: StateKind, request: impl Fn(&Self, usize) -> Input) -> usize {
+        let rejected = (0..5_000).find(|number| !self.accepts(request(self, *number)));
+        assert!(rejected.is_some(), "the leak is not stopped");
+        let share = self.share(kind);
+        share.used_bytes * 100 / share.limit_bytes
+    }
+
+    /// A transaction is not verified, so it needs no transactional id.
+    fn append(&self, topic: &str, producer_id: i64, sequence: i32, is_transactional: bool) -> Input {
+        let builder = BatchBuilder::new().producer(ProducerId(producer_id), ProducerEpoch(0), sequence);
+        let mut builder = if is_transactional { builder.transactional() } else { builder };
+        builder.push(&NewRecord { timestamp: TimestampMs(1), ..NewRecord::default() }).unwrap();
+        let batch = builder.build().unwrap().freeze();
+        let meta = BatchMeta::from(&BatchHeader::parse(&batch).unwrap());
+        let append = partitions::Append {
+            to: TO,
+            partition: self.first_of(topic),
+            meta,
+            batch,
+            has_epoch_per_transaction: false,
+        };
+        Input::Partitions(partitions::Input::Append(append))
+    }
+
+    fn first_of(&self, topic: &str) -> TopicPartition {
+        TopicPartition { topic_id: self.engine.image().topic(topic).unwrap().id, partition: 0 }
+    }
+}
+
+fn create_named(name: &str) -> Input {
+    let topic = message!(CreatableTopic { name: name.into(), num_partitions: 1, replication_factor: 1 });
+    Input::Metadata(metadata::Input::CreateTopics(context(
+        TO,
+        7,
+        message!(CreateTopicsRequest { topics: vec![topic] }),
+    )))
+}
+
+fn alter_config(resource_type: i8, resource: &str, name: &str) -> Input {
+    let configs = vec![message!(AlterableConfig { name: name.into(), value: Some("50000".into()) })];
+    let resource = message!(AlterConfigsResource {
+        resource_type: resource_type,
+        resource_name: resource.into(),
+        configs: configs
+    });
+    let request = message!(IncrementalAlterConfigsRequest { resources: vec![resource] });
+    Input::Metadata(metadata::Input::IncrementalAlterConfigs(context(TO, 1, request)))
+}
+
+#[test]
+fn leaked_groups_leave_room_for_the_existing_ones() {
+    let commit_one = |to: ReplyTo, group: &str, _: &str| commit(to, group, 0..1);
+    for create in [commit_one, join_consumers, join_shares, join_streams] {
+        let mut broker = small_broker();
+        assert!(broker.accepts(commit(TO, "tool", 0..1)) && broker.accepts(join_consumers(TO, "app", "a")));
+        let percent = broker.leak(StateKind::Groups, |_, number| create(TO, &format!("leak-{number}"), "m"));
+        assert!((83..=87).contains(&percent), "{percent}");
+        assert!(!broker.accepts(join_classic(TO, 4, "new", 0)));
+        assert!(broker.accepts(commit(TO, "tool", 0..20)) && broker.accepts(join_consumers(TO, "app", "b")));
+
+        broker.expire_everything();
+        // Share groups do not expire.
+        (0..5).for_each(|number| drop(broker.call(delete_group(TO, &format!("leak-{number}")))));
+        assert!(broker.accepts(commit(TO, "new", 0..1)));
+    }
+}
+
+#[test]
+fn leaked_members_leave_room_for_other_groups_and_their_own_group_can_shrink() {
+    for join in [join_consumers, join_shares, join_streams] {
+        let mut broker = small_broker();
+        broker.engine.env.limits.state_bytes = 1 << 20;
+        let member = |number| format!("member-{number}");
+        let percent = broker.leak(StateKind::Groups, |_, number| join(TO, "leak", &member(number)));
+        assert!((73..=76).contains(&percent), "{percent}");
+        assert!(broker.accepts(join(TO, "other", "m")));
+        assert!(broker.accepts(join(TO, "leak", &member(0))), "a member that adds nothing may rejoin");
+
+        broker.advance_ms(60_000);
+        assert!(broker.share(StateKind::Groups).used_bytes < 40_000);
+        assert!(broker.accepts(join(TO, "leak", "new")));
+    }
+}
+
+#[test]
+fn classic_member_whose_metadata_does_not_fit_is_rejected() {
+    let mut broker = small_broker();
+    assert_eq!(broker.error_of(join_classic(TO, 3, "g", 100_000)), ErrorCode::GroupMaxSizeReached.code());
+    assert!(broker.call(join_classic(TO, 3, "g", 10_000)).is_none(), "the join is parked");
+}
+
+#[test]
+fn state_above_a_lowered_limit_can_be_updated_and_deleted() {
+    let mut broker = small_broker();
+    let writes = |broker: &Broker, sequence| {
+        [
+            commit(TO, "g", 0..10),
+            init_producer(TO, "t"),
+            broker.append(TOPIC, 1, sequence, false),
+            join_consumers(TO, "app", "a"),
+        ]
+    };
+    assert!(writes(&broker, 0).into_iter().all(|input| broker.accepts(input)));
+    broker.engine.env.limits.state_bytes = 0;
+    assert!(writes(&broker, 1).into_iter().all(|input| broker.accepts(input)));
+    for input in [commit(TO, "g", 0..11), broker.append(TOPIC, 2, 0, false), join_consumers(TO, "app", "b")] {
+        assert!(!broker.accepts(input));
+    }
+
+    assert!(broker.accepts(delete_group(TO, "g")) && broker.accepts(delete_topic(TO)));
+    broker.expire_everything();
+    assert_eq!(broker.engine.state_shares().map(|share| share.used_bytes), [0; 5]);
+}
+
+#[test]
+fn leaked_producers_stop_only_new_producers_of_their_topic() {
+    let mut broker = small_broker();
+    assert!(broker.accepts(create_named("other")));
+    let producer_id = |number| i64::try_from(number).unwrap();
+    let percent =
+        broker.leak(StateKind::Partitions, |broker, number| broker.append(TOPIC, producer_id(number), 0, false));
+    assert_eq!(percent, 74);
+    assert!(broker.accepts(broker.append(TOPIC, 0, 1, false)) && broker.accepts(broker.append(TOPIC, 1, 1, true)));
+    assert!(broker.accepts(broker.append("other", 9_000, 0, false)));
+
+    broker.expire_everything();
+    assert!(broker.accepts(broker.append(TOPIC, 9_000, 0, false)));
+}
+
+#[test]
+fn aborted_transactions_stop_only_transactions_of_their_topic() {
+    let mut broker = small_broker();
+    assert!(broker.accepts(create_named("other")));
+    let marker = partitions::TxnMarker {
+        producer_id: ProducerId(1),
+        producer_epoch: ProducerEpoch(0),
+        is_commit: false,
+        coordinator_epoch: 0,
+    };
+    let partition = broker.first_of(TOPIC);
+    let rejected = (0..5_000).find(|sequence| {
+        !(broker.accepts(broker.append(TOPIC, 1, *sequence, true))
+            && broker.accepts(Input::Partitions(partitions::Input::WriteMarker { to: TO, partition, marker })))
+    });
+    assert_eq!(rejected, Some(2_140));
+    assert!(broker.accepts(broker.append("other", 1, 0, true)));
+}
+
+#[test]
+fn leaked_transactional_ids_stop_only_new_ids() {
+    let mut broker = small_broker();
+    assert_eq!(broker.leak(StateKind::Transactions, |_, number| init_producer(TO, &format!("id-{number}"))), 85);
+    assert!(broker.accepts(init_producer(TO, "id-0")));
+}
+
+#[test]
+fn leaked_topics_and_group_configs_leave_room_to_configure_a_topic() {
+    let group_config = |name: &str| alter_config(32, name, "consumer.session.timeout.ms");
+    for create in [create_named, group_config] {
+        let mut broker = small_broker();
+        let percent = broker.leak(StateKind::Topics, |_, number| create(&format!("leak-{number}")));
+        assert!((84..=85).contains(&percent), "{percent}");
+        assert!(broker.accepts(alter_config(2, TOPIC, "retention.ms")));
+    }
+}

@@ -1,0 +1,131 @@
+//! Estimates the memory that groups take, and rejects changes that do not fit into their share of `memory.state.bytes`.
+//!
+//! The estimates depend only on the stored records, so they are the same after a restart. They include the soft state
+//! that follows from those records, such as timers. `benches/state_cost.py` measures the real costs.
+
+use std::collections::BTreeMap;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+use super::{Coordinator, Group, GroupError, GroupKind, Record, offsets};
+use crate::memory::{StateKind, StateShare};
+use crate::state::{Env, StoredSize};
+use crate::types::ErrorCode;
+
+/// A group that has only offsets, without those and its id.
+const SIMPLE_GROUP_BYTES: usize = 512;
+/// Any other group. Most of it is the first node of each of its maps.
+pub(super) const TYPED_GROUP_BYTES: usize = 6 * 1024;
+/// A record without its ids and its value. A member has three records.
+const RECORD_BYTES: usize = 384;
+/// A decoded value and its indexes take up to this many times the encoded size.
+const VALUE_FACTOR: usize = 8;
+/// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition.
+const SHARE_PARTITIONS_FACTOR: usize = 64;
+
+/// The estimated memory of each of a group's records, except offsets.
+#[derive(Debug, Default)]
+pub(super) struct RecordSizes {
+    /// Keyed by a hash of the record's key. A collision only makes the estimate smaller.
+    by_key: BTreeMap<u64, usize>,
+    bytes: usize,
+}
+
+impl RecordSizes {
+    /// Accounts for a record that has been replayed.
+    pub(super) fn apply(&mut self, record: &Record) {
+        let Some(key) = key_hash(record) else { return };
+        let bytes = bytes_of(record);
+        let replaced = if bytes == 0 { self.by_key.remove(&key) } else { self.by_key.insert(key, bytes) };
+        self.bytes = self.bytes + bytes - replaced.unwrap_or(0);
+    }
+}
+
+fn key_hash(record: &Record) -> Option<u64> {
+    let mut hasher = DefaultHasher::new();
+    record.key_in_group()?.hash(&mut hasher);
+    Some(hasher.finish())
+}
+
+/// The memory that a record's key takes once the record is replayed. A pending offset counts as the committed offset that
+/// it will become.
+fn bytes_of(record: &Record) -> usize {
+    if let Record::OffsetCommit { value, .. } | Record::PendingOffset { value, .. } = record {
+        return value.as_ref().map_or(0, |value| offsets::offset_bytes(&value.metadata));
+    }
+    let Some((_, part)) = record.key_in_group().filter(|_| !record.is_tombstone()) else { return 0 };
+    let is_share_state = matches!(record, Record::ShareGroupStatePartitionMetadata { .. });
+    let factor = if is_share_state { SHARE_PARTITIONS_FACTOR } else { VALUE_FACTOR };
+    let (_, value_bytes) = record.key_and_value_bytes();
+    RECORD_BYTES + record.group().len() + 2 * part.len() + factor * value_bytes
+}
+
+/// Whether the record holds what a client has supplied or subscribed to. The broker derives all other records, and never
+/// rejects them, so that a group can always rebalance.
+fn is_requested(record: &Record) -> bool {
+    use Record as R;
+    matches!(
+        record,
+        R::OffsetCommit { .. }
+            | R::PendingOffset { .. }
+            | R::GroupMetadata { .. }
+            | R::ConsumerGroupMemberMetadata { .. }
+            | R::ShareGroupMemberMetadata { .. }
+            | R::ShareGroupStatePartitionMetadata { .. }
+            | R::StreamsGroupMemberMetadata { .. }
+            | R::StreamsGroupTopology { .. }
+            | R::StreamsGroupTopologyDescription { .. }
+    )
+}
+
+impl Group {
+    /// The group's estimated memory, including its offsets.
+    pub(super) fn memory_bytes(&self, group_id: &str) -> usize {
+        let base = if matches!(self.kind, GroupKind::Simple) { SIMPLE_GROUP_BYTES } else { TYPED_GROUP_BYTES };
+        base + 2 * group_id.len() + self.record_sizes.bytes + self.offsets.memory_bytes() + self.pending.memory_bytes()
+    }
+
+    /// The memory that `record` frees by replacing the current value of its key.
+    fn replaced_bytes(&self, record: &Record) -> usize {
+        match record {
+            // Each transaction adds its own pending offset.
+            Record::PendingOffset { topic, partition, .. } if self.pending.contains_by_name(topic, *partition) => 0,
+            Record::OffsetCommit { topic, partition, .. } | Record::PendingOffset { topic, partition, .. } => {
+                self.offsets.bytes_of(topic, *partition)
+            }
+            _ => key_hash(record).and_then(|key| self.record_sizes.by_key.get(&key).copied()).unwrap_or(0),
+        }
+    }
+}
+
+impl Coordinator {
+    /// The groups' share of the memory for state.
+    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+        env.state_share(StateKind::Groups, self.memory_bytes)
+    }
+
+    /// Whether the group may grow by `added_bytes` of encoded member metadata that is not stored yet.
+    pub(super) fn may_grow(&self, env: &Env, group_id: &str, added_bytes: usize) -> bool {
+        self.memory(env).may_grow(self.memory_bytes_of(group_id), VALUE_FACTOR * added_bytes)
+    }
+
+    /// Fails if `records`, which belong to one group, make it larger than it may be.
+    pub(super) fn check_memory(&self, env: &Env, records: &[Record]) -> Result<(), GroupError> {
+        let Some(group_id) = records.first().map(Record::group) else { return Ok(()) };
+        let requested = || records.iter().filter(|record| is_requested(record));
+        let written_bytes: usize = requested().map(bytes_of).sum();
+        let share = self.memory(env);
+        if share.is_ample(written_bytes) {
+            return Ok(());
+        }
+        let group = self.groups.get(group_id);
+        let replaced_bytes = group.map_or(0, |group| requested().map(|record| group.replaced_bytes(record)).sum());
+        if share.may_grow(self.memory_bytes_of(group_id), written_bytes.saturating_sub(replaced_bytes)) {
+            return Ok(());
+        }
+        Err(GroupError::new(ErrorCode::PolicyViolation, StateKind::Groups.shortage()))
+    }
+
+    pub(super) fn memory_bytes_of(&self, group_id: &str) -> usize {
+        self.groups.get(group_id).map_or(0, |group| group.memory_bytes(group_id))
+    }
+}

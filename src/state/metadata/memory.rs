@@ -1,0 +1,60 @@
+//! Estimates the memory of topics and configs, and checks that a change fits into `memory.state.bytes`.
+
+use std::collections::BTreeMap;
+
+use super::error::MetadataError;
+use super::{ClusterMetadata, Record};
+use crate::memory::{StateKind, StateShare};
+use crate::state::Env;
+use crate::types::ErrorCode;
+
+/// A topic or a group's configs, without the name and the configs.
+const RESOURCE_BYTES: usize = 900;
+/// The first node of a map of configs.
+const CONFIGS_BYTES: usize = 600;
+/// A config without its name and value.
+const CONFIG_BYTES: usize = 96;
+
+/// The memory of a topic, or of a group's configs. The image is copied while a reader holds it, but the configs are shared.
+pub(super) fn resource_bytes(name: &str, configs: &BTreeMap<String, String>) -> usize {
+    let config_bytes: usize = configs.iter().map(|(name, value)| CONFIG_BYTES + name.len() + value.len()).sum();
+    RESOURCE_BYTES + 2 * name.len() + if configs.is_empty() { 0 } else { CONFIGS_BYTES + config_bytes }
+}
+
+impl ClusterMetadata {
+    /// The topics' share of the memory for state.
+    pub(crate) fn memory(&self, env: &Env) -> StateShare {
+        env.state_share(StateKind::Topics, self.memory_bytes)
+    }
+
+    /// The memory of a group's configs, or 0 if it has none.
+    pub(super) fn group_config_bytes(&self, group: &str) -> usize {
+        self.image.group_configs.get(group).map_or(0, |configs| resource_bytes(group, configs))
+    }
+
+    /// Adds the growth by `record` to `share`, which covers the decision's earlier records. Fails if it does not fit.
+    pub(super) fn reserve(&self, share: &mut StateShare, record: &Record) -> Result<(), MetadataError> {
+        let (old_bytes, new_bytes) = match record {
+            Record::Topic { topic_id, value: Some(value) } => {
+                let old = self.image.topic_by_id(*topic_id);
+                let old_bytes = old.map_or(0, |topic| resource_bytes(&topic.name, &topic.configs));
+                (old_bytes, resource_bytes(&value.name, &value.configs))
+            }
+            Record::GroupConfig { group, value: Some(value) } => {
+                (self.group_config_bytes(group), resource_bytes(group, &value.configs))
+            }
+            Record::Topic { value: None, .. }
+            | Record::GroupConfig { value: None, .. }
+            | Record::Cluster { .. }
+            | Record::BrokerConfig { .. } => return Ok(()),
+        };
+        let added_bytes = new_bytes.saturating_sub(old_bytes);
+        let fits =
+            if old_bytes == 0 { share.may_add_owner(added_bytes) } else { share.may_grow(old_bytes, added_bytes) };
+        if !fits {
+            return Err(MetadataError::new(ErrorCode::PolicyViolation, StateKind::Topics.shortage()));
+        }
+        share.used_bytes += added_bytes;
+        Ok(())
+    }
+}
