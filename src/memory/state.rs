@@ -13,7 +13,7 @@ pub(crate) enum StateKind {
     Groups,
     /// Partitions with records, their producers and their aborted transactions.
     Partitions,
-    /// Topics, and the configs of topics and groups.
+    /// Topics with their partition counts, and the configs of topics and groups.
     Topics,
     /// Transactional ids, and the partitions of open transactions.
     Transactions,

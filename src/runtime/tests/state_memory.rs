@@ -7,9 +7,10 @@ use crate::memory::{StateKind, StateShare};
 use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
 use crate::protocol::errors::error_names;
 use crate::protocol::message;
+use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use crate::protocol::messages::create_topics_request::CreatableTopic;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use crate::protocol::messages::{CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use crate::protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest};
 use crate::runtime::{Input, Reply};
 use crate::state::{ReplyTo, metadata, partitions};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
@@ -206,5 +207,30 @@ fn leaked_topics_and_group_configs_leave_room_to_configure_a_topic() {
         let percent = broker.leak(StateKind::Topics, |_, number| create(&format!("leak-{number}")));
         assert!((84..=85).contains(&percent), "{percent}");
         assert!(broker.accepts(alter_config(2, TOPIC, "retention.ms")));
+    }
+}
+
+#[test]
+fn partitions_that_do_not_fit_are_not_created() {
+    let mut broker = small_broker();
+    let raise_to = |count| {
+        let topic = message!(CreatePartitionsTopic { name: TOPIC.into(), count: count, assignments: None });
+        let request = message!(CreatePartitionsRequest { topics: vec![topic] });
+        Input::Metadata(metadata::Input::CreatePartitions(context(TO, 3, request)))
+    };
+    assert_eq!([900, 700].map(|count| broker.accepts(raise_to(count))), [false, true]);
+    assert!(broker.accepts(delete_topic(TO)) && !broker.accepts(create_topic(TO, 1_000)));
+}
+
+#[test]
+fn large_assignment_that_does_not_fit_is_not_stored() {
+    for join in [join_consumers, join_streams] {
+        let mut broker = Broker::new();
+        assert!(broker.accepts(delete_topic(TO)) && broker.accepts(create_topic(TO, 10_000)));
+        broker.engine.env.limits.state_bytes = 1 << 20;
+        broker.call(join(TO, "g", "m"));
+        broker.advance_ms(10_000);
+        assert!(!broker.accepts(join(TO, "g", "m")));
+        assert!(broker.share(StateKind::Groups).used_bytes < 20_000);
     }
 }

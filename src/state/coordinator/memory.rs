@@ -21,6 +21,8 @@ const RECORD_BYTES: usize = 384;
 const VALUE_FACTOR: usize = 8;
 /// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition.
 const SHARE_PARTITIONS_FACTOR: usize = 64;
+/// The memory of a member's target assignment with about 1,000 partitions or tasks.
+const SMALL_ASSIGNMENT_BYTES_MAX: usize = 32 * 1024;
 
 /// The estimated memory of each of a group's records, except offsets.
 #[derive(Debug, Default)]
@@ -59,22 +61,25 @@ fn bytes_of(record: &Record) -> usize {
     RECORD_BYTES + record.group().len() + 2 * part.len() + factor * value_bytes
 }
 
-/// Whether the record holds what a client has supplied or subscribed to. The broker derives all other records, and never
-/// rejects them, so that a group can always rebalance.
+/// Whether the record may be rejected: it holds what a client has supplied, or a large part of what a client has subscribed
+/// to. All other records are always written, so that a group of the usual size can always rebalance.
 fn is_requested(record: &Record) -> bool {
     use Record as R;
-    matches!(
-        record,
+    match record {
         R::OffsetCommit { .. }
-            | R::PendingOffset { .. }
-            | R::GroupMetadata { .. }
-            | R::ConsumerGroupMemberMetadata { .. }
-            | R::ShareGroupMemberMetadata { .. }
-            | R::ShareGroupStatePartitionMetadata { .. }
-            | R::StreamsGroupMemberMetadata { .. }
-            | R::StreamsGroupTopology { .. }
-            | R::StreamsGroupTopologyDescription { .. }
-    )
+        | R::PendingOffset { .. }
+        | R::GroupMetadata { .. }
+        | R::ConsumerGroupMemberMetadata { .. }
+        | R::ShareGroupMemberMetadata { .. }
+        | R::ShareGroupStatePartitionMetadata { .. }
+        | R::StreamsGroupMemberMetadata { .. }
+        | R::StreamsGroupTopology { .. }
+        | R::StreamsGroupTopologyDescription { .. } => true,
+        R::ConsumerGroupTargetAssignmentMember { .. } | R::StreamsGroupTargetAssignmentMember { .. } => {
+            bytes_of(record) > SMALL_ASSIGNMENT_BYTES_MAX
+        }
+        _ => false,
+    }
 }
 
 impl Group {

@@ -7,6 +7,7 @@ use super::{
     ClusterMetadata, ITEMS_PER_REQUEST_MAX, MetadataError, PARTITIONS_PER_REQUEST_MAX, Record, TopicValue, names,
 };
 use crate::config::Config;
+use crate::memory::StateShare;
 use crate::protocol::message;
 use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use crate::protocol::messages::create_partitions_response::CreatePartitionsTopicResult;
@@ -31,6 +32,7 @@ impl ClusterMetadata {
         let mut reported_duplicates = BTreeSet::new();
         let limit_error = self.check_additional_partition_limit(request).err();
         let mut total = self.total_partitions;
+        let mut memory = self.memory(env);
         let mut records = Vec::new();
         let mut results = Vec::new();
         for topic in &request.topics {
@@ -44,7 +46,7 @@ impl ClusterMetadata {
             } else if let Some(error) = &limit_error {
                 Err(error.clone())
             } else {
-                self.add_partitions(topic, &mut total, &env.config)
+                self.add_partitions(topic, &mut total, &mut memory, &env.config)
             };
             results.push(topic_result(topic, outcome.as_ref().err()));
             if let Ok(record) = outcome {
@@ -77,6 +79,7 @@ impl ClusterMetadata {
         &self,
         topic: &CreatePartitionsTopic,
         total: &mut i64,
+        memory: &mut StateShare,
         config: &Config,
     ) -> Result<Record, MetadataError> {
         let Some(topic_image) = self.image.topic(&topic.name) else {
@@ -98,13 +101,16 @@ impl ClusterMetadata {
             }
         }
 
-        *total = check_max_partitions(*total, i64::from(additional), config)?;
+        let new_total = check_max_partitions(*total, i64::from(additional), config)?;
         let value = TopicValue {
             name: topic_image.name.clone(),
             partition_count: topic.count,
             configs: topic_image.configs.as_ref().clone(),
         };
-        Ok(Record::Topic { topic_id: topic_image.id, value: Some(value) })
+        let record = Record::Topic { topic_id: topic_image.id, value: Some(value) };
+        self.reserve(memory, &record)?;
+        *total = new_total;
+        Ok(record)
     }
 }
 

@@ -6,17 +6,27 @@ use super::error::MetadataError;
 use super::{ClusterMetadata, Record};
 use crate::memory::{StateKind, StateShare};
 use crate::state::Env;
-use crate::types::ErrorCode;
+use crate::types::{ErrorCode, TopicImage};
 
 /// A topic or a group's configs, without the name and the configs.
 const RESOURCE_BYTES: usize = 900;
+/// A partition without records. It takes memory only once it has been fetched or listed.
+const PARTITION_BYTES: usize = 200;
 /// The first node of a map of configs.
 const CONFIGS_BYTES: usize = 600;
 /// A config without its name and value.
 const CONFIG_BYTES: usize = 96;
 
-/// The memory of a topic, or of a group's configs. The image is copied while a reader holds it, but the configs are shared.
-pub(super) fn resource_bytes(name: &str, configs: &BTreeMap<String, String>) -> usize {
+pub(super) fn topic_bytes(topic: &TopicImage) -> usize {
+    resource_bytes(&topic.name, &topic.configs) + partition_bytes(topic.partition_count)
+}
+
+fn partition_bytes(count: i32) -> usize {
+    usize::try_from(count).unwrap_or(0) * PARTITION_BYTES
+}
+
+/// The memory of a topic without its partitions, or of a group's configs.
+fn resource_bytes(name: &str, configs: &BTreeMap<String, String>) -> usize {
     let config_bytes: usize = configs.iter().map(|(name, value)| CONFIG_BYTES + name.len() + value.len()).sum();
     RESOURCE_BYTES + 2 * name.len() + if configs.is_empty() { 0 } else { CONFIGS_BYTES + config_bytes }
 }
@@ -37,8 +47,8 @@ impl ClusterMetadata {
         let (old_bytes, new_bytes) = match record {
             Record::Topic { topic_id, value: Some(value) } => {
                 let old = self.image.topic_by_id(*topic_id);
-                let old_bytes = old.map_or(0, |topic| resource_bytes(&topic.name, &topic.configs));
-                (old_bytes, resource_bytes(&value.name, &value.configs))
+                let old_bytes = old.map_or(0, |topic| topic_bytes(topic));
+                (old_bytes, resource_bytes(&value.name, &value.configs) + partition_bytes(value.partition_count))
             }
             Record::GroupConfig { group, value: Some(value) } => {
                 (self.group_config_bytes(group), resource_bytes(group, &value.configs))

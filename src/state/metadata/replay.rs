@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::memory::resource_bytes;
+use super::memory::topic_bytes;
 use super::{ClusterMetadata, ConfigValue, Record, TopicValue, names};
 use crate::types::{Lsn, MetadataImage, TopicId, TopicImage, TopicName};
 
@@ -42,8 +42,7 @@ impl ClusterMetadata {
         let partition_count = value.partition_count;
         let previous = self.image.topic_by_id(id).filter(|topic| topic.name == value.name);
         let previous_count = previous.map(|previous| previous.partition_count);
-        self.memory_bytes += resource_bytes(&value.name, &value.configs);
-        self.memory_bytes -= previous.map_or(0, |previous| resource_bytes(&previous.name, &previous.configs));
+        self.memory_bytes -= previous.map_or(0, |previous| topic_bytes(previous));
         if previous_count.is_none() {
             // Remove any topic that has this id under another name.
             self.remove_topic(id);
@@ -58,7 +57,9 @@ impl ClusterMetadata {
         self.total_partitions += i64::from(partition_count) - i64::from(previous_count.unwrap_or(0));
         let image = Arc::make_mut(&mut self.image);
         let configs = Arc::new(value.configs.clone());
-        image.insert_topic(TopicImage { id, name: value.name.clone(), partition_count, configs });
+        let topic = TopicImage { id, name: value.name.clone(), partition_count, configs };
+        self.memory_bytes += topic_bytes(&topic);
+        image.insert_topic(topic);
         if previous_count != Some(partition_count) {
             image.topics_version = image.topics_version.wrapping_add(1);
         }
@@ -70,7 +71,7 @@ impl ClusterMetadata {
         image.remove_topic(&topic.name);
         image.topics_version = image.topics_version.wrapping_add(1);
         self.total_partitions -= i64::from(topic.partition_count);
-        self.memory_bytes -= resource_bytes(&topic.name, &topic.configs);
+        self.memory_bytes -= topic_bytes(&topic);
         self.collisions.remove(&topic.name);
     }
 

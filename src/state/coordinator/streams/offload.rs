@@ -10,7 +10,7 @@
 use super::assignor::{Assignment, GroupSpec};
 use super::group::NO_TOPOLOGY_EPOCH;
 use super::{StreamsGroup, target};
-use crate::state::coordinator::{Coordinator, Effect, Soft};
+use crate::state::coordinator::{Coordinator, Effect, Soft, capacity};
 use crate::state::{Decision, Env};
 use crate::types::GroupId;
 
@@ -61,7 +61,7 @@ pub(in crate::state::coordinator) fn on_computed(
     let targets = target::add_missing_members(targets, group.members.keys());
     let target = target::with_epoch(targets, epoch, env.wall());
     let records = target::records(group_id, &target, |member_id| group.target_of(member_id));
-    if !env.limits.fits(&records) {
+    if capacity::check_fits(coordinator, env, &records).is_err() {
         soft_group.offload.record_failure(epoch, "its assignment is too large to store".to_owned(), env.now);
         return Decision::empty();
     }

@@ -8,7 +8,7 @@ use super::reconcile::MemberState;
 use super::soft::SoftGroup;
 use super::{StreamsGroup, config, leave, target};
 use crate::state::coordinator::members::timers::{arm, rebalance, session};
-use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey};
+use crate::state::coordinator::{Coordinator, Record, Soft, TimerKey, capacity};
 use crate::state::{Decision, Env};
 use crate::types::{GroupId, MemberId};
 
@@ -92,11 +92,14 @@ pub(in crate::state::coordinator) fn initial_delay_expired(
     }
     let Some(group) = coordinator.streams_group(group_id) else { return Decision::empty() };
     let soft_group = soft.streams.get(group_id);
-    Decision { records: first_assignment(group, soft_group, env, group_id).unwrap_or_default(), ..Decision::empty() }
+    // Records that are too large are left to the next heartbeat, which reports the error.
+    let records = first_assignment(group, soft_group, env, group_id)
+        .filter(|records| capacity::check_fits(coordinator, env, records).is_ok());
+    Decision { records: records.unwrap_or_default(), ..Decision::empty() }
 }
 
 /// Returns the records of the first assignment, or `None` if none is due. Also leaves the assignment to the next heartbeat
-/// if the configured topology is not cached, the computation must be offloaded, or the records are too large.
+/// if the configured topology is not cached, or the computation must be offloaded.
 fn first_assignment(
     group: &StreamsGroup,
     soft: Option<&SoftGroup>,
@@ -112,6 +115,5 @@ fn first_assignment(
     let config = config::effective(env, group_id, group);
     let candidates = target::candidates(group, soft);
     let Ok(Some(target)) = target::build(&candidates, configured, metadata, &config, env.wall()) else { return None };
-    let records = target::records(group_id, &target, |member_id| group.target_of(member_id));
-    env.limits.fits(&records).then_some(records)
+    Some(target::records(group_id, &target, |member_id| group.target_of(member_id)))
 }
