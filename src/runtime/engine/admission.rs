@@ -1,4 +1,4 @@
-//! Admission control for clients' inputs. The broker's own appends, such as transaction markers, are always written.
+//! Admission control for clients' inputs. The broker's own appends, such as dead letters, are always written.
 //!
 //! A batch is rejected if there is no memory for the partition state that it adds.
 //!

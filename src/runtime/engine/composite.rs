@@ -99,8 +99,7 @@ impl Engine {
                 coordinator_epoch: 0,
             };
             let markers = catch_panic(&mut self.partitions, &mut self.env, None, caller, step, |states, _, env| {
-                let partitions = ended_txn.partitions.iter();
-                partitions.flat_map(|partition| states.end_transaction(env, *partition, &marker)).collect()
+                states.end_transaction_in_all(env, ended_txn.partitions.iter().copied(), &marker)
             });
             let offsets = catch_panic(&mut self.coordinator, &mut self.env, None, caller, step, |groups, _, env| {
                 groups.end_transaction(&env.image, ended_txn.producer_id, ended_txn.is_commit)

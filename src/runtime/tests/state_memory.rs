@@ -15,6 +15,13 @@ use crate::runtime::{Input, Reply};
 use crate::state::{ReplyTo, metadata, partitions};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
+const ABORT: partitions::TxnMarker = partitions::TxnMarker {
+    producer_id: ProducerId(1),
+    producer_epoch: ProducerEpoch(0),
+    is_commit: false,
+    coordinator_epoch: 0,
+};
+
 fn small_broker() -> Broker {
     let mut broker = Broker::new();
     broker.engine.env.limits.state_bytes = 2 << 20;
@@ -177,16 +184,10 @@ fn leaked_producers_stop_only_new_producers_of_their_topic() {
 fn aborted_transactions_stop_only_transactions_of_their_topic() {
     let mut broker = small_broker();
     assert!(broker.accepts(create_named("other")));
-    let marker = partitions::TxnMarker {
-        producer_id: ProducerId(1),
-        producer_epoch: ProducerEpoch(0),
-        is_commit: false,
-        coordinator_epoch: 0,
-    };
     let partition = broker.first_of(TOPIC);
     let rejected = (0..5_000).find(|sequence| {
         !(broker.accepts(broker.append(TOPIC, 1, *sequence, true))
-            && broker.accepts(Input::Partitions(partitions::Input::WriteMarker { to: TO, partition, marker })))
+            && broker.accepts(Input::Partitions(partitions::Input::WriteMarker { to: TO, partition, marker: ABORT })))
     });
     assert_eq!(rejected, Some(2_140));
     assert!(broker.accepts(broker.append("other", 1, 0, true)));
@@ -232,5 +233,25 @@ fn large_assignment_that_does_not_fit_is_not_stored() {
         broker.advance_ms(10_000);
         assert!(!broker.accepts(join(TO, "g", "m")));
         assert!(broker.share(StateKind::Groups).used_bytes < 20_000);
+    }
+}
+
+#[test]
+fn unused_partitions_of_a_transaction_get_markers_only_while_they_are_few_and_fit() {
+    for (state_bytes, marker_count) in [(usize::MAX, 1_000), (2 << 20, 168)] {
+        let mut broker = Broker::new();
+        assert!(broker.accepts(delete_topic(TO)) && broker.accepts(create_topic(TO, 1_500)));
+        broker.engine.env.limits.state_bytes = state_bytes;
+        assert!(broker.accepts(broker.append(TOPIC, 1, 0, true)));
+        // The only partition with records comes last.
+        let written = broker.first_of(TOPIC);
+        let added = (0..1_500).rev().map(|partition| TopicPartition { partition, ..written });
+        let records = broker.engine.partitions().end_transaction_in_all(&broker.engine.env, added, &ABORT);
+        let marked = records.iter().filter_map(|record| match record {
+            partitions::Record::Append { partition, .. } => Some(*partition),
+            _ => None,
+        });
+        let marked: Vec<_> = marked.collect();
+        assert_eq!((marked.len(), marked.last()), (marker_count + 1, Some(&written)));
     }
 }

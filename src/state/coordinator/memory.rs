@@ -19,6 +19,8 @@ pub(super) const TYPED_GROUP_BYTES: usize = 6 * 1024;
 const RECORD_BYTES: usize = 384;
 /// A decoded value and its indexes take up to this many times the encoded size.
 const VALUE_FACTOR: usize = 8;
+/// The factor for a member's current assignment. The group also indexes the owner of each partition or task.
+const OWNERSHIP_FACTOR: usize = 24;
 /// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition.
 const SHARE_PARTITIONS_FACTOR: usize = 64;
 /// The memory of a member's target assignment with about 1,000 partitions or tasks.
@@ -55,8 +57,13 @@ fn bytes_of(record: &Record) -> usize {
         return value.as_ref().map_or(0, |value| offsets::offset_bytes(&value.metadata));
     }
     let Some((_, part)) = record.key_in_group().filter(|_| !record.is_tombstone()) else { return 0 };
-    let is_share_state = matches!(record, Record::ShareGroupStatePartitionMetadata { .. });
-    let factor = if is_share_state { SHARE_PARTITIONS_FACTOR } else { VALUE_FACTOR };
+    let factor = match record {
+        Record::ShareGroupStatePartitionMetadata { .. } => SHARE_PARTITIONS_FACTOR,
+        Record::ConsumerGroupCurrentMemberAssignment { .. } | Record::StreamsGroupCurrentMemberAssignment { .. } => {
+            OWNERSHIP_FACTOR
+        }
+        _ => VALUE_FACTOR,
+    };
     let (_, value_bytes) = record.key_and_value_bytes();
     RECORD_BYTES + record.group().len() + 2 * part.len() + factor * value_bytes
 }
@@ -86,7 +93,7 @@ impl Group {
     /// The group's estimated memory, including its offsets.
     pub(super) fn memory_bytes(&self, group_id: &str) -> usize {
         let base = if matches!(self.kind, GroupKind::Simple) { SIMPLE_GROUP_BYTES } else { TYPED_GROUP_BYTES };
-        base + 2 * group_id.len() + self.record_sizes.bytes + self.offsets.memory_bytes() + self.pending.memory_bytes()
+        base + 4 * group_id.len() + self.record_sizes.bytes + self.offsets.memory_bytes() + self.pending.memory_bytes()
     }
 
     /// The memory that `record` frees by replacing the current value of its key.

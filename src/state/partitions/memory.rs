@@ -51,6 +51,11 @@ impl PartitionStates {
         env.state_share(StateKind::Partitions, self.writer_bytes.total + self.aborted_bytes.total)
     }
 
+    /// Whether there is memory for `count` markers that are each the first write to their partition.
+    pub(super) fn has_memory_for_markers(&self, env: &Env, topic: TopicId, count: usize) -> bool {
+        self.memory(env).may_grow(self.writer_bytes.of(topic), count * (PARTITION_BYTES + PRODUCER_BYTES))
+    }
+
     /// Whether there is memory for the state that a client's batch adds: a partition's first records, a new producer, or
     /// a transaction that may be aborted. Those of a topic's transactions count apart, so that leaked producers do not
     /// stop the transactions of its existing producers.

@@ -9,6 +9,9 @@ use crate::protocol::batch::{BatchBuilder, BatchError, BatchHeader, BatchMeta, N
 use crate::state::{Decision, Env, ReplyTo};
 use crate::types::{ErrorCode, Lsn, Offset, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
+/// How many partitions of a transaction get a marker although its producer has never written to them.
+const UNUSED_PARTITIONS_MAX: usize = 1_000;
+
 /// A commit or abort marker, written to each partition of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct TxnMarker {
@@ -60,8 +63,29 @@ impl PartitionStates {
         open.next().map(|((_, offset), _)| *offset)
     }
 
+    /// Returns the records that end a transaction in all its partitions.
+    ///
+    /// A marker has no effect on the records of a partition that the producer has never written to, but it can create the
+    /// partition's files and state. Such partitions get a marker, as in Kafka, only while they are few and fit in memory.
+    pub(crate) fn end_transaction_in_all(
+        &self,
+        env: &Env,
+        partitions: impl IntoIterator<Item = TopicPartition>,
+        marker: &TxnMarker,
+    ) -> Vec<Record> {
+        let mut unused_count = 0;
+        let marked = partitions.into_iter().filter(|partition| {
+            if self.producers.contains_key(&(*partition, marker.producer_id)) {
+                return true;
+            }
+            unused_count += 1;
+            unused_count <= UNUSED_PARTITIONS_MAX && self.has_memory_for_markers(env, partition.topic_id, unused_count)
+        });
+        marked.flat_map(|partition| self.end_transaction(env, partition, marker)).collect()
+    }
+
     /// Returns the records that end a transaction in one partition, or none if the partition has been deleted.
-    pub(crate) fn end_transaction(&self, env: &Env, partition: TopicPartition, marker: &TxnMarker) -> Vec<Record> {
+    pub(super) fn end_transaction(&self, env: &Env, partition: TopicPartition, marker: &TxnMarker) -> Vec<Record> {
         if !env.image.has_partition(partition) {
             return Vec::new();
         }
