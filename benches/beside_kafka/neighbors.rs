@@ -2,6 +2,9 @@
 //!
 //! The healthy client's requests are due on a fixed schedule. A request that a late response holds up counts from the
 //! time it was due, so there is no coordinated omission.
+//!
+//! As a control, the same neighbors also use a second broker on this host. The healthy client then shares only the CPUs
+//! and the disk with them.
 
 use std::collections::BTreeMap;
 use std::iter::repeat_n;
@@ -38,13 +41,22 @@ enum Kind {
 
 const KINDS: [Kind; 4] = [Kind::Produce, Kind::Fetch, Kind::Commit, Kind::Heartbeat];
 
-/// For each of [`KINDS`]: the p99 alone, the p99 next to the neighbors, and their ratio.
-const LATENCIES: [[&str; 3]; 4] = [
-    ["Produce p99 alone, ms", "Produce p99 with neighbors, ms", "Produce p99, relative to alone"],
-    ["Fetch p99 alone, ms", "Fetch p99 with neighbors, ms", "Fetch p99, relative to alone"],
-    ["Commit p99 alone, ms", "Commit p99 with neighbors, ms", "Commit p99, relative to alone"],
-    ["Heartbeat p99 alone, ms", "Heartbeat p99 with neighbors, ms", "Heartbeat p99, relative to alone"],
-];
+/// The names of one kind's metrics: the p99 alone, with the neighbors and in the control, and two ratios.
+macro_rules! latencies {
+    ($kind:literal) => {
+        [
+            concat!($kind, " p99 alone, ms"),
+            concat!($kind, " p99 with neighbors, ms"),
+            concat!($kind, " p99 in the control, ms"),
+            concat!($kind, " p99, relative to alone"),
+            concat!($kind, " p99, relative to the control"),
+        ]
+    };
+}
+
+/// In the order of [`KINDS`].
+const LATENCIES: [[&str; 5]; 4] =
+    [latencies!("Produce"), latencies!("Fetch"), latencies!("Commit"), latencies!("Heartbeat")];
 const CONNECTED: Metric = Metric::rate("Neighbors connected");
 const REPLACED: Metric = Metric::cost("Neighbors replaced per second");
 const READ: Metric = Metric::rate("Read by the neighbors, MB/s");
@@ -166,12 +178,29 @@ impl Scene {
         })
     }
 
-    fn round(&self, duration: Duration) -> Sample {
-        let server = &self.server;
-        let mut connections = KINDS.map(|_| Connection::open(&server.address));
+    /// `control` is the second broker.
+    fn round(&self, control: &Server, duration: Duration) -> Sample {
+        let mut connections = KINDS.map(|_| Connection::open(&self.server.address));
         disk::sync();
         let (alone, ()) = self.run_healthy(&mut connections, duration, || ());
+        let (crowded, mut sample) = self.run_with_neighbors(&mut connections, &self.server, duration);
+        disk::sync();
+        let (in_control, _) = self.run_with_neighbors(&mut connections, control, duration);
 
+        for (((names, alone), crowded), in_control) in LATENCIES.into_iter().zip(alone).zip(crowded).zip(in_control) {
+            let values = [alone, crowded, in_control, crowded / alone, crowded / in_control];
+            sample.extend(names.map(Metric::cost).into_iter().zip(values));
+        }
+        sample
+    }
+
+    /// Runs the healthy client while the neighbors use `server`. Returns the p99 of each kind, and the neighbors' load.
+    fn run_with_neighbors(
+        &self,
+        connections: &mut [Connection; 4],
+        server: &Server,
+        duration: Duration,
+    ) -> (Vec<f64>, Sample) {
         // All neighbors run on this thread, and only while it is in `block_on`.
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         let others = server.connections();
@@ -184,7 +213,7 @@ impl Scene {
             neighbors.expect("the broker listens")
         });
         let connected_before = server.connections();
-        let (crowded, mut sample) = self.run_healthy(&mut connections, duration, || {
+        let result = self.run_healthy(connections, duration, || {
             let before = totals(server, &neighbors);
             runtime.block_on(async { sleep(duration).await });
             let growth = totals(server, &neighbors).into_iter().zip(before);
@@ -196,13 +225,9 @@ impl Scene {
             drop((neighbors, runtime));
             sample
         });
-
-        for ((names, alone), crowded) in LATENCIES.into_iter().zip(alone).zip(crowded) {
-            sample.extend(names.map(Metric::cost).into_iter().zip([alone, crowded, crowded / alone]));
-        }
         // Let the broker clean up after the neighbors before the next measurement.
         thread::sleep(duration / 10);
-        sample
+        result
     }
 }
 
@@ -234,12 +259,19 @@ fn compare(bench: &mut Bench, description: &str, subjects: &'static [Subject], m
     let results = bench.alternate(plan, |bench, subject, duration| {
         let start = || Server::start_with_default_retention(&bench.options, subject, memory_limit_mib);
         let warm_up = if subject.is_kafka() { seconds * 6 } else { seconds / 2 };
-        scenes.entry(subject).or_insert_with(|| Scene::new(start(), warm_up)).round(duration)
+        let [scene, control] = scenes.entry(subject).or_insert_with(|| [(); 2].map(|()| Scene::new(start(), warm_up)));
+        scene.round(&control.server, duration)
     });
 
     let mut rows = Vec::new();
     for names in LATENCIES {
-        rows.extend(names.map(Metric::cost).into_iter().zip([Aim::None, Aim::None, Aim::Absolute(2.0)]));
+        rows.extend(names.map(Metric::cost).into_iter().zip([
+            Aim::None,
+            Aim::None,
+            Aim::None,
+            Aim::Absolute(2.0),
+            Aim::None,
+        ]));
     }
     rows.extend([CONNECTED, REPLACED, READ, WRITTEN, BROKER_CPU].map(|metric| (metric, Aim::None)));
     let rounds = format!("{} rounds of {} s", plan.rounds, plan.duration.as_secs());
