@@ -39,7 +39,7 @@ impl Broker {
     fn accepts(&mut self, input: Input) -> bool {
         let before = (self.engine.last_lsn(), self.engine.state_shares());
         let errors = match self.call(input).unwrap().unwrap() {
-            Reply::Response(response) => error_names(&response).into_iter().collect(),
+            Reply::Response(response) => error_names(&response).collect(),
             Reply::Partitions(partitions::Reply::Rejected { error, .. }) => vec![error.name()],
             _ => Vec::new(),
         };

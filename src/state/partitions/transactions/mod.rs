@@ -74,14 +74,14 @@ impl PartitionStates {
         marker: &TxnMarker,
     ) -> Vec<Record> {
         let mut unused_count = 0;
-        let marked = partitions.into_iter().filter(|partition| {
+        let selected = partitions.into_iter().filter(|partition| {
             if self.producers.contains_key(&(*partition, marker.producer_id)) {
                 return true;
             }
             unused_count += 1;
             unused_count <= UNUSED_PARTITIONS_MAX && self.has_memory_for_markers(env, partition.topic_id, unused_count)
         });
-        marked.flat_map(|partition| self.end_transaction(env, partition, marker)).collect()
+        selected.flat_map(|partition| self.end_transaction(env, partition, marker)).collect()
     }
 
     /// Returns the records that end a transaction in one partition, or none if the partition has been deleted.
