@@ -403,7 +403,8 @@ mod tests {
                 fixture.fill_disk();
             }
             let service = PlaceService::new(running(&fixture));
-            let (mut client, server) = tokio::io::duplex(1024);
+            // The stream takes all but the end of the first response.
+            let (mut client, server) = tokio::io::duplex(service.records.len());
             let requests =
                 ["/large", "/large", "/records"].map(|path| format!("GET {path} HTTP/1.1\r\nHost: here\r\n\r\n"));
             client.write_all(requests.concat().as_bytes()).await.unwrap();
@@ -412,7 +413,7 @@ mod tests {
             // The only thread runs the connection until it has to wait.
             let mut responses = vec![client.read_u8().await.unwrap()];
             assert_eq!(service.records.is_unique(), !is_full);
-            assert!(fixture.spool().used_bytes() < service.records.len());
+            assert!(fixture.spool().used_bytes() < 1_000);
             client.read_to_end(&mut responses).await.unwrap();
             let bodies = responses.windows(service.records.len()).filter(|window| *window == service.records);
             assert_eq!(bodies.count(), 3);

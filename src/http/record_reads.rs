@@ -18,7 +18,7 @@ use crate::runtime::Unavailable;
 const ALLOWANCE_BYTES_MIN: usize = 2 * 1024 * 1024;
 const ALLOWANCE_BYTES_MAX: usize = 128 * 1024 * 1024;
 /// A response up to this size counts as part of its connection, outside the budget.
-pub(super) const UNRESERVED_RESPONSE_BYTES: usize = 64 * 1024;
+const UNRESERVED_RESPONSE_BYTES: usize = 64 * 1024;
 /// How long a client may take to receive a response larger than `UNRESERVED_RESPONSE_BYTES`.
 pub(super) const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -1,4 +1,4 @@
-//! Moves the rest of a large response to the [spool](crate::server::spool) when its client does not keep up, so that the
+//! Moves the rest of a response to the [spool](crate::server::spool) when its client does not keep up, so that the
 //! response releases its memory.
 
 use std::io::{self, IoSlice};
@@ -9,14 +9,13 @@ use std::task::{Context, Poll, ready};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 
-use super::record_reads::UNRESERVED_RESPONSE_BYTES;
 use crate::server::spool::SpoolFile;
 use crate::server::{ServerState, offload};
 
 /// The most that one write takes from the file.
 const CHUNK_BYTES: usize = 32 * 1024;
 
-/// A stream whose large writes do not wait, unless the spool is full. Flushing waits instead.
+/// A stream whose writes do not wait, unless the spool is full. Flushing waits instead.
 pub(super) struct SpoolingStream<'a, S> {
     stream: S,
     state: &'a watch::Receiver<ServerState>,
@@ -79,9 +78,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for SpoolingStream<'_, S> {
         {
             return Poll::Ready(written);
         }
-        if slices.iter().map(|slice| slice.len()).sum::<usize>() <= UNRESERVED_RESPONSE_BYTES && self.file.is_none() {
-            return Poll::Pending;
-        }
+        // Even a small rest is spooled, because it keeps the whole response in memory.
         let Some(spool) = self.state.borrow().running().map(|running| Arc::clone(&running.spool)) else {
             return Poll::Pending;
         };
