@@ -6,13 +6,13 @@ use super::workload::context;
 use crate::memory::{StateKind, StateShare};
 use crate::protocol::batch::{BatchBuilder, BatchHeader, BatchMeta, NewRecord};
 use crate::protocol::errors::error_names;
-use crate::protocol::message;
 use crate::protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use crate::protocol::messages::create_topics_request::CreatableTopic;
 use crate::protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use crate::protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest, IncrementalAlterConfigsRequest};
+use crate::protocol::{Response, message};
 use crate::runtime::{Input, Reply};
-use crate::state::{ReplyTo, metadata, partitions};
+use crate::state::{ReplyTo, coordinator, metadata, partitions};
 use crate::types::{ErrorCode, ProducerEpoch, ProducerId, TimestampMs, TopicPartition};
 
 const ABORT: partitions::TxnMarker = partitions::TxnMarker {
@@ -254,4 +254,24 @@ fn unused_partitions_of_a_transaction_get_markers_only_while_they_are_few_and_fi
         let marked: Vec<_> = marked.collect();
         assert_eq!((marked.len(), marked.last()), (marker_count + 1, Some(&written)));
     }
+}
+
+#[test]
+fn only_member_of_a_classic_group_stays_if_its_larger_metadata_is_rejected() {
+    let mut broker = small_broker();
+    let Some(Ok(Reply::Response(Response::JoinGroup(joined)))) = broker.call(join_classic(TO, 4, "g", 10)) else {
+        panic!("no member id")
+    };
+    let rejoin = |metadata_bytes| {
+        let Input::Coordinator(coordinator::Input::JoinGroup(mut join)) = join_classic(TO, 4, "g", metadata_bytes)
+        else {
+            unreachable!()
+        };
+        join.request.member_id = joined.member_id.clone();
+        Input::Coordinator(coordinator::Input::JoinGroup(join))
+    };
+    broker.call(rejoin(10));
+    broker.advance_ms(3_000);
+    assert_eq!(broker.error_of(rejoin(100_000)), ErrorCode::GroupMaxSizeReached.code());
+    assert_eq!(broker.error_of(rejoin(10)), 0);
 }

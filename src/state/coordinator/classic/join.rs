@@ -70,8 +70,10 @@ impl GroupUpdate<'_> {
         let request = &context.request;
         let caller = context.caller();
         if !self.has_capacity_for(&request.member_id, context) {
-            // As in Kafka, an existing member is removed if the group no longer has capacity for it.
-            self.remove_member(&MemberId::from(&*request.member_id));
+            // As in Kafka, the join phase continues without the member. In other states, it keeps its earlier metadata.
+            if self.group.state == PreparingRebalance {
+                self.remove_member(&MemberId::from(&*request.member_id));
+            }
             self.record_rejection(context, &ErrorCode::GroupMaxSizeReached.into());
             self.group.reject_join(caller, "", ErrorCode::GroupMaxSizeReached);
             return self.maybe_complete_join();
