@@ -39,7 +39,8 @@ config_table! {
         /// exhausted. Defaults to a quarter of the cgroup limit or of the host's memory, up to 512 MiB.
         memory_budget_bytes: Option<i64> = "memory.budget.bytes", unset, Bounds::AtLeast(1_048_576), fixed;
         /// Memory for stored state, such as groups, offsets, topics and producers, in bytes. Requests that would add
-        /// more fail with `POLICY_VIOLATION`. Defaults to two thirds of the cgroup limit or of the host's memory.
+        /// more fail with `POLICY_VIOLATION`. Defaults to two thirds of what the cgroup limit or the host's memory has
+        /// beyond 48 MiB.
         memory_state_bytes: Option<i64> = "memory.state.bytes", unset, Bounds::AtLeast(1_048_576), dynamic;
         /// Interval between text dumps of the state, in milliseconds. `streamkeeper repair` rebuilds a corrupt KV store
         /// from the latest dump and the journal, so the journal written since that dump is retained. 0 disables dumps.

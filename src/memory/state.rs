@@ -5,6 +5,8 @@
 
 /// An owner may take this many times the free part of its share. One owner alone therefore stops at three quarters.
 const OWNER_FACTOR: usize = 3;
+/// A larger addition is treated like a new owner, so that the end of a share is left for small changes.
+const SMALL_ADDITION_BYTES_MAX: usize = 64 * 1024;
 
 /// The kinds of stored state that clients can add to. Schemas have their own limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,18 +91,20 @@ impl StateShare {
     }
 
     /// Whether an owner that takes `owner_bytes` may grow by `added_bytes`. Not growing is always allowed.
-    pub(crate) const fn may_grow(self, owner_bytes: usize, added_bytes: usize) -> bool {
+    pub(crate) fn may_grow(self, owner_bytes: usize, added_bytes: usize) -> bool {
+        let is_small = added_bytes <= SMALL_ADDITION_BYTES_MAX;
+        let owner_bytes = if is_small { owner_bytes } else { owner_bytes.max(self.used_bytes / 2) };
         let free_bytes = self.limit_bytes.saturating_sub(self.used_bytes.saturating_add(added_bytes));
         added_bytes == 0 || owner_bytes.saturating_add(added_bytes) <= free_bytes.saturating_mul(OWNER_FACTOR)
     }
 
     /// Whether a new owner may be added. New owners stop at six sevenths, which leaves the existing ones room to grow.
-    pub(crate) const fn may_add_owner(self, bytes: usize) -> bool {
+    pub(crate) fn may_add_owner(self, bytes: usize) -> bool {
         self.may_grow(self.used_bytes / 2, bytes)
     }
 
     /// Whether any owner may grow by `added_bytes`. The caller then need not find the owner's size.
-    pub(crate) const fn is_ample(self, added_bytes: usize) -> bool {
+    pub(crate) fn is_ample(self, added_bytes: usize) -> bool {
         self.may_grow(self.used_bytes, added_bytes)
     }
 }
@@ -135,6 +139,12 @@ mod tests {
         let share = filled(|share| share.may_add_owner(1));
         assert_eq!(share.used_bytes, 3_428);
         assert!(share.may_grow(100, 300));
+    }
+
+    #[test]
+    fn the_end_of_a_share_is_left_for_small_additions() {
+        let share = StateShare::new(StateKind::Groups, 36_000_000, 100_000_000);
+        assert_eq!([60_000, 70_000].map(|bytes| share.may_grow(1_000, bytes)), [true, false]);
     }
 
     #[test]

@@ -18,6 +18,8 @@ const STEP_BYTES_MAX: usize = MIB;
 /// Each kind of evictable soft state may take the memory limit divided by this.
 const SOFT_DIVISOR: usize = 64;
 const SOFT_BYTES_MAX: usize = 256 * MIB;
+/// The memory of a broker without state. The hard state may take two thirds of the rest.
+const BASE_BYTES: usize = 48 * MIB;
 
 /// A record whose size is known. `runtime/persist` implements this trait, because only it knows the stored form.
 pub(crate) trait StoredSize {
@@ -50,7 +52,7 @@ impl Default for Limits {
         Self {
             decision_bytes: (memory / DECISION_DIVISOR).min(DECISION_BYTES_MAX),
             soft_bytes: (memory / SOFT_DIVISOR).min(SOFT_BYTES_MAX),
-            state_bytes: memory / 3 * 2,
+            state_bytes: (memory.saturating_sub(BASE_BYTES) / 3 * 2).max(memory / 4),
         }
     }
 }

@@ -19,12 +19,12 @@ pub(super) const TYPED_GROUP_BYTES: usize = 6 * 1024;
 const RECORD_BYTES: usize = 384;
 /// A decoded value and its indexes take up to this many times the encoded size.
 const VALUE_FACTOR: usize = 8;
-/// The factor for a member's current assignment. The group also indexes the owner of each partition or task.
+/// The factor for a member's target assignment. It includes the index of owners, which grows later and cannot be rejected.
 const OWNERSHIP_FACTOR: usize = 24;
 /// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition.
 const SHARE_PARTITIONS_FACTOR: usize = 64;
-/// The memory of a member's target assignment with about 1,000 partitions or tasks.
-const SMALL_ASSIGNMENT_BYTES_MAX: usize = 32 * 1024;
+/// The memory of a member's target assignment with about 50 partitions or tasks.
+const SMALL_ASSIGNMENT_BYTES_MAX: usize = 8 * 1024;
 
 /// The estimated memory of each of a group's records, except offsets.
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ fn bytes_of(record: &Record) -> usize {
     let Some((_, part)) = record.key_in_group().filter(|_| !record.is_tombstone()) else { return 0 };
     let factor = match record {
         Record::ShareGroupStatePartitionMetadata { .. } => SHARE_PARTITIONS_FACTOR,
-        Record::ConsumerGroupCurrentMemberAssignment { .. } | Record::StreamsGroupCurrentMemberAssignment { .. } => {
+        Record::ConsumerGroupTargetAssignmentMember { .. } | Record::StreamsGroupTargetAssignmentMember { .. } => {
             OWNERSHIP_FACTOR
         }
         _ => VALUE_FACTOR,
@@ -69,7 +69,7 @@ fn bytes_of(record: &Record) -> usize {
 }
 
 /// Whether the record may be rejected: it holds what a client has supplied, or a large part of what a client has subscribed
-/// to. All other records are always written, so that a group of the usual size can always rebalance.
+/// to. All other records are always written, so that small groups can always rebalance.
 fn is_requested(record: &Record) -> bool {
     use Record as R;
     match record {
