@@ -19,11 +19,12 @@ pub(super) const TYPED_GROUP_BYTES: usize = 6 * 1024;
 const RECORD_BYTES: usize = 384;
 /// A decoded value and its indexes take up to this many times the encoded size.
 const VALUE_FACTOR: usize = 8;
-/// The factor for a member's target assignment. It includes the index of owners, which grows later and cannot be rejected.
-const OWNERSHIP_FACTOR: usize = 24;
+/// The factor for a member's target assignment. It covers the current assignment and the index of owners too, because those
+/// grow later and cannot be rejected.
+const TARGET_FACTOR: usize = 40;
 /// The factor for a share group's list of partitions. Four bytes of it stand for a whole share partition.
 const SHARE_PARTITIONS_FACTOR: usize = 64;
-/// The memory of a member's target assignment with about 50 partitions or tasks.
+/// The memory of a member's target assignment with about 40 partitions or tasks.
 const SMALL_ASSIGNMENT_BYTES_MAX: usize = 8 * 1024;
 
 /// The estimated memory of each of a group's records, except offsets.
@@ -60,8 +61,9 @@ fn bytes_of(record: &Record) -> usize {
     let factor = match record {
         Record::ShareGroupStatePartitionMetadata { .. } => SHARE_PARTITIONS_FACTOR,
         Record::ConsumerGroupTargetAssignmentMember { .. } | Record::StreamsGroupTargetAssignmentMember { .. } => {
-            OWNERSHIP_FACTOR
+            TARGET_FACTOR
         }
+        Record::ConsumerGroupCurrentMemberAssignment { .. } | Record::StreamsGroupCurrentMemberAssignment { .. } => 1,
         _ => VALUE_FACTOR,
     };
     let (_, value_bytes) = record.key_and_value_bytes();
